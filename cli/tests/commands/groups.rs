@@ -77,8 +77,9 @@ pub(crate) fn join(broker: &Broker, group: &str) {
         .with_protocols(vec![range]);
     with_client(broker, async |client| {
         let ask = async |request: &JoinGroupRequest| -> JoinGroupResponse {
-            let none = |_: &JoinGroupResponse| ErrorCode::None;
-            client.ask_coordinator(CoordinatorKind::Group, group, request, none).await.expect("the broker answers")
+            // The coordinator of a broker's first group may still be loading.
+            let code = |answer: &JoinGroupResponse| ErrorCode::from_code(answer.error_code);
+            client.ask_coordinator(CoordinatorKind::Group, group, request, code).await.expect("the broker answers")
         };
         // The first answer gives the member its id.
         let member = ask(&request).await.member_id;
