@@ -55,7 +55,7 @@ fn attributes(batch: &[u8]) -> i16 {
 pub fn rewrite_crc(batch: &mut [u8]) {
     let length =
         i32::from_be_bytes([batch[LENGTH_AT], batch[LENGTH_AT + 1], batch[LENGTH_AT + 2], batch[LENGTH_AT + 3]]);
-    let crc = crc32c::crc32c(&batch[ATTRIBUTES_AT..LOG_OVERHEAD + length as usize]);
+    let crc = crc_fast::crc32_iscsi(&batch[ATTRIBUTES_AT..LOG_OVERHEAD + length as usize]);
     put(batch, CRC_AT, crc.to_be_bytes());
 }
 
