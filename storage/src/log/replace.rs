@@ -43,6 +43,7 @@
 //! again before its next use (`State::torn`). An earlier error, or a [`Replacement`] that is dropped, changes nothing.
 
 mod cleaned;
+mod data_file;
 
 use std::fs::File;
 use std::io;

@@ -311,3 +311,17 @@ fn a_consumer_passes_over_batches_without_records() {
     let copied = log.log.read(Offset(0), 1, ReadUpperBound::LOG_END, true).unwrap().slice.unwrap();
     assert_eq!(copied.position, 0, "a follower needs every batch");
 }
+
+#[test]
+fn a_large_segment_is_whole_after_its_pass() {
+    const KEYS: usize = 9_000;
+    let mut log = Compacted::new();
+    let records: Vec<_> = (0..KEYS).chain((0..KEYS).step_by(2)).map(|key| format!("{key}={key:0700}")).collect();
+    for records in records.chunks(100) {
+        log.put(batch(&records.iter().map(String::as_str).collect::<Vec<_>>()));
+    }
+    let cleaned = log.pass();
+    assert!(cleaned.bytes_after > 6 * MIB as u64 && log.log.segments_count() == 2, "{cleaned:?}");
+    let stay = records.iter().enumerate().filter(|(offset, _)| offset % 2 == 1 || *offset >= KEYS);
+    assert!(log.content().into_iter().eq(stay.map(|(offset, record)| format!("{offset} {record}"))));
+}

@@ -1,23 +1,20 @@
 //! The new segment of a replacement while it is written, under names that end in `.cleaned`.
 //!
 //! Has the files, index entries and limits of an active segment. Knows nothing of the log. Memory does not grow with
-//! the segment: it holds the newest index entries, and the old transaction indexes one after the other.
+//! the segment: it holds the newest bytes and index entries, and the old transaction indexes one after the other.
 
 use std::fs::{self, File};
 use std::io;
 use std::iter::Peekable;
-use std::num::NonZeroU64;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{Advice, fadvise};
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::{BatchHeader, batches};
 
+use super::data_file::DataFile;
 use crate::absent::if_there;
 use crate::context::StorageContext;
-use crate::faults::{self, Operation};
 use crate::log::transactions::io_error;
 use crate::log::{ReadError, ReplaceError};
 use crate::segment::active::ActiveSegment;
@@ -27,17 +24,12 @@ use crate::transaction_index::{AbortedTransaction, TransactionIndex, Transaction
 /// Largest file position and largest relative offset in Kafka's formats.
 pub(super) const MAX_IN_SEGMENT: i64 = i32::MAX as i64;
 
-/// Number of bytes after which the disk begins to write them. An fsync that finds a whole segment unwritten holds up
-/// the appends to other logs.
-const WRITE_BACK_BYTES: u32 = 8 << 20;
-
 /// The segment that is written.
 #[derive(Debug)]
 pub(super) struct CleanedSegment {
     dir: Arc<Path>,
     segment: ActiveSegment,
-    /// Size up to which the kernel was asked to write the data file to the disk.
-    written_back: u32,
+    data: DataFile,
     next_offset: Offset,
     end_offset: Offset,
     index_interval_bytes: u32,
@@ -61,8 +53,8 @@ impl CleanedSegment {
         segment.segment = Segment::with_suffix(first.base_offset(), CLEANED_SUFFIX);
         Self {
             dir: Arc::clone(dir),
+            data: DataFile::new(segment.segment.path(dir, SegmentFile::Log)),
             segment,
-            written_back: 0,
             next_offset: first.base_offset(),
             end_offset,
             index_interval_bytes,
@@ -110,33 +102,21 @@ impl CleanedSegment {
         context: &StorageContext,
     ) -> io::Result<()> {
         let file = self.segment.segment.data(&self.dir, context, true)?;
-        faults::meet(Operation::Write)?;
-        file.write_all_at(records, u64::from(self.segment.size))?;
+        self.data.append(&file, records)?;
         for (header, _) in batches(records).map_while(Result::ok) {
             self.segment.take_in(&header, self.index_interval_bytes);
             self.next_offset = Offset(header.next_offset());
         }
-        self.begin_write_back(&file);
         for transaction in aborted {
             self.segment.transaction_index(&self.dir).push(transaction)?;
         }
         self.segment.maybe_spill(&self.dir)
     }
 
-    /// Has the disk begin to write what was appended, without waiting for it.
-    fn begin_write_back(&mut self, file: &File) {
-        let Some(bytes) = NonZeroU64::new(u64::from(self.segment.size - self.written_back)) else { return };
-        if bytes.get() >= u64::from(WRITE_BACK_BYTES) {
-            // The kernel begins to write dirty pages when it is told that they are not needed (posix_fadvise(2)). An
-            // error only means that the fsync has more to write.
-            let _ = fadvise(file, u64::from(self.written_back), Some(bytes), Advice::DontNeed);
-            self.written_back = self.segment.size;
-        }
-    }
-
     /// Writes everything that still waits in memory. Returns the files that are to be fsynced.
     pub(super) fn complete(&mut self, context: &StorageContext) -> io::Result<Vec<File>> {
         let data = self.segment.segment.data(&self.dir, context, true)?;
+        self.data.complete(&data)?;
         self.segment.complete_indexes(&self.dir)?;
         data.set_modified(fs::metadata(&self.last_old)?.modified()?)?;
         self.files().iter().map(|kind| self.segment.segment.open_index(&self.dir, *kind)).collect()
