@@ -13,8 +13,8 @@ use super::attempt::{Attempt, Stop};
 use crate::faults::{self, Operation};
 use crate::log::{FileSlice, ReadError, ReadUpperBound, ReplaceableSegment};
 
-/// Bytes that are read at once, if no batch is larger.
-const READ_BYTES: usize = 1 << 20;
+/// Bytes that are read at once, if no batch is larger. They are still in the processor's cache when they are checked.
+const READ_BYTES: usize = 256 << 10;
 
 /// Reads one segment after the other.
 pub(super) struct Reader<'a> {

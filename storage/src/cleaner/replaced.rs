@@ -31,6 +31,9 @@ use crate::log::{MAX_DECOMPRESSED_BYTES, ReplaceableSegment};
 const SHARE_OF_MARKS: usize = 5;
 /// Memory for marks in any case, so that every pass gets somewhere.
 const LEAST_MARKS_BYTES: usize = 64 << 10;
+/// Keys that are hashed before they are looked up. Most look-ups miss the processor's cache, and those that follow one
+/// another wait for the memory together.
+const KEYS_AT_ONCE: usize = 4096;
 
 /// The records that later ones replace.
 #[derive(Debug)]
@@ -139,6 +142,7 @@ impl<'a> Search<'a> {
     ) -> Result<bool, Stop> {
         let aborted = AbortedTransactions::of(self.attempt, segment)?;
         let mut batches = reader.open(segment, offsets.start)?;
+        let mut keys = Vec::with_capacity(KEYS_AT_ONCE);
         while let Some((header, batch)) = batches.next()? {
             if header.base_offset >= offsets.end.0 {
                 break;
@@ -165,12 +169,18 @@ impl<'a> Search<'a> {
                 if record.value.is_none() {
                     self.found.with_tombstones.insert(header.base_offset);
                 }
-                if !self.note(KeyHash::of(key), offset) {
+                keys.push((KeyHash::of(key), offset));
+                if keys.len() == KEYS_AT_ONCE && !self.note_all(&mut keys) {
                     return Ok(false);
                 }
             }
         }
-        Ok(true)
+        Ok(self.note_all(&mut keys))
+    }
+
+    /// Takes the records out of `keys` and notes them. Returns false at the first for which there is no room.
+    fn note_all(&mut self, keys: &mut Vec<(KeyHash, Offset)>) -> bool {
+        keys.drain(..).all(|(key, offset)| self.note(key, offset))
     }
 
     /// Notes a record. Returns false if there is no room for it.

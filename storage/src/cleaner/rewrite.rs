@@ -24,8 +24,12 @@ use super::rules::{self, Fate};
 use crate::config::{CompressionType, LogConfig};
 use crate::log::{MAX_DECOMPRESSED_BYTES, ProducerTraces, ReplaceableSegment, Replacement};
 
-/// Bytes that are written at once, unless a batch is larger.
-const WRITE_BYTES: usize = 1 << 20;
+/// Bytes that are handed to the new segment at once, unless a batch is larger. They fit the processor's cache beside those
+/// that are read.
+const WRITE_BYTES: usize = 128 << 10;
+
+/// Most memory that is kept for batches that are not written yet.
+const KEPT_BYTES: usize = 4 << 20;
 
 /// Cleans one run after the other, in the order of their offsets.
 pub(super) struct Rewriter<'a> {
@@ -233,7 +237,7 @@ impl<'a> NewSegment<'a> {
         }
         self.batches.clear();
         // A single batch may have been far larger.
-        self.batches.shrink_to(4 * WRITE_BYTES);
+        self.batches.shrink_to(KEPT_BYTES);
         Ok(())
     }
 
