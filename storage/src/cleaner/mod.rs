@@ -60,6 +60,9 @@ pub(crate) trait Pace {
     /// ends the pass.
     fn spend(&self, bytes: usize) -> Result<(), Interrupted>;
 
+    /// Called before each batch, under no lock that appends or reads need. May let other threads run.
+    fn give_way(&self) {}
+
     /// Bytes that may be written to the disk now, before anything is freed.
     fn room(&self) -> u64;
 

@@ -54,6 +54,7 @@ impl<'a> Reader<'a> {
 impl Batches<'_, '_> {
     /// The next batch; `None` at the end of the segment.
     pub(super) fn next(&mut self) -> Result<Option<(BatchHeader, &[u8])>, Stop> {
+        self.reader.attempt.pass.pace.give_way();
         if self.fill(BatchHeader::LEN)? == 0 {
             return Ok(None);
         }

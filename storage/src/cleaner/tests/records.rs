@@ -325,3 +325,27 @@ fn a_large_segment_is_whole_after_its_pass() {
     let stay = records.iter().enumerate().filter(|(offset, _)| offset % 2 == 1 || *offset >= KEYS);
     assert!(log.content().into_iter().eq(stay.map(|(offset, record)| format!("{offset} {record}"))));
 }
+
+#[test]
+fn other_threads_may_run_before_each_batch_of_both_readings() {
+    struct Counting(Cell<usize>);
+    impl Pace for Counting {
+        fn spend(&self, _: usize) -> Result<(), Interrupted> {
+            Ok(())
+        }
+        fn give_way(&self) {
+            self.0.update(|calls| calls + 1);
+        }
+        fn room(&self) -> u64 {
+            u64::MAX
+        }
+        fn cleaned_everywhere(&self) -> Offset {
+            Offset(0)
+        }
+    }
+    let (log, pace) = (Compacted::new(), Counting(Cell::new(0)));
+    (0..20).for_each(|_| log.put(batch(&["a=1"])));
+    log.settle();
+    log.try_pass(&pace).unwrap();
+    assert!(pace.0.get() >= 40, "{}", pace.0.get());
+}

@@ -2,8 +2,8 @@
 //!
 //! Owns the cleaner's threads, its settings, and what is remembered of each log. `choice` decides about one log, `look`
 //! asks it about all and prepares those that are due, `pass` cleans one. `agenda` tells when to look again, `throttle`
-//! how long to wait for the disk, `status` what is said about a log. Corresponds to Kafka's `LogCleaner` and
-//! `LogCleanerManager`.
+//! how long to wait for the disk, `turn` when to yield the processor, `status` what is said about a log. Corresponds to
+//! Kafka's `LogCleaner` and `LogCleanerManager`.
 //!
 //! A pass ends within one buffer when the log is deleted, moved or cut below what was committed, when its directory
 //! fails, and when the node stops. It leaves nothing to repair: the next pass repeats what is not done. How far a log
@@ -16,6 +16,7 @@ mod memory;
 mod pass;
 mod status;
 mod throttle;
+mod turn;
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;

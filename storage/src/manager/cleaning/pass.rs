@@ -3,7 +3,7 @@
 //! Tells the pass which segments it may replace, gives it time, memory and room on the disk, and ends it when the log
 //! or the thread is needed otherwise. Afterwards the log's mark moves, and with it the checkpoint on disk.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
@@ -14,6 +14,7 @@ use super::choice::{Demands, choose};
 use super::look;
 use super::memory::{Memory, Setback};
 use super::status::LastPass;
+use super::turn::Turn;
 use crate::cleaner::{self, CleanError, Cleaned, Interrupted, Pace, Pass};
 use crate::log::{CleanedMark, Log};
 use crate::manager::directory::Directory;
@@ -87,7 +88,8 @@ pub(super) fn run(shared: &Shared, log: &Arc<Log>, thread: Option<usize>) -> boo
         let unreadable = if retries { BTreeMap::new() } else { memory.unreadable.clone() };
         Task { demands, retries, unreadable, lagging_replicas: memory.lagging_replicas.clone() }
     };
-    let conditions = Conditions { shared, directory, log, thread, mark, others: OnceCell::new() };
+    let conditions =
+        Conditions { shared, directory, log, thread, mark, others: OnceCell::new(), turn: Cell::new(None) };
     let outcome = clean(&conditions, &task, now_ms);
     let is_postponed = matches!(outcome, Outcome::Postponed);
     let progress = conditions.note(&task, outcome, began);
@@ -173,10 +175,13 @@ struct Conditions<'a> {
     mark: CleanedMark,
     /// The answer about the other replicas, once they were asked.
     others: OnceCell<Result<Offset, String>>,
+    /// `None` before the first yield.
+    turn: Cell<Option<Turn>>,
 }
 
 impl Pace for Conditions<'_> {
     fn spend(&self, bytes: usize) -> Result<(), Interrupted> {
+        self.give_way();
         let cleaning = &self.shared.cleaning;
         cleaning.throttle.lock().spend(bytes);
         loop {
@@ -189,6 +194,14 @@ impl Pace for Conditions<'_> {
                 return Ok(());
             }
             std::thread::sleep(pause);
+        }
+    }
+
+    fn give_way(&self) {
+        let now = Instant::now();
+        if self.turn.get().is_none_or(|turn| turn.is_over(now)) {
+            std::thread::yield_now();
+            self.turn.set(Some(Turn::after_absence(now, Instant::now())));
         }
     }
 
