@@ -9,7 +9,7 @@
 //!   reach the disk before an earlier one.
 //!
 //! Batches below the recovery point are never removed. Missing indexes are rebuilt, index entries of batches that no
-//! longer exist are dropped, and leftovers of deletions are removed.
+//! longer exist are dropped, and leftovers of deletions are removed or queued for removal.
 
 mod check;
 pub(super) mod swap;
@@ -29,7 +29,7 @@ use super::{LoadError, Log};
 use crate::absent::if_there;
 use crate::checkpoint;
 use crate::config::LogConfig;
-use crate::context::StorageContext;
+use crate::context::{PendingDeletion, StorageContext};
 use crate::faults::{self, Operation};
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::{ProducerState, snapshot_offset};
@@ -74,6 +74,15 @@ pub struct LogLoad {
     pub producer_id_expiration_ms: i64,
     /// The current time in milliseconds.
     pub now_ms: i64,
+}
+
+/// What a start does with the files of deleted segments that the last process had not removed yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DeletedFiles {
+    /// Removes them first, so that their room is free. That takes time in proportion to their size.
+    Remove,
+    /// Queues them at the directory's context, due at once.
+    Queue,
 }
 
 /// The files found in a partition's folder.
@@ -127,8 +136,13 @@ impl Log {
     /// Opens the log in an existing folder. The high watermark begins at the log start; the caller raises it to the
     /// checkpointed value.
     pub fn open(how: LogLoad) -> Result<Self, LoadError> {
+        Self::open_with(how, DeletedFiles::Remove)
+    }
+
+    /// [`Self::open`], with a choice about the files of deleted segments.
+    pub(crate) fn open_with(how: LogLoad, deleted: DeletedFiles) -> Result<Self, LoadError> {
         let recovery_point = how.recovery_point.unwrap_or(Offset(0));
-        let state = load_state(&how)?;
+        let state = load_state(&how, deleted)?;
         let LogLoad { topic_partition, topic_id, context, config, producer_id_expiration_ms, .. } = how;
         let log = Self::from_state(topic_partition, topic_id, context, config, state);
         log.set_checkpointed_recovery_point(recovery_point);
@@ -138,13 +152,14 @@ impl Log {
 }
 
 /// Loads the state of a log from its folder.
-pub(super) fn load_state(how: &LogLoad) -> Result<State, LoadError> {
+pub(super) fn load_state(how: &LogLoad, deleted: DeletedFiles) -> Result<State, LoadError> {
     let recovery_point = how.recovery_point.unwrap_or(Offset(0));
-    Loader { how, recovery_point, epochs_lost: false }.run()
+    Loader { how, deleted, recovery_point, epochs_lost: false }.run()
 }
 
 struct Loader<'a> {
     how: &'a LogLoad,
+    deleted: DeletedFiles,
     recovery_point: Offset,
     /// The leader epoch checkpoint could not be read, so the epochs are taken from every batch's header.
     epochs_lost: bool,
@@ -192,7 +207,7 @@ impl Loader<'_> {
     fn look_around(&self, dir: &Path) -> io::Result<Found> {
         let mut found = Found::default();
         let mut swapped = false;
-        let mut cleaned = Vec::new();
+        let (mut cleaned, mut queued) = (Vec::new(), Vec::new());
         for entry in fs::read_dir(dir)? {
             let entry = entry?;
             let name = entry.file_name();
@@ -201,6 +216,8 @@ impl Loader<'_> {
                 swapped = true;
             } else if name.ends_with(CLEANED_SUFFIX) {
                 cleaned.push(entry.path());
+            } else if name.ends_with(DELETED_SUFFIX) && self.deleted == DeletedFiles::Queue {
+                queued.push(entry.path());
             } else if name.ends_with(DELETED_SUFFIX) || name.ends_with(".tmp") {
                 remove(&entry.path())?;
             } else if let Some(offset) = snapshot_offset(name) {
@@ -218,6 +235,7 @@ impl Loader<'_> {
         if swapped && swap::settle_replacements(dir)? {
             return self.look_around(dir);
         }
+        self.how.context.defer_deletion(PendingDeletion { delay_ms: 0, files: queued });
         cleaned.iter().try_for_each(|path| remove(path))?;
         let orphans: Vec<Offset> =
             found.segments.iter().filter(|(_, kinds)| !kinds.log).map(|(base_offset, _)| *base_offset).collect();

@@ -60,6 +60,7 @@ pub use error::{
 };
 pub use file_slice::FileSlice;
 pub use flush::PendingFlush;
+pub(crate) use load::DeletedFiles;
 pub use load::{LogLoad, Shutdown};
 pub use read::{LogRead, ReadUpperBound};
 pub(crate) use replace::SegmentsKept;

@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering;
 use parking_lot::MutexGuard;
 use weir_protocol::ids::Offset;
 
-use super::load::load_state;
+use super::load::{DeletedFiles, load_state};
 use super::state::{State, Torn};
 use super::{AppendError, Log, LogLoad, Shutdown, StorageError};
 use crate::absent::if_there;
@@ -133,7 +133,7 @@ impl Log {
         state.active.segment.close();
         // The load completes or reverts a replacement of segments that stopped half-way.
         self.replacements.fetch_add(1, Ordering::AcqRel);
-        let loaded = load_state(&LogLoad {
+        let how = LogLoad {
             dir: state.dir.to_path_buf(),
             topic_partition: self.topic_partition.clone(),
             topic_id: self.topic_id,
@@ -144,7 +144,8 @@ impl Log {
             shutdown: Shutdown::SameBoot,
             producer_id_expiration_ms: self.producer_id_expiration_ms.load(Ordering::Relaxed),
             now_ms: torn.now_ms,
-        });
+        };
+        let loaded = load_state(&how, DeletedFiles::Remove);
         let loaded = loaded.map_err(|error| self.fail("reading a log again", error.into()))?;
         let (high_watermark, generation) = (state.high_watermark, state.generation.wrapping_add(1));
         **state = State { generation, closed: state.closed, abandoned: state.abandoned, ..loaded };

@@ -17,6 +17,7 @@ use weir_protocol::ids::{Offset, TopicId, TopicPartition};
 
 use super::checkpoints::FoundOffsets;
 use super::directory::Directory;
+use super::disk_space::{DiskSpace, Reserve};
 use super::futures;
 use super::partition_dir::{self, Folder};
 use super::partition_metadata;
@@ -26,7 +27,7 @@ use crate::checkpoint::{
 };
 use crate::config::LogConfig;
 use crate::identity::LastStop;
-use crate::log::{Log, LogLoad, Shutdown};
+use crate::log::{DeletedFiles, Log, LogLoad, Shutdown};
 use crate::shortage::Shortage;
 
 /// Topic of the controller's Raft log, which is in a log directory but belongs to the controller.
@@ -113,6 +114,8 @@ pub(super) fn load(shared: &Shared, assign: Assign<'_>, on_ready: OnReady<'_>) -
             directory.flushes.ask(|round| round.relieve = true);
         }
         shared.cleaning.look_soon();
+        // The housekeeper removes the files that the logs have queued.
+        shared.alarm.ring();
     }
     summary
 }
@@ -328,7 +331,7 @@ fn try_load(
     // its recovery point is 0.
     let younger = directory.are_recovery_points_known().then_some(Offset(0));
     shared.note_flush_ms(config.flush_ms);
-    let log = Log::open(LogLoad {
+    let how = LogLoad {
         dir,
         topic_partition: partition.clone(),
         topic_id,
@@ -339,8 +342,8 @@ fn try_load(
         shutdown: shutdown(directory.last_stop),
         producer_id_expiration_ms: shared.producer_id_expiration_ms.load(Ordering::Relaxed),
         now_ms: shared.now_ms(),
-    })?;
-    let log = Arc::new(log);
+    };
+    let log = Arc::new(Log::open_with(how, deleted_files(shared, directory))?);
     if let Some(high_watermark) = offsets.high_watermark {
         log.set_high_watermark(high_watermark);
     }
@@ -356,6 +359,14 @@ fn try_load(
     shared.metrics.partitions_loaded.add(1);
     on_ready(&log);
     Ok(())
+}
+
+/// The files of deleted segments delay a partition only where its recovery may need their room.
+fn deleted_files(shared: &Shared, directory: &Directory) -> DeletedFiles {
+    match DiskSpace::of(&directory.path) {
+        Ok(space) if !space.is_full(Reserve::of(&shared.config), true) => DeletedFiles::Queue,
+        _ => DeletedFiles::Remove,
+    }
 }
 
 /// Removes the folder's `moved-from` file, once the directory that it names is available: that directory has no folder

@@ -166,3 +166,22 @@ fn logs_serve_as_soon_as_they_are_ready() {
     });
     assert_eq!(ready.into_inner(), 50);
 }
+
+#[test]
+fn a_start_waits_for_the_removal_of_deleted_segments_only_on_a_full_disk() {
+    for is_full in [false, true] {
+        let mut node = Node::new(1);
+        let manager = node.start();
+        let deleted = create(&manager, &partition("t", 0)).dir().join("00000000000000000000.log.deleted");
+        fs::write(&deleted, b"replaced").unwrap();
+        drop(manager);
+        if is_full {
+            node.config.disk_reserve_bytes = u64::MAX;
+            node.config.disk_reserve_per_mille = 1_001;
+        }
+        let manager = node.start();
+        assert_eq!(deleted.exists(), !is_full);
+        manager.housekeep(NOW_MS);
+        assert!(!deleted.exists());
+    }
+}
