@@ -133,7 +133,8 @@ impl Server {
             &replica_settings,
             survey.handle().clone(),
         ));
-        let (groups, coordinators) = coordinators::start(&config.settings, &controller, &partitions, side.handle());
+        let (groups, coordinators) =
+            coordinators::start(config.node_id, &config.settings, &controller, &partitions, side.handle());
         let (files, tasks) = mpsc::channel();
         let metadata = (image, &controller_client);
         let replicas = start_replicas(replica_settings, &partitions, metadata, &coordinators, &files, &side)?;

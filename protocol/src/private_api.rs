@@ -19,6 +19,10 @@ pub const FIRST_KEY: i16 = 20_000;
 /// The last key of the range.
 pub const LAST_KEY: i16 = 20_099;
 
+/// A tagged field of DescribeGroups and ConsumerGroupDescribe that only Weir knows. If the request has it, empty, each
+/// described group has it too, with the cause of its last rebalance in UTF-8. Other brokers skip it.
+pub const REBALANCE_CAUSE_TAG: i32 = 10_000;
+
 /// An API among Weir's nodes. The numbers go over the wire and never change their meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(i16)]

@@ -4,6 +4,9 @@
 //! The coordinator takes and returns wire messages. These functions pass them on if the client may use the group, and
 //! encode the answers.
 
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::delete_groups_response::DeletableGroupResult;
 use weir_protocol::messages::describe_groups_response::DescribedGroup;
@@ -12,6 +15,7 @@ use weir_protocol::messages::{
     HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse,
     ListGroupsRequest, SyncGroupRequest, SyncGroupResponse,
 };
+use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use super::call::Call;
 use crate::coordinator::Reply;
@@ -53,15 +57,23 @@ pub(super) fn leave_group(call: Call, request: LeaveGroupRequest) -> Dispatch {
 pub(super) fn describe_groups(call: Call, mut request: DescribeGroupsRequest) -> Dispatch {
     let denied = take_denied(&call, Operation::Describe, &mut request.groups);
     let mut response = with_context(&call, |context| call.node.groups.describe_groups(context, &request));
-    if request.include_authorized_operations {
-        for group in response.groups.iter_mut().filter(|group| group.error_code == 0) {
+    for group in response.groups.iter_mut().filter(|group| group.error_code == 0) {
+        if request.include_authorized_operations {
             group.authorized_operations = call.authorised_operations(Resource::Group(&group.group_id));
+        }
+        if request.unknown_tagged_fields.contains_key(&REBALANCE_CAUSE_TAG) {
+            add_rebalance_cause(&call, &group.group_id, &mut group.unknown_tagged_fields);
         }
     }
     let code = ErrorCode::GroupAuthorizationFailed.code();
     let denied = denied.into_iter().map(|group| DescribedGroup::default().with_group_id(group).with_error_code(code));
     response.groups.extend(denied);
     call.ready(&response)
+}
+
+/// Adds the cause of the group's last rebalance to the tagged fields of its description, if it is known.
+pub(super) fn add_rebalance_cause(call: &Call, group_id: &str, fields: &mut BTreeMap<i32, Bytes>) {
+    fields.extend(call.node.groups.rebalance_cause(group_id).map(|cause| (REBALANCE_CAUSE_TAG, cause.into_bytes())));
 }
 
 pub(super) fn list_groups(call: Call, request: ListGroupsRequest) -> Dispatch {
@@ -88,7 +100,7 @@ pub(super) fn delete_groups(call: Call, mut request: DeleteGroupsRequest) -> Dis
 }
 
 /// Removes the groups on which the client may not perform `operation`.
-fn take_denied(call: &Call, operation: Operation, groups: &mut Vec<GroupId>) -> Vec<GroupId> {
+pub(super) fn take_denied(call: &Call, operation: Operation, groups: &mut Vec<GroupId>) -> Vec<GroupId> {
     groups.extract_if(.., |group| call.authorise(operation, Resource::Group(group)).is_err()).collect()
 }
 

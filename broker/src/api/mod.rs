@@ -14,6 +14,7 @@ mod api_versions;
 #[cfg(test)]
 mod authorisation_tests;
 mod call;
+mod consumer_groups;
 mod create_partitions;
 mod create_topics;
 mod delete_records;

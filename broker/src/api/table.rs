@@ -97,6 +97,8 @@ pub(super) static TABLE: &[Api] = &[
     api!(DescribeCluster, AnyNode, describe_cluster::handle, [Describe on Cluster, Alter on Cluster]),
     api!(DescribeProducers, Broker, describe_producers::handle, [Read on Topic]),
     api!(UnregisterBroker, AnyNode, unregister_broker::handle, [Alter on Cluster]),
+    api!(ConsumerGroupHeartbeat, Broker, consumer_groups::heartbeat, [Read on Group, Describe on Topic]),
+    api!(ConsumerGroupDescribe, Broker, consumer_groups::describe, [Describe on Group | Topic]),
     api!(ListConfigResources, Broker, list_config_resources::handle, [DescribeConfigs on Cluster]),
     api!(DescribeTopicPartitions, Broker, describe_topic_partitions::handle, [Describe on Topic]),
     api!(AddRaftVoter, AnyNode, raft_voters::add, [Alter on Cluster]),

@@ -8,7 +8,7 @@ use weir_controller::decide::ApiError;
 use weir_controller::image::ResourceConfigs;
 use weir_protocol::error_code::ErrorCode;
 
-use super::broker_keys::why::{CONSUMER, SHARE, STREAMS};
+use super::broker_keys::why::{SHARE, STREAMS};
 use super::definition::Kind::{self, Boolean, Int, OneOf};
 use super::definition::{Definition, Update};
 use super::settings::Settings;
@@ -28,11 +28,11 @@ const fn key(
 /// Every group key, by name.
 #[rustfmt::skip]
 pub static GROUP_KEYS: &[Definition] = &[
-    key("consumer.assignment.interval.ms", Int(0, MAX_INT), "1000", CONSUMER,
+    Definition::new("consumer.assignment.interval.ms", Int(0, MAX_INT), Some("1000"), Update::ClusterWide,
         "Minimum time between two assignments, in milliseconds."),
-    key("consumer.heartbeat.interval.ms", Int(1, MAX_INT), "5000", CONSUMER,
+    Definition::new("consumer.heartbeat.interval.ms", Int(1, MAX_INT), Some("5000"), Update::ClusterWide,
         "Interval between a member's heartbeats, in milliseconds."),
-    key("consumer.session.timeout.ms", Int(1, MAX_INT), "45000", CONSUMER,
+    Definition::new("consumer.session.timeout.ms", Int(1, MAX_INT), Some("45000"), Update::ClusterWide,
         "Time without a heartbeat after which a member is removed, in milliseconds."),
     key("share.assignment.interval.ms", Int(0, MAX_INT), "1000", SHARE,
         "Minimum time between two assignments, in milliseconds."),

@@ -12,7 +12,7 @@ pub(super) const RECORD_OVERHEAD_BYTES: usize = 40;
 /// answers once the records are replicated. If the log refuses the records, the answers become refusals, and
 /// [`CoordinatorShard::on_refused`] returns the shard to the state in the log.
 pub struct Effects<S: CoordinatorShard> {
-    /// Records to append and replay. Each makes sense without the others.
+    /// Records to append and replay. If they need several batches, the log may keep only the first ones.
     pub records: Vec<S::Record>,
     /// Answers to parked requests, including the operation's own.
     pub answers: Vec<S::Answer>,
@@ -41,7 +41,16 @@ impl<S: CoordinatorShard> Effects<S> {
     /// Whether the record fits into the log. If it does not, the operation must leave the shard as it was: state that
     /// is only in memory would be lost with the shard.
     pub(crate) fn fits(&self, record: &S::Record) -> bool {
-        let alone_bytes = record.size_bound_bytes().saturating_add(BatchHeader::LEN + RECORD_OVERHEAD_BYTES);
-        alone_bytes <= self.max_batch_bytes
+        self.fit([record])
+    }
+
+    /// Whether these records would lie in one batch, which every replica has whole or not at all.
+    pub(crate) fn fit_one_batch(&self, records: &[S::Record]) -> bool {
+        self.fit(self.records.iter().chain(records))
+    }
+
+    fn fit<'a>(&self, records: impl IntoIterator<Item = &'a S::Record>) -> bool {
+        let sizes = records.into_iter().map(|record| record.size_bound_bytes().saturating_add(RECORD_OVERHEAD_BYTES));
+        sizes.fold(BatchHeader::LEN, usize::saturating_add) <= self.max_batch_bytes
     }
 }

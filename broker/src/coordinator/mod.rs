@@ -8,7 +8,8 @@
 //!                                └───► answers ─► held until the records are replicated ─► client
 //! ```
 //!
-//! - `shard`: the traits of a pure core, its records and its answers; `effects`: what its operations return.
+//! - `shard`: the traits of a pure core, its records and its answers; `effects`: what its operations return;
+//!   `fields`: the types that records are made of.
 //! - `runtime`: the shell around the shards of one topic. It loads, appends, replays, answers, runs timers and unloads.
 //! - `log`: the partitions as the runtime needs them; `partition_log`: the broker's partitions in that role.
 //! - `internal_topic`: the definition of every internal topic; `registry`: the running coordinators by topic.
@@ -25,6 +26,7 @@
 //! `server::coordinators`. The rest of the broker asks the registry and names no internal topic.
 
 mod effects;
+pub(crate) mod fields;
 mod internal_topic;
 mod log;
 mod partition_log;

@@ -52,7 +52,7 @@ pub trait CoordinatorShard: Sized + Send + 'static {
     /// clock.
     fn next_deadline_ms(&self) -> Option<i64>;
 
-    /// Handles everything that is due.
+    /// Handles what is due. It may stop after records that the rest depends on: it is called again after their replay.
     fn on_timeout(&mut self, now: Now, effects: &mut Effects<Self>);
 
     /// Number of keys (groups, transactional ids) that the shard has state for; told once it is loaded.

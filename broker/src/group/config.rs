@@ -1,5 +1,7 @@
 //! The group coordinator's part of the broker's configuration, under Kafka's names and with Kafka's defaults.
 
+use super::consumer::assignor::Assignor;
+
 /// Limits and delays of the group coordinator; every field names its Kafka key.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct GroupConfig {
@@ -22,6 +24,81 @@ pub struct GroupConfig {
     pub offsets_retention_check_interval_ms: i64,
     /// `offsets.commit.timeout.ms`: time that an answer waits for its records to be replicated.
     pub offset_commit_timeout_ms: u64,
+    /// The keys for groups of the consumer protocol.
+    pub consumer: ConsumerConfig,
+}
+
+/// The settings of all groups of the consumer protocol.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ConsumerConfig {
+    /// Whether `group.coordinator.rebalance.protocols` names the protocol.
+    pub is_offered: bool,
+    /// `group.consumer.assignors`, the default first; never empty.
+    pub assignors: Vec<Assignor>,
+    /// `group.consumer.max.size`.
+    pub max_size: usize,
+    /// `group.consumer.migration.policy`.
+    pub migration: MigrationPolicy,
+    /// Time after which regular expressions are resolved again although no topic is new (an internal key in Kafka).
+    pub regex_refresh_interval_ms: i64,
+}
+
+/// The settings that each group of the consumer protocol may have for itself.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct ConsumerTiming {
+    /// `consumer.heartbeat.interval.ms`.
+    pub heartbeat_interval_ms: i32,
+    /// `consumer.session.timeout.ms`.
+    pub session_timeout_ms: i32,
+    /// `consumer.assignment.interval.ms`.
+    pub assignment_interval_ms: i32,
+}
+
+/// The directions in which a group with members may change its protocol.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum MigrationPolicy {
+    /// Neither, and no classic member may join a consumer group.
+    Disabled,
+    /// From classic to consumer.
+    Upgrade,
+    /// From consumer to classic.
+    Downgrade,
+    /// Both.
+    Bidirectional,
+}
+
+impl MigrationPolicy {
+    /// The policy with this name, in any case.
+    pub fn named(name: &str) -> Option<Self> {
+        let all = [Self::Disabled, Self::Upgrade, Self::Downgrade, Self::Bidirectional];
+        all.into_iter().find(|policy| format!("{policy:?}").eq_ignore_ascii_case(name.trim()))
+    }
+
+    pub(crate) fn allows_upgrade(self) -> bool {
+        matches!(self, Self::Upgrade | Self::Bidirectional)
+    }
+
+    pub(crate) fn allows_downgrade(self) -> bool {
+        matches!(self, Self::Downgrade | Self::Bidirectional)
+    }
+}
+
+impl Default for ConsumerConfig {
+    fn default() -> Self {
+        ConsumerConfig {
+            is_offered: true,
+            assignors: vec![Assignor::Uniform, Assignor::Range],
+            max_size: i32::MAX as usize,
+            migration: MigrationPolicy::Bidirectional,
+            regex_refresh_interval_ms: 600_000,
+        }
+    }
+}
+
+impl Default for ConsumerTiming {
+    fn default() -> Self {
+        ConsumerTiming { heartbeat_interval_ms: 5_000, session_timeout_ms: 45_000, assignment_interval_ms: 1_000 }
+    }
 }
 
 impl Default for GroupConfig {
@@ -36,6 +113,7 @@ impl Default for GroupConfig {
             offsets_retention_ms: 10_080 * 60_000,
             offsets_retention_check_interval_ms: 600_000,
             offset_commit_timeout_ms: 5_000,
+            consumer: ConsumerConfig::default(),
         }
     }
 }

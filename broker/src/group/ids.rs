@@ -92,12 +92,19 @@ string_id! {
     GroupId
 }
 string_id! {
-    /// A member's id, made by the coordinator.
+    /// A member's id, made by the coordinator or, in the consumer protocol, by the client.
     MemberId
 }
 string_id! {
     /// A static member's own name (`group.instance.id`, KIP-345).
     InstanceId
+}
+
+impl MemberId {
+    /// The id that the coordinator gives a member of a consumer group: a UUID as Kafka prints it.
+    pub(crate) fn generated(random: uuid::Uuid) -> Self {
+        MemberId(StrBytes::from_string(weir_storage::identity::format_uuid(&random)))
+    }
 }
 
 /// An owned copy of a wire string, detached from the frame it arrived in.

@@ -16,6 +16,8 @@ pub(crate) enum Timer {
     Join(GroupId),
     /// A generation has waited long enough for its members' SyncGroup.
     Sync(GroupId),
+    /// A member of a consumer group has had its rebalance timeout for a step of a rebalance.
+    Step(GroupId, MemberId),
     /// The next check for expired offsets and groups.
     OffsetExpiry,
 }
@@ -47,6 +49,13 @@ impl Timers {
             self.deadlines.insert(timer.clone(), Deadline { due_ms, place_ms: due_ms });
         }
         self.order.insert((due_ms, timer));
+    }
+
+    /// Sets a timer, unless it is set.
+    pub(crate) fn schedule_if_absent(&mut self, timer: Timer, due_ms: i64) {
+        if !self.deadlines.contains_key(&timer) {
+            self.schedule(timer, due_ms);
+        }
     }
 
     /// Removes a timer, if it was set.

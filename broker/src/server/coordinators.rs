@@ -1,19 +1,27 @@
 //! The coordinators of a broker: each is made from the settings, over the partitions of its internal topic.
 
+use std::fmt;
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
+use weir_controller::image::{ConfigResource, MetadataImage};
 use weir_controller::quorum::Controller;
+use weir_controller::record::ConfigResourceType;
+use weir_protocol::ids::BrokerId;
 
 use crate::clock::SystemClock;
 use crate::config::Settings;
+use crate::config::in_metadata::layers;
 use crate::coordinator::{CONSUMER_OFFSETS, Coordinators, InternalTopic, PartitionLog};
-use crate::group::{GroupConfig, GroupCoordinator};
+use crate::group::{
+    Assignor, ClusterView, ConsumerConfig, ConsumerTiming, GroupConfig, GroupCoordinator, MigrationPolicy,
+};
 use crate::partition::PartitionTable;
 
 /// Makes all coordinators. They have no shards until the metadata makes this broker lead their partitions. `runtime`
 /// runs their waits for replicas.
 pub(super) fn start(
+    id: BrokerId,
     settings: &Settings,
     controller: &Arc<Controller>,
     partitions: &Arc<PartitionTable>,
@@ -23,7 +31,8 @@ pub(super) fn start(
         Arc::new(PartitionLog::new(topic, controller.clone(), partitions.clone(), runtime.clone()))
     };
     let offsets = log(CONSUMER_OFFSETS);
-    let groups = GroupCoordinator::new(group_config(settings), offsets.clone(), SystemClock::start());
+    let cluster = Arc::new(Cluster { id, settings: settings.clone(), controller: controller.clone() });
+    let groups = GroupCoordinator::in_cluster(group_config(settings), cluster, offsets.clone(), SystemClock::start());
     let coordinators = Coordinators::new(vec![(groups.runtime().clone(), offsets)]);
     (Arc::new(groups), Arc::new(coordinators))
 }
@@ -39,7 +48,76 @@ fn group_config(settings: &Settings) -> GroupConfig {
         offsets_retention_ms: settings.number("offsets.retention.minutes") * 60_000,
         offsets_retention_check_interval_ms: settings.number("offsets.retention.check.interval.ms"),
         offset_commit_timeout_ms: settings.number("offsets.commit.timeout.ms") as u64,
+        consumer: consumer_config(settings),
         ..GroupConfig::default()
+    }
+}
+
+fn consumer_config(settings: &Settings) -> ConsumerConfig {
+    let list = |key| settings.text(key).split(',').map(str::trim).filter(|name| !name.is_empty());
+    let known = |name| {
+        let assignor = Assignor::named(name);
+        if assignor.is_none() {
+            tracing::warn!(
+                name,
+                "group.consumer.assignors names an assignor that is not uniform or range; it is left out"
+            );
+        }
+        assignor
+    };
+    let (assignors, default) =
+        (list("group.consumer.assignors").filter_map(known).collect::<Vec<_>>(), ConsumerConfig::default());
+    ConsumerConfig {
+        is_offered: list("group.coordinator.rebalance.protocols").any(|name| name.eq_ignore_ascii_case("consumer")),
+        assignors: if assignors.is_empty() { default.assignors.clone() } else { assignors },
+        max_size: settings.number("group.consumer.max.size") as usize,
+        migration: MigrationPolicy::named(settings.text("group.consumer.migration.policy"))
+            .unwrap_or(default.migration),
+        ..default
+    }
+}
+
+/// The metadata and the settings of this broker, for its groups.
+struct Cluster {
+    id: BrokerId,
+    settings: Settings,
+    controller: Arc<Controller>,
+}
+
+impl fmt::Debug for Cluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cluster").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+impl ClusterView for Cluster {
+    fn image(&self) -> Arc<MetadataImage> {
+        self.controller.image()
+    }
+
+    fn timing(&self, image: &MetadataImage, group_id: &str) -> ConsumerTiming {
+        consumer_timing(self.id, &self.settings, image, group_id)
+    }
+}
+
+/// A group's own value counts within the broker's bounds, which may have changed since the value was set.
+fn consumer_timing(id: BrokerId, settings: &Settings, image: &MetadataImage, group_id: &str) -> ConsumerTiming {
+    let own = image.configs(&ConfigResource::new(ConfigResourceType::Group, group_id));
+    let value = |name: &str| {
+        let bound = |bound| settings.number(&format!("group.consumer.{bound}.{name}")) as i32;
+        match own.and_then(|own| own.get(&*format!("consumer.{name}"))?.trim().parse::<i32>().ok()) {
+            Some(own) => own.max(bound("min")).min(bound("max")),
+            None => layers(id, settings, image)
+                .text(&format!("group.consumer.{name}"))
+                .trim()
+                .parse()
+                .unwrap_or(bound("min")),
+        }
+    };
+    ConsumerTiming {
+        heartbeat_interval_ms: value("heartbeat.interval.ms"),
+        session_timeout_ms: value("session.timeout.ms"),
+        assignment_interval_ms: value("assignment.interval.ms"),
     }
 }
 

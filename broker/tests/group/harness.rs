@@ -25,6 +25,8 @@ use weir_protocol::messages::{
     SyncGroupRequest, SyncGroupResponse, TopicName,
 };
 
+use crate::cluster::Cluster;
+
 pub(crate) const SESSION_MS: i64 = 10_000;
 pub(crate) const REBALANCE_MS: i64 = 60_000;
 pub(crate) const INITIAL_DELAY_MS: i64 = 3_000;
@@ -115,11 +117,16 @@ impl Join {
 pub(crate) struct Bench {
     pub(crate) shard: GroupCoordinatorShard,
     pub(crate) config: Arc<GroupConfig>,
+    pub(crate) cluster: Arc<Cluster>,
     pub(crate) now: Now,
     /// All records so far; a record's offset is its index.
     pub(crate) log: Vec<CoordinatorRecord>,
     /// The largest batch that the log accepts.
     pub(crate) max_batch_bytes: usize,
+    /// While set, the log refuses all records.
+    pub(crate) refuses: bool,
+    /// Whether the log has refused the records of the last operation.
+    pub(crate) has_refused: bool,
     next_ticket: u64,
     next_random: u128,
     answers: BTreeMap<Ticket, Answer>,
@@ -133,15 +140,19 @@ impl Bench {
 
     pub(crate) fn with(config: GroupConfig) -> Self {
         let config = Arc::new(config);
-        let mut shard = GroupCoordinatorShard::new(Arc::clone(&config));
+        let cluster = Arc::new(Cluster::default());
+        let mut shard = GroupCoordinatorShard::in_cluster(Arc::clone(&config), cluster.clone());
         let now = Now { monotonic_ms: 0, wall_ms: 1_700_000_000_000 };
         shard.on_loaded(now, &mut Effects::default());
         Bench {
             shard,
             config,
+            cluster,
             now,
             log: Vec::new(),
             max_batch_bytes: usize::MAX,
+            refuses: false,
+            has_refused: false,
             next_ticket: 0,
             next_random: 0,
             answers: BTreeMap::new(),
@@ -157,7 +168,13 @@ impl Bench {
         result
     }
 
-    fn perform(&mut self, effects: Effects) {
+    fn perform(&mut self, mut effects: Effects) {
+        self.has_refused = self.refuses && !effects.records.is_empty();
+        if self.has_refused {
+            let (code, records) = (ErrorCode::CoordinatorNotAvailable, std::mem::take(&mut effects.records));
+            effects.answers = effects.answers.into_iter().map(|answer| answer.refused(code)).collect();
+            self.shard.on_refused(self.now, code, records, &mut effects);
+        }
         for record in effects.records {
             let key = record.encode_key();
             let read = CoordinatorRecord::decode(key, record.encode_value()).expect("what is written can be read");
@@ -186,7 +203,7 @@ impl Bench {
 
     /// The durable state after a replay of the whole log.
     pub(crate) fn replayed(&self) -> GroupCoordinatorShard {
-        let mut shard = GroupCoordinatorShard::new(Arc::clone(&self.config));
+        let mut shard = GroupCoordinatorShard::in_cluster(Arc::clone(&self.config), self.cluster.clone());
         for (offset, record) in self.log.iter().enumerate() {
             shard.replay(Offset(offset as i64), None, record.clone());
         }

@@ -1,8 +1,10 @@
 //! The group coordinator: one module per transition of the pure core, with virtual time; then the shell, and a model
 //! against which random operations are checked.
 
+mod cluster;
 mod commit_offsets;
 mod compacted;
+mod consumer;
 mod cut_off;
 mod delete;
 mod describe_and_list;

@@ -261,11 +261,10 @@ impl Model {
         assert_eq!(self.bench.replayed().durable(), self.bench.durable());
         for group in GROUPS {
             let members = self.members(group);
-            let stored = self.bench.durable().group(group).map(|stored| match stored {
-                Group::Classic(value) => {
+            let stored =
+                self.bench.durable().group(group).and_then(Group::as_classic).map(|value| {
                     value.members.iter().map(|member| member.member_id.to_string()).collect::<BTreeSet<_>>()
-                }
-            });
+                });
             match self.bench.state(group).as_str() {
                 "Dead" => assert_eq!((stored, members.len()), (None, 0)),
                 "Empty" => assert_eq!((stored, members.len()), (Some(BTreeSet::new()), 0)),

@@ -45,6 +45,11 @@ struct Described {
     protocol: Option<String>,
     /// Null while the members have not agreed on one.
     assignor: Option<String>,
+    /// The epoch of a consumer group, and the epoch of its assignment; null for a classic group.
+    epoch: Option<i32>,
+    assignment_epoch: Option<i32>,
+    /// The change that began the last rebalance; null if the broker does not know it.
+    last_rebalance: Option<String>,
     /// Id and address of the broker that coordinates it.
     coordinator: i32,
     coordinator_address: Option<String>,
@@ -62,6 +67,11 @@ struct Member {
     host: String,
     /// Number of partitions that it reads.
     partitions: usize,
+    /// In a consumer group: its epoch, the number of partitions that it is to get, and the protocol that it speaks.
+    epoch: Option<i32>,
+    target_partitions: Option<usize>,
+    #[serde(rename = "type")]
+    member_type: Option<&'static str>,
 }
 
 #[derive(Debug, Serialize)]
@@ -208,6 +218,9 @@ impl Described {
             client_id: it.client_id,
             host: it.host,
             partitions: it.partitions.len(),
+            epoch: it.progress.as_ref().map(|progress| progress.epoch),
+            target_partitions: it.progress.as_ref().map(|progress| progress.target.len()),
+            member_type: it.progress.and_then(|it| it.is_classic).map(|it| if it { "classic" } else { "consumer" }),
         };
         let told = |value: String| Some(value).filter(|value| !value.is_empty());
         Self {
@@ -216,6 +229,9 @@ impl Described {
             group_type: group.group_type,
             protocol: told(group.protocol_type),
             assignor: told(group.assignor),
+            epoch: group.epoch,
+            assignment_epoch: group.assignment_epoch,
+            last_rebalance: group.rebalance_cause,
             coordinator: group.coordinator.get(),
             coordinator_address,
             members: group.members.into_iter().map(member).collect(),
@@ -235,8 +251,17 @@ impl Described {
             false => self.members_table(),
         };
         let Self { name, state, group_type, coordinator, .. } = self;
-        let head = format!("group {name}\n{state}, type {group_type}{assignor}, coordinator {coordinator}{at}");
-        format!("{head}\n\n{partitions}\n\n{members}")
+        let epochs = match self.epoch.zip(self.assignment_epoch) {
+            Some((epoch, assigned)) if assigned != epoch => format!(", epoch {epoch} (assigned for {assigned})"),
+            Some((epoch, _)) => format!(", epoch {epoch}"),
+            None => String::new(),
+        };
+        let head = format!("group {name}\n{state}, type {group_type}{assignor}{epochs}, coordinator {coordinator}{at}");
+        let cause = self
+            .last_rebalance
+            .as_deref()
+            .map_or_else(String::new, |it| format!("\nlast rebalance: {}", it.escape_debug()));
+        format!("{head}{cause}\n\n{partitions}\n\n{members}")
     }
 
     fn partitions_table(&self) -> String {
@@ -264,6 +289,16 @@ impl Described {
             let instance = output::or_dash(it.instance_id.as_ref());
             [it.id.clone(), instance, it.client_id.clone(), it.host.clone(), it.partitions.to_string()]
         };
+        if self.epoch.is_none() {
+            return output::table(columns, self.members.iter().map(row));
+        }
+        let [member, instance, client, host, partitions] = columns;
+        let columns = [member, instance, client, host, partitions, numbers("TARGET"), numbers("EPOCH"), words("TYPE")];
+        let row = |it: &Member| {
+            let [member, instance, client, host, partitions] = row(it);
+            let (target, epoch) = (output::or_dash(it.target_partitions), output::or_dash(it.epoch));
+            [member, instance, client, host, partitions, target, epoch, output::or_dash(it.member_type)]
+        };
         output::table(columns, self.members.iter().map(row))
     }
 }
@@ -283,6 +318,7 @@ mod tests {
             client_id: "app".to_owned(),
             host: "10.0.0.1".to_owned(),
             partitions: vec![partition(0), partition(3)],
+            progress: None,
         };
         let group = GroupDescription {
             group_type: "classic",
@@ -291,6 +327,9 @@ mod tests {
             assignor: "range".to_owned(),
             coordinator: BrokerId(1),
             members: vec![member],
+            epoch: None,
+            assignment_epoch: None,
+            rebalance_cause: None,
         };
         let committed = CommittedOffsets::from([(partition(0), 4), (partition(1), 9), (partition(2), 5)]);
         let logs = Logs {

@@ -115,6 +115,7 @@ mod tests {
             client_id: format!("app-{index}"),
             host: "10.0.0.1".to_owned(),
             partitions: Vec::new(),
+            progress: None,
         };
         let error = |count| {
             let members = named(&(0..count).map(member).collect::<Vec<_>>());

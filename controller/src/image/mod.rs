@@ -39,6 +39,9 @@ pub const WEIR_METADATA_VERSION_FEATURE: &str = "weir.metadata.version";
 /// The name of the feature that keeps eligible leader replicas (KIP-966).
 pub const ELIGIBLE_LEADER_REPLICAS_FEATURE: &str = "eligible.leader.replicas.version";
 
+/// The feature whose level 1 allows groups of the consumer protocol (KIP-848), and their records.
+pub const GROUP_VERSION_FEATURE: &str = "group.version";
+
 /// Position up to which the metadata log has been applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AppliedPosition {
@@ -57,6 +60,8 @@ pub struct MetadataImage {
     brokers: OrdMap<BrokerId, Arc<BrokerRegistration>>,
     topics: HashMap<TopicId, Arc<Topic>>,
     topic_ids: OrdMap<Arc<str>, TopicId>,
+    /// The exclusive or of all topic ids.
+    topics_fingerprint: u128,
     /// Topic names that contain `.` or `_`, sorted, by their name with every `.` replaced by `_`. Metrics cannot tell
     /// the names of one entry apart.
     colliding_names: OrdMap<Arc<str>, Arc<[Arc<str>]>>,
@@ -150,6 +155,11 @@ impl MetadataImage {
     /// How many topics there are.
     pub fn topic_count(&self) -> usize {
         self.topic_ids.len()
+    }
+
+    /// A value that changes when a topic is created or deleted, and with no other change.
+    pub fn topics_fingerprint(&self) -> u128 {
+        self.topics_fingerprint
     }
 
     /// A topic whose name metrics cannot tell from `name`: both are equal once every `.` is replaced by `_`.

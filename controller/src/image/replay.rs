@@ -174,6 +174,7 @@ impl MetadataImage {
             return Err(ReplayError::DuplicateTopicId { name, topic_id, existing: existing.name.clone() });
         }
         self.topic_ids.insert(record.name.clone(), topic_id);
+        self.topics_fingerprint ^= topic_id.as_u128();
         self.topics.insert(topic_id, Arc::new(Topic::new(topic_id, record.name.clone())));
         if has_collision_chars(&record.name) {
             let names =
@@ -231,6 +232,7 @@ impl MetadataImage {
         let unknown = ReplayError::UnknownTopic { record: "RemoveTopicRecord", topic_id };
         let topic = self.topics.remove(&topic_id).ok_or(unknown)?;
         self.topic_ids.remove(&topic.name);
+        self.topics_fingerprint ^= topic_id.as_u128();
         self.configs.topics.remove(&topic.name);
         if has_collision_chars(&topic.name) {
             let unified = unify_collision_chars(&topic.name);

@@ -14,6 +14,8 @@ use crate::messages::{
     ApiKey, ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest,
     StrBytes,
 };
+use crate::private_api::REBALANCE_CAUSE_TAG;
+use bytes::Bytes;
 use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 
@@ -46,6 +48,12 @@ pub struct GroupDescription {
     pub coordinator: BrokerId,
     /// Its members.
     pub members: Vec<GroupMember>,
+    /// The epoch of a consumer group, which grows with each change that needs an assignment.
+    pub epoch: Option<i32>,
+    /// The epoch for which a consumer group's assignment was computed.
+    pub assignment_epoch: Option<i32>,
+    /// The change that began its last rebalance, in words; only Weir tells it.
+    pub rebalance_cause: Option<String>,
 }
 
 /// A member of a group.
@@ -61,6 +69,19 @@ pub struct GroupMember {
     pub host: String,
     /// The partitions that it reads.
     pub partitions: Vec<TopicPartition>,
+    /// Its progress in a consumer group; `None` in a classic group.
+    pub progress: Option<MemberProgress>,
+}
+
+/// The progress of a consumer group's member towards the group's assignment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberProgress {
+    /// The epoch of the assignment that it follows.
+    pub epoch: i32,
+    /// The partitions that it is to get.
+    pub target: Vec<TopicPartition>,
+    /// Whether it speaks the classic protocol; `None` if the broker does not report it, as before Kafka 4.0.
+    pub is_classic: Option<bool>,
 }
 
 /// A group's name in the codec's type.
@@ -117,7 +138,11 @@ impl Admin {
         let ask = |broker, groups| self.describe_consumer_groups(broker, groups);
         for (name, answer) in self.client().ask_coordinators(consumer, &left, ask).await {
             // A broker without the new protocol has no group of it.
-            if !matches!(answer, Err(ClientError::UnsupportedVersion { .. })) {
+            let is_off = |error: &ClientError| {
+                matches!(error, ClientError::UnsupportedVersion { .. })
+                    || error.code() == Some(ErrorCode::UnsupportedVersion)
+            };
+            if !answer.as_ref().is_err_and(is_off) {
                 described.insert(name, answer);
             }
         }
@@ -130,7 +155,7 @@ impl Admin {
         groups: Vec<String>,
     ) -> Result<GroupResults<GroupDescription>, ClientError> {
         let groups = groups.iter().map(|group| group_id(group)).collect();
-        let request = DescribeGroupsRequest::default().with_groups(groups);
+        let request = DescribeGroupsRequest::default().with_groups(groups).with_unknown_tagged_fields(ask_for_cause());
         let response = self.client().ask_broker(coordinator, &request).await?;
         let describe = |group: DescribedGroup| {
             let name = group.group_id.to_string();
@@ -148,7 +173,8 @@ impl Admin {
         groups: Vec<String>,
     ) -> Result<GroupResults<GroupDescription>, ClientError> {
         let groups = groups.iter().map(|group| group_id(group)).collect();
-        let request = ConsumerGroupDescribeRequest::default().with_group_ids(groups);
+        let request =
+            ConsumerGroupDescribeRequest::default().with_group_ids(groups).with_unknown_tagged_fields(ask_for_cause());
         let response = self.client().ask_broker(coordinator, &request).await?;
         let describe = |group: DescribedConsumerGroup| {
             let (name, message) = (group.group_id.to_string(), group.error_message.as_ref());
@@ -185,6 +211,15 @@ impl Admin {
     }
 }
 
+/// The tagged fields of a request for descriptions. Versions without tagged fields leave them out.
+fn ask_for_cause() -> BTreeMap<i32, Bytes> {
+    BTreeMap::from([(REBALANCE_CAUSE_TAG, Bytes::new())])
+}
+
+fn cause(fields: &BTreeMap<i32, Bytes>) -> Option<String> {
+    fields.get(&REBALANCE_CAUSE_TAG).map(|cause| String::from_utf8_lossy(cause).into_owned())
+}
+
 fn classic_group(coordinator: BrokerId, group: DescribedGroup) -> GroupDescription {
     let member = |member: DescribedGroupMember| GroupMember {
         id: member.member_id.to_string(),
@@ -192,12 +227,16 @@ fn classic_group(coordinator: BrokerId, group: DescribedGroup) -> GroupDescripti
         client_id: member.client_id.to_string(),
         host: host(&member.client_host),
         partitions: assigned_partitions(member.member_assignment),
+        progress: None,
     };
     GroupDescription {
         group_type: "classic",
         protocol_type: group.protocol_type.to_string(),
         state: group.group_state.to_string(),
         assignor: group.protocol_data.to_string(),
+        epoch: None,
+        assignment_epoch: None,
+        rebalance_cause: cause(&group.unknown_tagged_fields),
         coordinator,
         members: group.members.into_iter().map(member).collect(),
     }
@@ -214,12 +253,20 @@ fn consumer_group(coordinator: BrokerId, group: DescribedConsumerGroup) -> Group
         client_id: member.client_id.to_string(),
         host: host(&member.client_host),
         partitions: partitions(&member.assignment),
+        progress: Some(MemberProgress {
+            epoch: member.member_epoch,
+            target: partitions(&member.target_assignment),
+            is_classic: (member.member_type >= 0).then_some(member.member_type == 0),
+        }),
     };
     GroupDescription {
         group_type: "consumer",
         protocol_type: "consumer".to_owned(),
         state: group.group_state.to_string(),
         assignor: group.assignor_name.to_string(),
+        epoch: Some(group.group_epoch),
+        assignment_epoch: Some(group.assignment_epoch),
+        rebalance_cause: cause(&group.unknown_tagged_fields),
         coordinator,
         members: group.members.into_iter().map(member).collect(),
     }

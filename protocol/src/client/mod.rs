@@ -60,7 +60,7 @@ pub use eligible_leaders::EligibleLeaders;
 pub use error::ClientError;
 pub use group_member::{GroupEvent, Membership};
 pub use group_offsets::CommittedOffsets;
-pub use groups::{GroupDescription, GroupListing, GroupMember};
+pub use groups::{GroupDescription, GroupListing, GroupMember, MemberProgress};
 pub use log_dirs::{CleaningAnswer, LogDir, ReplicaLog};
 pub use metadata::{BrokerMetadata, Metadata, PartitionMetadata, TopicMetadata};
 pub use offsets::{Isolation, ListedOffset, OffsetSpec};

@@ -37,6 +37,8 @@ pub struct Group {
     pub bootstrap: String,
     /// `group.id`.
     pub id: String,
+    /// Whether the member speaks the consumer protocol (KIP-848) instead of the classic one.
+    pub is_of_consumer_protocol: bool,
     /// The topic.
     pub topic: String,
     /// Its partitions.
@@ -133,7 +135,10 @@ impl Group {
         config.set("socket.timeout.ms", PATIENCE.as_millis().to_string());
         config.set("fetch.wait.max.ms", "50").set("fetch.error.backoff.ms", "10");
         config.set("retry.backoff.ms", REPEATS_AFTER.as_millis().to_string());
-        config.set("session.timeout.ms", "10000").set("heartbeat.interval.ms", "500");
+        match self.is_of_consumer_protocol {
+            true => config.set("group.protocol", "consumer"),
+            false => config.set("session.timeout.ms", "10000").set("heartbeat.interval.ms", "500"),
+        };
         config
     }
 

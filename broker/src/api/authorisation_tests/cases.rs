@@ -186,7 +186,21 @@ fn groups(id: Uuid) -> Vec<Case> {
     let offsets = OffsetDeleteRequestTopic::default().with_name(topic());
     let offsets = offsets.with_partitions(vec![OffsetDeleteRequestPartition::default()]);
     let offset_delete = || OffsetDeleteRequest::default().with_group_id(group()).with_topics(vec![offsets.clone()]);
+    let modern = || GroupId(StrBytes::from_static_str("modern"));
+    let describe = || ConsumerGroupDescribeRequest::default().with_group_ids(vec![modern()]);
+    let join = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(modern())
+        .with_member_id(StrBytes::from_static_str("m"))
+        .with_rebalance_timeout_ms(60_000)
+        .with_subscribed_topic_names(Some(vec![topic()]))
+        .with_topic_partitions(Some(Vec::new()));
     vec![
+        case(0..=1, join.clone(), &[(Read, Group)], GROUP_DENIED),
+        case(0..=1, join.clone(), &[(Describe, Topic)], TOPIC_DENIED),
+        // The member gets the topic, which the description of its group would reveal.
+        case(0..=1, join, &[], Shows("partitions: [0")),
+        case(0..=1, describe(), &[(Describe, Group)], GROUP_DENIED),
+        case(0..=1, describe(), &[(Describe, Topic)], TOPIC_DENIED),
         case(2..=9, commit_by_name(), &[(Read, Group)], GROUP_DENIED),
         case(2..=9, commit_by_name(), &[(Read, Topic)], TOPIC_DENIED),
         case(10..=10, commit_by_id, &[(Read, Topic)], TOPIC_DENIED),

@@ -2,7 +2,6 @@
 
 pub(in crate::config) const ACLS: &str = "ACLs are not built";
 pub(in crate::config) const CLEANER: &str = "the cleaner sizes its buffers and tables itself";
-pub(in crate::config) const CONSUMER: &str = "the consumer protocol of KIP-848 is not built";
 pub(in crate::config) const COORDINATOR: &str = "the coordinator appends each operation at once, on the calling thread";
 pub(in crate::config) const DEADLINES: &str = "each kind of request between nodes has a fixed timeout";
 pub(in crate::config) const JVM: &str = "Java classes cannot be loaded";

@@ -48,6 +48,9 @@ use slot::{Outcome, Slot};
 /// Value for no deadline in any shard.
 const NO_DEADLINE: i64 = i64::MAX;
 
+/// Most calls of [`CoordinatorShard::on_timeout`] while a shard stays locked. The timer task makes the others.
+const MAX_TIMEOUT_ROUNDS: usize = 64;
+
 /// Runs the shard of every partition of one internal topic that this broker leads.
 pub struct CoordinatorRuntime<S: CoordinatorShard> {
     /// Returns an empty shard, which a load fills.
@@ -199,7 +202,10 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         let asked = shard.perform(&*self.log, partition, now, effects, &mut outcome);
         let mut due = Ok(());
         // Runs separately, so that no request is refused for another's failed write.
-        if shard.core.next_deadline_ms().is_some_and(|due_ms| due_ms <= now.monotonic_ms) {
+        for _ in 0..MAX_TIMEOUT_ROUNDS {
+            if due.is_err() || shard.core.next_deadline_ms().is_none_or(|due_ms| due_ms > now.monotonic_ms) {
+                break;
+            }
             let mut effects = Effects::for_log(max_batch_bytes);
             shard.core.on_timeout(now, &mut effects);
             due = shard.perform(&*self.log, partition, now, effects, &mut outcome);

@@ -6,15 +6,14 @@ use weir_protocol::messages::StrBytes;
 use crate::coordinator::Ticket;
 use crate::group::ids::{InstanceId, MemberId};
 use crate::group::record::MemberMetadata;
-use crate::group::shard::JoinContext;
 
 /// An assignment protocol that a member speaks, with its metadata for the leader.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Protocol {
+pub struct Protocol {
     /// `range`, `cooperative-sticky`, ...
-    pub(crate) name: StrBytes,
+    pub name: StrBytes,
     /// Opaque to the broker, except for the subscribed topics of consumers.
-    pub(crate) metadata: Bytes,
+    pub metadata: Bytes,
 }
 
 /// Time that a rebalance waits for a member, and time that the member may be silent.
@@ -49,15 +48,15 @@ impl Member {
     pub(crate) fn joining(
         id: MemberId,
         instance_id: Option<InstanceId>,
-        context: &JoinContext<'_>,
+        (client_id, client_host): (&str, &str),
         timeouts: MemberTimeouts,
         protocols: Vec<Protocol>,
     ) -> Self {
         Member {
             id,
             instance_id,
-            client_id: StrBytes::from_string(context.client_id.to_owned()),
-            client_host: StrBytes::from_string(context.client_host.to_owned()),
+            client_id: StrBytes::from_string(client_id.to_owned()),
+            client_host: StrBytes::from_string(client_host.to_owned()),
             timeouts,
             protocols,
             assignment: Bytes::new(),

@@ -17,12 +17,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use weir_protocol::messages::StrBytes;
 
-pub(crate) use member::{Member, MemberTimeouts, Protocol};
+pub use member::Protocol;
+pub(crate) use member::{Member, MemberTimeouts};
 pub(crate) use membership::MembershipError;
 use protocols::SupportedProtocols;
 pub use state::ClassicState;
 
 use super::ids::{GroupId, InstanceId, MemberId};
+use super::rebalance_cause::RebalanceCause;
 use super::record::{CoordinatorRecord, GroupMetadataValue, subscribed_topics};
 
 /// The protocol type of consumers, whose subscriptions the broker can read.
@@ -59,6 +61,8 @@ pub(crate) struct ClassicGroup {
     /// A member joined since the initial delay was last set: it may be extended.
     pub(crate) new_member_added: bool,
     pub(crate) initial_delay: Option<InitialDelay>,
+    /// The change that began the last rebalance since this broker runs the group.
+    pub(crate) rebalance_cause: Option<RebalanceCause>,
 }
 
 impl ClassicGroup {
@@ -83,6 +87,7 @@ impl ClassicGroup {
             subscribed_topics: None,
             new_member_added: false,
             initial_delay: None,
+            rebalance_cause: None,
         };
         let protocol = durable.protocol.clone().unwrap_or_default();
         for metadata in &durable.members {
@@ -90,6 +95,19 @@ impl ClassicGroup {
         }
         group.subscribed_topics = group.compute_subscribed_topics();
         group
+    }
+
+    /// A stable group of consumers that have no assignments yet; `None` if they share no protocol.
+    pub(crate) fn of_consumers(id: GroupId, generation: i32, members: Vec<Member>, wall_ms: i64) -> Option<Self> {
+        let protocol_type = Some(StrBytes::from_static_str(CONSUMER_PROTOCOL_TYPE));
+        let empty = GroupMetadataValue { protocol_type, generation, ..GroupMetadataValue::default() };
+        let mut group = ClassicGroup::from_durable(id, &empty);
+        members.into_iter().for_each(|member| group.insert(member));
+        (group.state, group.previous_state) = (ClassicState::Stable, ClassicState::Stable);
+        group.state_timestamp_ms = Some(wall_ms);
+        group.protocol = Some(group.select_protocol()?);
+        group.subscribed_topics = group.compute_subscribed_topics();
+        Some(group)
     }
 
     /// The group's durable form, and its record.

@@ -1,12 +1,13 @@
 //! The group coordinator's side towards clients: from wire requests to operations on the group's shard, and back. It
 //! decides nothing about groups.
 //!
-//! OffsetFetch and every operation that emits records are answered once everything that their shard had appended is
-//! replicated. Heartbeat, DescribeGroups and ListGroups answer with the current state and wait for nothing. JoinGroup
+//! OffsetFetch, ConsumerGroupHeartbeat and every operation that emits records are answered once everything that their shard
+//! had appended is replicated. Heartbeat, ListGroups and descriptions answer with the current state and wait for nothing. JoinGroup
 //! and SyncGroup are answered when the group has their answer.
 
 mod admin;
 mod committed;
+mod consumer;
 mod membership;
 mod offset_fetch;
 mod offsets;
@@ -17,6 +18,9 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+pub(crate) use consumer::{heartbeat_error, undescribed_consumer_group};
+
+use super::cluster_view::{ClusterView, NoCluster};
 use super::config::GroupConfig;
 use super::shard::GroupCoordinatorShard;
 use crate::clock::Clock;
@@ -45,12 +49,22 @@ pub struct GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// A coordinator without groups; its runtime loads them.
+    /// [`GroupCoordinator::in_cluster`] for a cluster without topics.
     pub fn new(config: GroupConfig, log: Arc<dyn CoordinatorLog>, clock: impl Clock) -> Self {
+        Self::in_cluster(config, Arc::new(NoCluster), log, clock)
+    }
+
+    /// A coordinator without groups; its runtime loads them.
+    pub fn in_cluster(
+        config: GroupConfig,
+        cluster: Arc<dyn ClusterView>,
+        log: Arc<dyn CoordinatorLog>,
+        clock: impl Clock,
+    ) -> Self {
         let config = Arc::new(config);
         let new_shard = {
             let config = Arc::clone(&config);
-            move || GroupCoordinatorShard::new(Arc::clone(&config))
+            move || GroupCoordinatorShard::in_cluster(Arc::clone(&config), Arc::clone(&cluster))
         };
         let replication_timeout = Duration::from_millis(config.offset_commit_timeout_ms);
         let runtime = CoordinatorRuntime::new(new_shard, log, clock, replication_timeout);

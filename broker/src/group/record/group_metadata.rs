@@ -11,7 +11,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_protocol::messages::StrBytes;
 
-use super::primitives::{self, Reader, RecordError};
+use crate::coordinator::fields::{self, Reader, RecordError};
 use crate::group::ids::{GroupId, InstanceId, MemberId};
 
 /// A classic group as stored in the log.
@@ -65,7 +65,7 @@ pub(super) fn key_size_bytes(group: &GroupId) -> usize {
 pub(super) fn encode_key(group: &GroupId) -> Bytes {
     let mut out = BytesMut::with_capacity(key_size_bytes(group));
     out.put_i16(KEY_TYPE);
-    primitives::put_string(&mut out, group);
+    fields::put_string(&mut out, group);
     out.freeze()
 }
 
@@ -95,10 +95,10 @@ impl GroupMetadataValue {
     pub(super) fn encode(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(self.size_bound_bytes());
         out.put_i16(WRITTEN_VERSION);
-        primitives::put_string(&mut out, self.protocol_type.as_deref().unwrap_or(""));
+        fields::put_string(&mut out, self.protocol_type.as_deref().unwrap_or(""));
         out.put_i32(self.generation);
-        primitives::put_nullable_string(&mut out, self.protocol.as_deref());
-        primitives::put_nullable_string(&mut out, self.leader.as_deref());
+        fields::put_nullable_string(&mut out, self.protocol.as_deref());
+        fields::put_nullable_string(&mut out, self.leader.as_deref());
         out.put_i64(self.current_state_timestamp_ms.unwrap_or(-1));
         out.put_i32(self.members.len() as i32);
         for member in &self.members {
@@ -109,23 +109,14 @@ impl GroupMetadataValue {
 
     pub(super) fn decode(bytes: Bytes) -> Result<Self, RecordError> {
         let mut reader = Reader::new(bytes);
-        let version = reader.i16()?;
-        if !(0..=LATEST_VERSION).contains(&version) {
-            return Err(RecordError::Version { record: "GroupMetadataValue", version });
-        }
-        reader.set_flexible(version >= 4);
+        let version = reader.version("GroupMetadataValue", LATEST_VERSION, 4)?;
         let protocol_type = Some(reader.string("GroupMetadataValue.protocolType")?).filter(|name| !name.is_empty());
         let generation = reader.i32()?;
         let protocol = reader.nullable_string("GroupMetadataValue.protocol")?;
         let leader = reader.nullable_string("GroupMetadataValue.leader")?.map(|id| MemberId::from(id.as_str()));
         let current_state_timestamp_ms = if version >= 2 { Some(reader.i64()?).filter(|at| *at != -1) } else { None };
-        let count = reader.array_length("GroupMetadataValue.members")?;
-        // Grows as members are read: a large count alone allocates nothing.
-        let mut members = Vec::new();
-        for _ in 0..count {
-            members.push(MemberMetadata::decode(&mut reader, version)?);
-        }
-        reader.tagged_fields(|_, _| Ok(()))?;
+        let members = reader.array("GroupMetadataValue.members", |reader| MemberMetadata::decode(reader, version))?;
+        reader.skip_tags()?;
         Ok(GroupMetadataValue { protocol_type, generation, protocol, leader, current_state_timestamp_ms, members })
     }
 }
@@ -138,14 +129,14 @@ impl MemberMetadata {
     }
 
     fn encode(&self, out: &mut BytesMut) {
-        primitives::put_string(out, &self.member_id);
-        primitives::put_nullable_string(out, self.instance_id.as_deref());
-        primitives::put_string(out, &self.client_id);
-        primitives::put_string(out, &self.client_host);
+        fields::put_string(out, &self.member_id);
+        fields::put_nullable_string(out, self.instance_id.as_deref());
+        fields::put_string(out, &self.client_id);
+        fields::put_string(out, &self.client_host);
         out.put_i32(self.rebalance_timeout_ms);
         out.put_i32(self.session_timeout_ms);
-        primitives::put_bytes(out, &self.subscription);
-        primitives::put_bytes(out, &self.assignment);
+        fields::put_bytes(out, &self.subscription);
+        fields::put_bytes(out, &self.assignment);
     }
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, RecordError> {
@@ -170,7 +161,7 @@ impl MemberMetadata {
             subscription: reader.bytes("MemberMetadata.subscription")?,
             assignment: reader.bytes("MemberMetadata.assignment")?,
         };
-        reader.tagged_fields(|_, _| Ok(()))?;
+        reader.skip_tags()?;
         Ok(member)
     }
 }

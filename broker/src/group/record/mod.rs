@@ -1,25 +1,29 @@
 //! The records of `__consumer_offsets`, byte for byte as Kafka writes them.
 //!
 //! A key starts with its type, a value with its version; an absent value is a tombstone. Types that this broker does
-//! not implement yet (groups of the newer protocols, types 3 and up) are read as [`CoordinatorRecord::Unknown`]: replay
+//! not implement (share groups and streams groups) are read as [`CoordinatorRecord::Unknown`]: replay
 //! skips them, and the log keeps them. A *known* type that cannot be read is an error: a load sets the record aside and
 //! logs it.
 
+mod consumer;
+mod embedded;
 mod group_metadata;
 mod offset_commit;
-mod primitives;
-mod subscription;
 
 use bytes::Bytes;
 
+pub use consumer::{
+    ClassicMembership, ConsumerRecord, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription,
+    Partitions, ResolvedPattern, TargetEpoch, TopicIdPartition,
+};
+pub(crate) use embedded::{EmbeddedAssignment, EmbeddedSubscription, NamedPartitions, subscribed_topics};
 pub use group_metadata::{GroupMetadataValue, MemberMetadata};
 pub use offset_commit::{OffsetCommitKey, OffsetCommitValue};
-pub use primitives::RecordError;
-pub(crate) use subscription::subscribed_topics;
 
 use super::ids::GroupId;
 use crate::coordinator::LogRecord;
-use primitives::Reader;
+use crate::coordinator::fields::Reader;
+pub use crate::coordinator::fields::RecordError;
 
 /// One record of `__consumer_offsets`.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -38,6 +42,13 @@ pub enum CoordinatorRecord {
         /// The generation; absent in a tombstone.
         value: Option<GroupMetadataValue>,
     },
+    /// A part of a consumer group (KIP-848) was stored or removed.
+    Consumer {
+        /// The group.
+        group: GroupId,
+        /// The part.
+        record: Box<ConsumerRecord>,
+    },
     /// A type that this broker does not know; it never writes one.
     Unknown {
         /// The key's type.
@@ -52,6 +63,7 @@ impl LogRecord for CoordinatorRecord {
         match self {
             CoordinatorRecord::OffsetCommit { key, .. } => Some(key.encode()),
             CoordinatorRecord::GroupMetadata { group, .. } => Some(group_metadata::encode_key(group)),
+            CoordinatorRecord::Consumer { group, record } => Some(record.encode_key(group)),
             CoordinatorRecord::Unknown { .. } => None,
         }
     }
@@ -60,6 +72,7 @@ impl LogRecord for CoordinatorRecord {
         match self {
             CoordinatorRecord::OffsetCommit { value, .. } => value.as_ref().map(OffsetCommitValue::encode),
             CoordinatorRecord::GroupMetadata { value, .. } => value.as_ref().map(GroupMetadataValue::encode),
+            CoordinatorRecord::Consumer { record, .. } => record.encode_value(),
             CoordinatorRecord::Unknown { .. } => None,
         }
     }
@@ -71,6 +84,9 @@ impl LogRecord for CoordinatorRecord {
             }
             CoordinatorRecord::GroupMetadata { group, value } => {
                 group_metadata::key_size_bytes(group) + value.as_ref().map_or(0, GroupMetadataValue::size_bound_bytes)
+            }
+            CoordinatorRecord::Consumer { group, record } => {
+                record.encode_key(group).len() + record.encode_value().map_or(0, |value| value.len())
             }
             CoordinatorRecord::Unknown { .. } => 0,
         }
@@ -87,14 +103,17 @@ impl LogRecord for CoordinatorRecord {
                 group: group_metadata::decode_key(&mut reader)?,
                 value: value.map(GroupMetadataValue::decode).transpose()?,
             }),
-            key_type => Ok(CoordinatorRecord::Unknown { key_type }),
+            key_type => Ok(match ConsumerRecord::decode(key_type, &mut reader, value)? {
+                Some((group, record)) => CoordinatorRecord::Consumer { group, record: Box::new(record) },
+                None => CoordinatorRecord::Unknown { key_type },
+            }),
         }
     }
 
     fn unknown_type(&self) -> Option<i16> {
         match self {
             CoordinatorRecord::Unknown { key_type } => Some(*key_type),
-            CoordinatorRecord::OffsetCommit { .. } | CoordinatorRecord::GroupMetadata { .. } => None,
+            _ => None,
         }
     }
 }

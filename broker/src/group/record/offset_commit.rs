@@ -16,7 +16,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
 use weir_protocol::messages::StrBytes;
 
-use super::primitives::{self, Reader, RecordError};
+use crate::coordinator::fields::{self, Reader, RecordError};
 use crate::group::ids::GroupId;
 
 /// The key of a committed offset: group, topic and partition.
@@ -63,8 +63,8 @@ impl OffsetCommitKey {
     pub(super) fn encode(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(self.size_bytes());
         out.put_i16(Self::TYPE);
-        primitives::put_string(&mut out, &self.group);
-        primitives::put_string(&mut out, &self.topic);
+        fields::put_string(&mut out, &self.group);
+        fields::put_string(&mut out, &self.topic);
         out.put_i32(self.partition);
         out.freeze()
     }
@@ -90,7 +90,7 @@ impl OffsetCommitValue {
             Some(expire_timestamp_ms) => {
                 out.put_i16(1);
                 out.put_i64(self.offset);
-                primitives::put_string(&mut out, &self.metadata);
+                fields::put_string(&mut out, &self.metadata);
                 out.put_i64(self.commit_timestamp_ms);
                 out.put_i64(expire_timestamp_ms);
             }
@@ -98,7 +98,7 @@ impl OffsetCommitValue {
                 out.put_i16(LATEST_VERSION);
                 out.put_i64(self.offset);
                 out.put_i32(self.leader_epoch);
-                primitives::put_compact_string(&mut out, &self.metadata);
+                fields::put_compact_string(&mut out, &self.metadata);
                 out.put_i64(self.commit_timestamp_ms);
                 self.put_tags(&mut out);
             }
@@ -108,22 +108,18 @@ impl OffsetCommitValue {
 
     fn put_tags(&self, out: &mut BytesMut) {
         if self.topic_id.is_nil() {
-            primitives::put_unsigned_varint(out, 0);
+            fields::put_unsigned_varint(out, 0);
         } else {
-            primitives::put_unsigned_varint(out, 1);
-            primitives::put_unsigned_varint(out, TAG_TOPIC_ID);
-            primitives::put_unsigned_varint(out, 16);
+            fields::put_unsigned_varint(out, 1);
+            fields::put_unsigned_varint(out, TAG_TOPIC_ID);
+            fields::put_unsigned_varint(out, 16);
             out.put_slice(self.topic_id.as_bytes());
         }
     }
 
     pub(super) fn decode(bytes: Bytes) -> Result<Self, RecordError> {
         let mut reader = Reader::new(bytes);
-        let version = reader.i16()?;
-        if !(0..=LATEST_VERSION).contains(&version) {
-            return Err(RecordError::Version { record: "OffsetCommitValue", version });
-        }
-        reader.set_flexible(version >= 4);
+        let version = reader.version("OffsetCommitValue", LATEST_VERSION, 4)?;
         let offset = reader.i64()?;
         let leader_epoch = if version >= 3 { reader.i32()? } else { -1 };
         let metadata = reader.string("OffsetCommitValue.metadata")?;

@@ -3,7 +3,7 @@
 use thiserror::Error;
 use weir_protocol::error_code::ErrorCode;
 
-use super::{Effects, GroupCoordinatorShard, Now, Timer};
+use super::{Effects, Group, GroupCoordinatorShard, Now, Timer, consumer};
 use crate::group::ids::GroupId;
 use crate::group::record::CoordinatorRecord;
 
@@ -31,7 +31,7 @@ impl DeleteGroupError {
 impl GroupCoordinatorShard {
     /// Deletes one group: emits tombstones for its offsets, then for the group itself.
     pub fn delete_group(&mut self, now: Now, group_id: &str, effects: &mut Effects) -> Result<(), DeleteGroupError> {
-        match self.is_empty_group(group_id) {
+        match self.view(group_id).map(|view| view.is_empty()) {
             None => return Err(DeleteGroupError::NoGroup),
             Some(false) => return Err(DeleteGroupError::NotEmpty),
             Some(true) => {}
@@ -51,7 +51,15 @@ impl GroupCoordinatorShard {
         for (topic, partition) in partitions {
             effects.records.push(CoordinatorRecord::offset_tombstone(&group_id, &topic, partition));
         }
-        effects.records.push(CoordinatorRecord::GroupMetadata { group: group_id, value: None });
+        effects.records.extend(self.group_tombstones(&group_id));
         Ok(())
+    }
+
+    /// The tombstones of a group itself, whatever its type.
+    pub(super) fn group_tombstones(&self, group_id: &GroupId) -> Vec<CoordinatorRecord> {
+        match self.durable.group(group_id) {
+            Some(Group::Consumer(group)) => consumer::tombstones(group_id, group),
+            _ => vec![CoordinatorRecord::GroupMetadata { group: group_id.clone(), value: None }],
+        }
     }
 }

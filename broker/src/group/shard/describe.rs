@@ -13,27 +13,37 @@ impl GroupCoordinatorShard {
     /// Describes one group; the caller adds the authorized operations.
     pub fn describe_group(&self, group_id: &WireGroupId, api_version: i16) -> DescribedGroup {
         let response = DescribedGroup::default().with_group_id(group_id.clone());
-        let Some(view) = self.view(group_id.as_str()) else {
+        let found = self.view(group_id.as_str());
+        let reason = if found.is_some() { "is not a classic group" } else { "not found" };
+        let Some(view) = found.filter(|view| !matches!(view, GroupView::Consumer(_))) else {
             let response = response.with_group_state(StrBytes::from_static_str(ClassicState::DEAD));
             if api_version < NOT_FOUND_VERSION {
                 return response;
             }
-            let message = format!("Group {} not found.", group_id.as_str());
+            let message = format!("Group {} {reason}.", group_id.as_str());
             return response
                 .with_error_code(ErrorCode::GroupIdNotFound.code())
                 .with_error_message(Some(StrBytes::from_string(message)));
         };
-        let response = response
-            .with_group_state(StrBytes::from_static_str(view.state().name()))
-            .with_protocol_type(view.protocol_type().cloned().unwrap_or_default());
+        let response =
+            response.with_group_state(view.state()).with_protocol_type(view.protocol_type().unwrap_or_default());
         match view {
-            GroupView::Stored(_) => response,
+            GroupView::Stored(_) | GroupView::Consumer(_) => response,
             GroupView::Live(group) => {
                 let stable = group.protocol().filter(|_| group.state() == ClassicState::Stable);
                 response
                     .with_protocol_data(stable.cloned().unwrap_or_default())
                     .with_members(describe_members(group, stable))
             }
+        }
+    }
+
+    /// The change that began the last rebalance of a group of any type, in words; `None` if it is not known.
+    pub fn rebalance_cause(&self, group_id: &str) -> Option<StrBytes> {
+        match self.view(group_id)? {
+            GroupView::Live(group) => Some(StrBytes::from_string(group.rebalance_cause.as_ref()?.to_string())),
+            GroupView::Stored(_) => None,
+            GroupView::Consumer(group) => group.epoch().cause.clone(),
         }
     }
 }

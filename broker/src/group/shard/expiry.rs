@@ -1,7 +1,7 @@
 //! Removes offsets that are no longer needed: past their retention, or of a deleted topic (KIP-211).
 //!
-//! Retention runs from the time when a group became empty. For offsets of a consumer without a group, and for topics
-//! that a stable group of consumers no longer subscribes to, it runs from the commit. A group without members and
+//! Retention runs from the time when a classic group became empty. For offsets of a consumer without a group, for topics
+//! that a stable group of consumers no longer subscribes to, and in a group of the consumer protocol, it runs from the commit. A group without members and
 //! offsets is removed too.
 
 use std::collections::BTreeSet;
@@ -45,7 +45,7 @@ impl GroupCoordinatorShard {
             }
             let kept = self.expire_offsets(now, group_id, effects);
             if !kept && self.is_at_rest(group_id, group) {
-                effects.records.push(CoordinatorRecord::GroupMetadata { group: group_id.clone(), value: None });
+                effects.records.extend(self.group_tombstones(group_id));
             }
         }
         let expired = effects.records.len() - before;
@@ -87,8 +87,10 @@ impl GroupCoordinatorShard {
 
     /// Whether the group has no members and expects none.
     fn is_at_rest(&self, group_id: &GroupId, group: &Group) -> bool {
-        let Group::Classic(stored) = group;
-        stored.members.is_empty() && !self.soft.classic.contains_key(group_id)
+        match group {
+            Group::Classic(stored) => stored.members.is_empty() && !self.soft.classic.contains_key(group_id),
+            Group::Consumer(group) => group.is_empty(),
+        }
     }
 
     /// Removes the offsets of deleted topics from every group. An offset without a topic id is matched by name alone.
@@ -120,6 +122,9 @@ fn retention_from(view: &GroupView<'_>) -> Option<RetentionFrom> {
             Some(RetentionFrom::GroupEmpty(stored.current_state_timestamp_ms))
         }
         GroupView::Stored(_) => None,
+        // The topics of a pattern that is not resolved yet are not known.
+        GroupView::Consumer(group) if group.has_unresolved_pattern() => None,
+        GroupView::Consumer(_) => Some(RetentionFrom::Commit),
         GroupView::Live(group) => match group.state() {
             ClassicState::Empty => Some(RetentionFrom::GroupEmpty(group.state_timestamp_ms())),
             ClassicState::Stable if group.subscribed_topics().is_some() => Some(RetentionFrom::Commit),

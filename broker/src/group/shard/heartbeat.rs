@@ -23,6 +23,9 @@ pub enum HeartbeatError {
     /// The heartbeat counts, and the member must join again.
     #[error("the group rebalances")]
     RebalanceInProgress,
+    /// The answer of a consumer group to its classic member.
+    #[error("the consumer group answers with an error")]
+    Consumer(ErrorCode),
 }
 
 impl HeartbeatError {
@@ -33,6 +36,7 @@ impl HeartbeatError {
             HeartbeatError::Fenced => ErrorCode::FencedInstanceId,
             HeartbeatError::IllegalGeneration => ErrorCode::IllegalGeneration,
             HeartbeatError::RebalanceInProgress => ErrorCode::RebalanceInProgress,
+            HeartbeatError::Consumer(code) => code,
         }
     }
 }
@@ -49,6 +53,9 @@ impl From<MembershipError> for HeartbeatError {
 impl GroupCoordinatorShard {
     /// Handles a Heartbeat. It emits nothing, because its answer concerns only the current moment.
     pub fn heartbeat(&mut self, now: Now, request: &HeartbeatRequest) -> Result<(), HeartbeatError> {
+        if let Some(outcome) = self.heartbeat_in_consumer_group(now, request) {
+            return outcome.map_err(HeartbeatError::Consumer);
+        }
         let mut nothing = Effects::default();
         let outcome = self.with_group(now, request.group_id.as_str(), &mut nothing, |group, operation| {
             let instance_id = request.group_instance_id.as_deref();

@@ -10,14 +10,13 @@ use weir_protocol::messages::{JoinGroupRequest, StrBytes};
 
 use super::lifecycle::UNKNOWN_MEMBER_ID;
 use super::{
-    ClassicGroup, ClassicState, Effects, GroupCoordinatorShard, GroupMetadataValue, Now, OperationContext, SoftState,
-    Timer, join_error, join_static, rebalance,
+    ClassicGroup, ClassicState, Effects, GroupCoordinatorShard, GroupMetadataValue, GroupView, Now, OperationContext,
+    RebalanceCause, SoftState, Timer, join_error, join_static, rebalance,
 };
 use crate::coordinator::Ticket;
 use crate::group::classic::{Member, MemberTimeouts, Protocol};
 use crate::group::ids::{GroupId, InstanceId, MemberId, detach};
 use crate::group::record::CoordinatorRecord;
-use crate::group::state::Group;
 
 /// The most ids that one group hands out without seeing them join; more are refused until some have joined or timed
 /// out.
@@ -98,6 +97,11 @@ impl Join<'_> {
         MemberTimeouts { rebalance_ms, session_ms }
     }
 
+    /// Whether a new dynamic member is given its id first, and joins with its next request (KIP-394).
+    pub(super) fn must_learn_its_id(&self) -> bool {
+        self.context.api_version >= MEMBER_ID_REQUIRED_VERSION
+    }
+
     /// The offered protocols, detached from the request's frame.
     pub(super) fn own_protocols(&self) -> Vec<Protocol> {
         let own = |protocol: &Protocol| Protocol {
@@ -121,7 +125,13 @@ impl GroupCoordinatorShard {
         effects: &mut Effects,
     ) {
         let group_id = request.group_id.as_str();
-        let is_new_group = self.view(group_id).is_none();
+        let join = Join { context, request, offered: offered_protocols(request), ticket };
+        if let Some(response) = self.join_consumer_group(now, &join, effects) {
+            return effects.answer_join(ticket, response);
+        }
+        // A consumer group without members gives way to a classic one, which keeps its offsets.
+        let replaces = matches!(self.view(group_id), Some(GroupView::Consumer(_)));
+        let is_new_group = replaces || self.view(group_id).is_none();
         if is_new_group && !request.member_id.is_empty() {
             let response = join_error(request.member_id.clone(), ErrorCode::UnknownMemberId);
             return effects.answer_join(ticket, response);
@@ -139,7 +149,6 @@ impl GroupCoordinatorShard {
         }
         self.wake_group(now, group_id);
         let records_before = effects.records.len();
-        let join = Join { context, request, offered: offered_protocols(request), ticket };
         let outcome = self.with_group(now, group_id, effects, |group, operation| join.run(group, operation));
         let refused = match outcome {
             Some(Err(refusal)) => {
@@ -152,6 +161,9 @@ impl GroupCoordinatorShard {
         if !refused && effects.records.len() == records_before {
             effects.records.extend(first_record);
         }
+        if !refused && replaces {
+            effects.records.splice(records_before..records_before, self.group_tombstones(&GroupId::from(group_id)));
+        }
     }
 
     /// Creates the soft state of a group from the log.
@@ -161,10 +173,7 @@ impl GroupCoordinatorShard {
             return;
         }
         let id = GroupId::from(group_id);
-        let mut stored = match self.durable.group(group_id) {
-            Some(Group::Classic(stored)) => stored.clone(),
-            None => GroupMetadataValue::default(),
-        };
+        let mut stored = self.durable.classic(group_id).cloned().unwrap_or_default();
         // Members that only the log names have left, and the log refused that record. The time when they left is
         // unknown. The log has the time of their generation, and by that the offsets' retention would be long over.
         if !stored.members.is_empty() {
@@ -209,7 +218,7 @@ impl Join<'_> {
             }
             return Ok(());
         }
-        if self.context.api_version < MEMBER_ID_REQUIRED_VERSION {
+        if !self.must_learn_its_id() {
             self.add_member(group, operation, new_id);
             return Ok(());
         }
@@ -252,7 +261,8 @@ impl Join<'_> {
         } else {
             group.update_member(&member_id, self.own_protocols(), self.timeouts());
             self.park(group, operation, &member_id);
-            rebalance::prepare_rebalance_or_complete_join(group, operation);
+            let cause = if same_protocols { RebalanceCause::Rejoined } else { RebalanceCause::Resubscribed };
+            rebalance::prepare_rebalance_or_complete_join(group, operation, &cause(member_id));
         }
         Ok(())
     }
@@ -264,7 +274,7 @@ impl Join<'_> {
         let member = Member::joining(
             member_id.clone(),
             self.request.group_instance_id.as_deref().map(InstanceId::from),
-            self.context,
+            (self.context.client_id, self.context.client_host),
             self.timeouts(),
             self.own_protocols(),
         );
@@ -272,8 +282,8 @@ impl Join<'_> {
         // A new member cannot send heartbeats while it waits, and may disappear unnoticed: it has to ask again after a
         // while.
         let due_ms = operation.now.monotonic_ms + i64::from(operation.config.new_member_join_timeout_ms);
-        operation.timers.schedule(Timer::Session(group.id().clone(), member_id), due_ms);
-        rebalance::prepare_rebalance_or_complete_join(group, operation);
+        operation.timers.schedule(Timer::Session(group.id().clone(), member_id.clone()), due_ms);
+        rebalance::prepare_rebalance_or_complete_join(group, operation, &RebalanceCause::Joined(member_id));
     }
 
     /// Parks the request on its member. An earlier parked request has lost its client. It is answered in such a way

@@ -9,7 +9,7 @@ use weir_protocol::messages::JoinGroupResponse;
 
 use super::join::Join;
 use super::lifecycle::UNKNOWN_MEMBER_ID;
-use super::{ClassicGroup, ClassicState, OperationContext, Timer, join_error, rebalance, sync_error};
+use super::{ClassicGroup, ClassicState, OperationContext, RebalanceCause, Timer, join_error, rebalance, sync_error};
 use crate::group::ids::{InstanceId, MemberId};
 
 /// First version in which a returning leader can be sent the members and told not to assign again (KIP-814).
@@ -59,7 +59,7 @@ pub(super) fn replace(
     }
     // In CompletingRebalance the leader may already be assigning to the old id, so all members join again.
     join.park(group, operation, &new_id);
-    rebalance::prepare_rebalance_or_complete_join(group, operation);
+    rebalance::prepare_rebalance_or_complete_join(group, operation, &RebalanceCause::Rejoined(new_id));
 }
 
 fn same_generation_response(

@@ -4,7 +4,10 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::StrBytes;
 
 use super::refusal::release_members;
-use super::{ClassicGroup, Effects, Group, GroupCoordinatorShard, Now, OperationContext, SoftState, Timer, rebalance};
+use super::{
+    ClassicGroup, Effects, Group, GroupCoordinatorShard, Now, OperationContext, RebalanceCause, SoftState, Timer,
+    rebalance,
+};
 use crate::group::ids::GroupId;
 use crate::group::record::GroupMetadataValue;
 
@@ -12,8 +15,12 @@ impl GroupCoordinatorShard {
     /// Starts a shard whose log has been replayed: members get a full session timeout to send a heartbeat, and groups
     /// that are larger than `group.max.size` rebalance.
     pub(super) fn start(&mut self, now: Now, effects: &mut Effects) {
-        let mut oversized = Vec::new();
-        for (group_id, Group::Classic(stored)) in self.durable.groups() {
+        let (mut oversized, mut consumer_groups) = (Vec::new(), Vec::new());
+        for (group_id, group) in self.durable.groups() {
+            let Group::Classic(stored) = group else {
+                consumer_groups.push(group_id.clone());
+                continue;
+            };
             if stored.members.is_empty() {
                 continue;
             }
@@ -22,18 +29,20 @@ impl GroupCoordinatorShard {
             }
             self.soft.start_group(now, group_id.clone(), stored);
         }
+        consumer_groups.iter().for_each(|group_id| self.restore_deadlines(now, group_id));
         self.soft
             .timers
             .schedule(Timer::OffsetExpiry, now.monotonic_ms + self.config.offsets_retention_check_interval_ms);
         for group_id in oversized {
-            tracing::info!(group = %group_id, max_size = self.config.max_size, "loaded group is over capacity and rebalances");
-            self.with_group(now, &group_id, effects, rebalance::prepare_rebalance);
+            self.with_group(now, &group_id, effects, |group, operation| {
+                rebalance::prepare_rebalance(group, operation, &RebalanceCause::OverCapacity);
+            });
         }
     }
 
     /// Ends the shard: answers every parked request with `code`, and clears all timers.
     pub(super) fn end(&mut self, now: Now, code: ErrorCode, effects: &mut Effects) {
-        let SoftState { mut classic, mut timers } = std::mem::take(&mut self.soft);
+        let SoftState { mut classic, mut timers, .. } = std::mem::take(&mut self.soft);
         for group in classic.values_mut() {
             let operation = OperationContext { now, config: &self.config, timers: &mut timers, effects };
             release_members(group, operation, code);

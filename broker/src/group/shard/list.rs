@@ -29,15 +29,15 @@ impl GroupCoordinatorShard {
                 continue;
             }
             let Some(view) = self.view(group_id) else { continue };
-            let state = view.state().name();
-            if !filter.states.is_empty() && !filter.states.iter().any(|name| name.eq_ignore_ascii_case(state)) {
+            let state = view.state();
+            if !filter.states.is_empty() && !filter.states.iter().any(|name| name.eq_ignore_ascii_case(&state)) {
                 continue;
             }
             listed.push(
                 ListedGroup::default()
                     .with_group_id(WireGroupId(group_id.to_wire()))
-                    .with_protocol_type(view.protocol_type().cloned().unwrap_or_default())
-                    .with_group_state(StrBytes::from_static_str(state))
+                    .with_protocol_type(view.protocol_type().unwrap_or_default())
+                    .with_group_state(state)
                     .with_group_type(StrBytes::from_static_str(group_type.name())),
             );
         }

@@ -1,13 +1,15 @@
 //! The pure core: all groups and offsets of one `__consumer_offsets` partition (Kafka's `GroupCoordinatorShard`).
 //!
-//! One file per operation. An operation reads both halves, changes the soft half, and emits records and answers as
+//! One file per operation; those on consumer groups are in `consumer`. An operation reads both halves, changes the soft half, and emits records and answers as
 //! [`Effects`]; only [`CoordinatorShard::replay`] changes the durable half. No clock, lock, random number or I/O
-//! in here: time, tickets and the random part of member ids are arguments.
+//! in here: time, tickets and the random part of member ids are arguments, and the cluster's metadata is an
+//! immutable image.
 //!
-//! Invariants: a group with members has a soft group; a soft group that is empty and expects no member is dropped at
+//! Invariants: a classic group with members has a soft group, and a consumer group has none; a soft group that is empty and expects no member is dropped at
 //! the end of the operation; each parked ticket is answered exactly once, at the latest when the shard is unloaded;
 //! when a soft group is stable and its record replayed, both halves agree.
 
+mod consumer;
 mod delete_group;
 mod describe;
 mod effects;
@@ -31,15 +33,20 @@ use std::sync::Arc;
 
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, ProducerId};
+use weir_protocol::messages::StrBytes;
 
+pub use consumer::{ConsumerError, HeartbeatAnswer, PatternMatches, PatternSearch};
 pub use effects::{Answer, Effects};
 pub(crate) use effects::{join_error, sync_error};
 pub use join::JoinContext;
 pub use list::ListFilter;
 
-use super::classic::{ClassicGroup, ClassicState};
+use super::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicState};
+use super::cluster_view::{ClusterView, NoCluster};
 use super::config::GroupConfig;
+use super::consumer::ConsumerGroup;
 use super::ids::GroupId;
+use super::rebalance_cause::RebalanceCause;
 use super::record::{CoordinatorRecord, GroupMetadataValue};
 use super::state::{DurableState, Group};
 use super::timers::{Timer, Timers};
@@ -50,6 +57,7 @@ use crate::coordinator::{CONSUMER_OFFSETS, CoordinatorShard, DeletedTopic, Inter
 #[derive(Debug)]
 pub struct GroupCoordinatorShard {
     config: Arc<GroupConfig>,
+    cluster: Arc<dyn ClusterView>,
     durable: DurableState,
     soft: SoftState,
 }
@@ -58,6 +66,7 @@ pub struct GroupCoordinatorShard {
 #[derive(Debug, Default)]
 struct SoftState {
     classic: BTreeMap<GroupId, ClassicGroup>,
+    watches: BTreeMap<GroupId, consumer::Watch>,
     timers: Timers,
 }
 
@@ -69,24 +78,36 @@ struct OperationContext<'a> {
     effects: &'a mut Effects,
 }
 
-/// A group in its current state: with soft state, or only in the log.
+/// A group in its current state: classic with soft state, classic and only in the log, or of the consumer protocol.
 enum GroupView<'a> {
     Live(&'a ClassicGroup),
     Stored(&'a GroupMetadataValue),
+    Consumer(&'a ConsumerGroup),
 }
 
 impl GroupView<'_> {
-    fn state(&self) -> ClassicState {
+    /// Kafka's name of the group's state.
+    fn state(&self) -> StrBytes {
+        StrBytes::from_static_str(match self {
+            GroupView::Live(group) => group.state().name(),
+            GroupView::Stored(_) => ClassicState::Empty.name(),
+            GroupView::Consumer(group) => group.state(),
+        })
+    }
+
+    fn is_empty(&self) -> bool {
         match self {
-            GroupView::Live(group) => group.state(),
-            GroupView::Stored(_) => ClassicState::Empty,
+            GroupView::Live(group) => group.state() == ClassicState::Empty,
+            GroupView::Stored(_) => true,
+            GroupView::Consumer(group) => group.is_empty(),
         }
     }
 
-    fn protocol_type(&self) -> Option<&weir_protocol::messages::StrBytes> {
+    fn protocol_type(&self) -> Option<StrBytes> {
         match self {
-            GroupView::Live(group) => group.protocol_type(),
-            GroupView::Stored(stored) => stored.protocol_type.as_ref(),
+            GroupView::Live(group) => group.protocol_type().cloned(),
+            GroupView::Stored(stored) => stored.protocol_type.clone(),
+            GroupView::Consumer(_) => Some(StrBytes::from_static_str(CONSUMER_PROTOCOL_TYPE)),
         }
     }
 
@@ -95,6 +116,7 @@ impl GroupView<'_> {
             GroupView::Live(group) => group.is_subscribed_to(topic),
             // A group that is only in the log has no members.
             GroupView::Stored(_) => false,
+            GroupView::Consumer(group) => group.is_subscribed_to(topic),
         }
     }
 }
@@ -143,9 +165,14 @@ impl CoordinatorShard for GroupCoordinatorShard {
 }
 
 impl GroupCoordinatorShard {
-    /// An empty shard. Replay fills it, then [`CoordinatorShard::on_loaded`] starts it.
+    /// [`GroupCoordinatorShard::in_cluster`] for a cluster without topics.
     pub fn new(config: Arc<GroupConfig>) -> Self {
-        GroupCoordinatorShard { config, durable: DurableState::default(), soft: SoftState::default() }
+        Self::in_cluster(config, Arc::new(NoCluster))
+    }
+
+    /// An empty shard. Replay fills it, then [`CoordinatorShard::on_loaded`] starts it.
+    pub fn in_cluster(config: Arc<GroupConfig>, cluster: Arc<dyn ClusterView>) -> Self {
+        GroupCoordinatorShard { config, cluster, durable: DurableState::default(), soft: SoftState::default() }
     }
 
     /// The groups and offsets of the log.
@@ -159,6 +186,7 @@ impl GroupCoordinatorShard {
         }
         match self.durable.group(group_id)? {
             Group::Classic(stored) => Some(GroupView::Stored(stored)),
+            Group::Consumer(group) => Some(GroupView::Consumer(group)),
         }
     }
 
@@ -170,7 +198,7 @@ impl GroupCoordinatorShard {
         effects: &mut Effects,
         step: impl FnOnce(&mut ClassicGroup, &mut OperationContext<'_>) -> R,
     ) -> Option<R> {
-        let SoftState { classic, timers } = &mut self.soft;
+        let SoftState { classic, timers, .. } = &mut self.soft;
         let group = classic.get_mut(group_id)?;
         let mut operation = OperationContext { now, config: &self.config, timers, effects };
         let result = step(group, &mut operation);

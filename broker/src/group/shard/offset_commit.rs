@@ -10,7 +10,7 @@ use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartitio
 use weir_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use weir_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
-use super::{ClassicState, Effects, GroupCoordinatorShard, GroupView, Now, rebalance};
+use super::{ClassicState, Effects, GroupCoordinatorShard, GroupView, Now, consumer, rebalance};
 use crate::group::classic::MembershipError;
 use crate::group::ids::{GroupId, MemberId, detach};
 use crate::group::record::{CoordinatorRecord, OffsetCommitKey, OffsetCommitValue};
@@ -35,6 +35,8 @@ enum CommitError {
     IllegalGeneration,
     #[error("the group rebalances")]
     RebalanceInProgress,
+    #[error("the consumer group refuses the member")]
+    Consumer(ErrorCode),
 }
 
 impl CommitError {
@@ -46,6 +48,7 @@ impl CommitError {
             CommitError::NoGroup { .. } | CommitError::IllegalGeneration => ErrorCode::IllegalGeneration,
             CommitError::Membership(error) => error.code(),
             CommitError::RebalanceInProgress => ErrorCode::RebalanceInProgress,
+            CommitError::Consumer(code) => code,
         }
     }
 }
@@ -93,7 +96,10 @@ impl GroupCoordinatorShard {
         let Some(view) = self.view(request.group_id.as_str()) else {
             return if generation < 0 { Ok(()) } else { Err(CommitError::NoGroup { api_version }) };
         };
-        if generation < 0 && view.state() == ClassicState::Empty {
+        if let GroupView::Consumer(group) = view {
+            return consumer::check_commit(group, api_version, request).map_err(CommitError::Consumer);
+        }
+        if generation < 0 && view.is_empty() {
             return Ok(());
         }
         let instance_id = request.group_instance_id.as_deref();

@@ -5,7 +5,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::OffsetDeleteRequest;
 use weir_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 
-use super::{ClassicState, Effects, GroupCoordinatorShard, GroupView, Now};
+use super::{Effects, GroupCoordinatorShard, Now};
 use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
 use crate::group::ids::GroupId;
 use crate::group::record::CoordinatorRecord;
@@ -41,7 +41,7 @@ impl GroupCoordinatorShard {
     ) -> Result<Vec<OffsetDeleteResponseTopic>, OffsetDeleteError> {
         let view = self.view(request.group_id.as_str()).ok_or(OffsetDeleteError::NoGroup)?;
         let is_consumer = view.protocol_type().is_some_and(|name| name.as_str() == CONSUMER_PROTOCOL_TYPE);
-        if view.state() != ClassicState::Empty && !is_consumer {
+        if !view.is_empty() && !is_consumer {
             return Err(OffsetDeleteError::NotEmpty);
         }
         let departure = self.unrecorded_departure(now, &request.group_id, effects);
@@ -70,13 +70,5 @@ impl GroupCoordinatorShard {
     fn has_offset(&self, group_id: &str, topic: &str, partition: i32) -> bool {
         self.durable.offsets().get(group_id, topic, partition).is_some()
             || self.durable.pending().holds(group_id, topic, partition)
-    }
-
-    /// Whether the group has no members; `None` if there is no such group.
-    pub(super) fn is_empty_group(&self, group_id: &str) -> Option<bool> {
-        self.view(group_id).map(|view| match view {
-            GroupView::Live(group) => group.state() == ClassicState::Empty,
-            GroupView::Stored(_) => true,
-        })
     }
 }

@@ -12,7 +12,7 @@ use weir_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
 
-use super::GroupCoordinatorShard;
+use super::{Group, GroupCoordinatorShard, consumer};
 use crate::group::state::OffsetAndMetadata;
 
 /// The offset in the answer for a partition without a committed one.
@@ -22,11 +22,17 @@ impl GroupCoordinatorShard {
     /// Handles one group of an OffsetFetch; `topics: None` asks for all. An unknown group has no offsets, and is no
     /// error.
     pub fn fetch_offsets(&self, request: &OffsetFetchRequestGroup, require_stable: bool) -> OffsetFetchResponseGroup {
+        let response = OffsetFetchResponseGroup::default().with_group_id(request.group_id.clone());
+        if let Some(Group::Consumer(group)) = self.durable.group(&request.group_id)
+            && let Err(code) = consumer::check_fetch(group, request)
+        {
+            return response.with_error_code(code.code());
+        }
         let topics = match &request.topics {
             Some(topics) => topics.iter().map(|topic| self.fetch_topic(request, topic, require_stable)).collect(),
             None => self.fetch_all(&request.group_id.0, require_stable),
         };
-        OffsetFetchResponseGroup::default().with_group_id(request.group_id.clone()).with_topics(topics)
+        response.with_topics(topics)
     }
 
     fn fetch_topic(

@@ -12,22 +12,30 @@ use weir_protocol::messages::join_group_response::JoinGroupResponseMember;
 use weir_protocol::messages::{JoinGroupResponse, SyncGroupResponse};
 
 use super::lifecycle::UNKNOWN_MEMBER_ID;
-use super::{ClassicGroup, ClassicState, OperationContext, Timer, join_error, sync_error};
+use super::{ClassicGroup, ClassicState, OperationContext, RebalanceCause, Timer, join_error, sync_error};
 use crate::group::classic::InitialDelay;
 use crate::group::ids::MemberId;
 
 /// Starts a rebalance if the state allows it. If one is running, completes it if no member is missing.
-pub(super) fn prepare_rebalance_or_complete_join(group: &mut ClassicGroup, operation: &mut OperationContext<'_>) {
+pub(super) fn prepare_rebalance_or_complete_join(
+    group: &mut ClassicGroup,
+    operation: &mut OperationContext<'_>,
+    cause: &RebalanceCause,
+) {
     match group.state() {
         ClassicState::PreparingRebalance => complete_join_if_all_joined(group, operation),
         ClassicState::Empty | ClassicState::CompletingRebalance | ClassicState::Stable => {
-            prepare_rebalance(group, operation);
+            prepare_rebalance(group, operation, cause);
         }
     }
 }
 
 /// Starts a rebalance. Members that wait for an assignment are told to join again.
-pub(super) fn prepare_rebalance(group: &mut ClassicGroup, operation: &mut OperationContext<'_>) {
+pub(super) fn prepare_rebalance(
+    group: &mut ClassicGroup,
+    operation: &mut OperationContext<'_>,
+    cause: &RebalanceCause,
+) {
     if group.state() == ClassicState::CompletingRebalance {
         group.set_all_assignments(|_| Bytes::new());
         propagate(group, operation, ErrorCode::RebalanceInProgress);
@@ -37,7 +45,8 @@ pub(super) fn prepare_rebalance(group: &mut ClassicGroup, operation: &mut Operat
 
     let is_initial = group.state() == ClassicState::Empty;
     group.transition_to(ClassicState::PreparingRebalance, operation.now.wall_ms);
-    tracing::debug!(group = %group.id(), generation = group.generation(), "preparing to rebalance");
+    tracing::info!(group = %group.id(), generation = group.generation(), cause = cause.to_string(), "group rebalances");
+    group.rebalance_cause = Some(cause.clone());
     if is_initial {
         let delay_ms = i64::from(operation.config.initial_rebalance_delay_ms.max(0));
         let remaining_ms = (group.rebalance_timeout_ms() - delay_ms).max(0);

@@ -1,13 +1,16 @@
 //! Handles group records that the log refused: their groups return to the state in the log, and all other groups go on.
 //!
 //! The durable half never had the records, because only replay changes it. The soft half is ahead of the log by a
-//! generation that the leader has assigned, a static member that returned, or a group that began or ended.
+//! generation that the leader has assigned, a static member that returned, or a group that began or ended. Of a
+//! consumer group, only the deadlines are ahead.
+
+use std::collections::BTreeSet;
 
 use weir_protocol::error_code::ErrorCode;
 
 use super::{
-    ClassicGroup, ClassicState, Effects, Group, GroupCoordinatorShard, Now, OperationContext, SoftState, Timer,
-    join_error, rebalance, sync_error,
+    ClassicGroup, ClassicState, Effects, GroupCoordinatorShard, Now, OperationContext, RebalanceCause, SoftState,
+    Timer, join_error, rebalance, sync_error,
 };
 use crate::group::ids::GroupId;
 use crate::group::record::CoordinatorRecord;
@@ -21,13 +24,20 @@ impl GroupCoordinatorShard {
         records: Vec<CoordinatorRecord>,
         effects: &mut Effects,
     ) {
+        let mut consumer_groups = BTreeSet::new();
         for record in records {
-            // Offsets and tombstones reach memory only by replay.
-            let CoordinatorRecord::GroupMetadata { group: group_id, value: Some(value) } = record else { continue };
-            let stored = self.durable.group(&group_id).map(|Group::Classic(stored)| stored.clone());
-            match stored {
+            let (group_id, value) = match record {
+                CoordinatorRecord::GroupMetadata { group, value: Some(value) } => (group, value),
+                CoordinatorRecord::Consumer { group, .. } => {
+                    consumer_groups.insert(group);
+                    continue;
+                }
+                // Offsets and tombstones reach memory only by replay.
+                _ => continue,
+            };
+            match self.durable.classic(&group_id).cloned() {
                 Some(stored) if stored == value => {}
-                // The log does not contain the group. Its first member is told to join again.
+                // The log does not contain the group, or not as a classic one. Its first member is told to join again.
                 None => self.end_group(now, &group_id, code, effects),
                 // Within a generation, only the return of a static member is stored: its predecessor gets the place
                 // back.
@@ -41,10 +51,18 @@ impl GroupCoordinatorShard {
                     self.with_group(now, &group_id, effects, |group, operation| {
                         if group.state() == ClassicState::Stable {
                             group.set_all_assignments(|_| bytes::Bytes::new());
-                            rebalance::prepare_rebalance(group, operation);
+                            rebalance::prepare_rebalance(group, operation, &RebalanceCause::NotStored);
                         }
                     });
                 }
+            }
+        }
+        for group_id in consumer_groups {
+            self.restore_deadlines(now, &group_id);
+            // A classic group that was to become a consumer group goes on from its stored generation.
+            let stored = self.durable.classic(&group_id).filter(|stored| !stored.members.is_empty());
+            if let Some(stored) = stored.filter(|_| !self.soft.classic.contains_key(&group_id)) {
+                self.soft.start_group(now, group_id, stored);
             }
         }
     }
@@ -58,7 +76,7 @@ impl GroupCoordinatorShard {
         group_id: &str,
         effects: &Effects,
     ) -> Option<CoordinatorRecord> {
-        let Group::Classic(stored) = self.durable.group(group_id)?;
+        let stored = self.durable.classic(group_id)?;
         let record = match self.soft.classic.get(group_id) {
             _ if stored.members.is_empty() => return None,
             Some(group) if group.state() == ClassicState::Empty => group.to_record(),
@@ -72,8 +90,8 @@ impl GroupCoordinatorShard {
     }
 
     /// Drops a group from the soft half, and answers its parked requests with `code`.
-    fn end_group(&mut self, now: Now, group_id: &GroupId, code: ErrorCode, effects: &mut Effects) {
-        let SoftState { classic, timers } = &mut self.soft;
+    pub(super) fn end_group(&mut self, now: Now, group_id: &GroupId, code: ErrorCode, effects: &mut Effects) {
+        let SoftState { classic, timers, .. } = &mut self.soft;
         let Some(mut group) = classic.remove(group_id) else { return };
         let operation = OperationContext { now, config: &self.config, timers, effects };
         operation.timers.cancel(&Timer::Join(group_id.clone()));

@@ -8,7 +8,8 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::{StrBytes, SyncGroupRequest};
 
 use super::{
-    ClassicGroup, ClassicState, Effects, GroupCoordinatorShard, Now, OperationContext, Timer, rebalance, sync_error,
+    ClassicGroup, ClassicState, Effects, GroupCoordinatorShard, Now, OperationContext, RebalanceCause, Timer,
+    rebalance, sync_error,
 };
 use crate::coordinator::Ticket;
 use crate::group::classic::MembershipError;
@@ -40,6 +41,9 @@ impl SyncError {
 impl GroupCoordinatorShard {
     /// Handles a SyncGroup; the answer comes under `ticket`, now or with the leader's assignment.
     pub fn sync_group(&mut self, now: Now, request: &SyncGroupRequest, ticket: Ticket, effects: &mut Effects) {
+        if let Some(outcome) = self.sync_consumer_group(now, request) {
+            return effects.answer_sync(ticket, outcome.unwrap_or_else(sync_error));
+        }
         let outcome = self.with_group(now, request.group_id.as_str(), effects, |group, operation| {
             validate(group, request)?;
             sync(group, operation, request, ticket);
@@ -102,6 +106,6 @@ fn sync(group: &mut ClassicGroup, operation: &mut OperationContext<'_>, request:
         tracing::warn!(group = %group.id(), "the group's record is larger than the log takes; its members are to join again");
         group.set_all_assignments(|_| Bytes::new());
         rebalance::propagate(group, operation, ErrorCode::UnknownServerError);
-        rebalance::prepare_rebalance(group, operation);
+        rebalance::prepare_rebalance(group, operation, &RebalanceCause::NotStored);
     }
 }

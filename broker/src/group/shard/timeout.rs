@@ -2,14 +2,23 @@
 
 use weir_protocol::messages::StrBytes;
 
-use super::{ClassicGroup, ClassicState, Effects, GroupCoordinatorShard, Now, OperationContext, Timer, rebalance};
+use super::{
+    ClassicGroup, ClassicState, Effects, GroupCoordinatorShard, Now, OperationContext, RebalanceCause, Timer, rebalance,
+};
 use crate::group::ids::MemberId;
 
 impl GroupCoordinatorShard {
-    /// Handles everything that is due.
+    /// Handles what is due, up to the first deadline of a consumer group.
     pub(super) fn run_due(&mut self, now: Now, effects: &mut Effects) {
         while let Some(timer) = self.soft.timers.pop_due(now.monotonic_ms) {
             match timer {
+                // The next deadline may be of the same group, and must see these records replayed.
+                Timer::Session(group_id, member_id) if !self.soft.classic.contains_key(&group_id) => {
+                    return self.expel(now, (&group_id, member_id), RebalanceCause::Silent, effects);
+                }
+                Timer::Step(group_id, member_id) => {
+                    return self.expel(now, (&group_id, member_id), RebalanceCause::TooSlow, effects);
+                }
                 Timer::Session(group_id, member_id) => {
                     self.with_group(now, &group_id, effects, |group, operation| {
                         on_silence(group, operation, &member_id)
@@ -39,7 +48,7 @@ fn on_silence(group: &mut ClassicGroup, operation: &mut OperationContext<'_>, me
         tracing::info!(group = %group.id(), member = %member_id, "a member has been silent for its session timeout");
         rebalance::remove_member(group, operation, member_id);
         if matches!(group.state(), ClassicState::Stable | ClassicState::CompletingRebalance) {
-            return rebalance::prepare_rebalance(group, operation);
+            return rebalance::prepare_rebalance(group, operation, &RebalanceCause::Silent(member_id.clone()));
         }
     } else {
         return;
@@ -55,13 +64,11 @@ fn on_sync_timeout(group: &mut ClassicGroup, operation: &mut OperationContext<'_
         return;
     }
     let missing: Vec<MemberId> = group.pending_sync().iter().cloned().collect();
-    if missing.is_empty() {
-        return;
-    }
+    let Some(first) = missing.first() else { return };
     let names: Vec<StrBytes> = missing.iter().map(MemberId::to_wire).collect();
     tracing::info!(group = %group.id(), members = ?names, "removed members that did not sync in time");
     for member_id in &missing {
         rebalance::remove_member(group, operation, member_id);
     }
-    rebalance::prepare_rebalance(group, operation);
+    rebalance::prepare_rebalance(group, operation, &RebalanceCause::TooSlow(first.clone()));
 }

@@ -7,19 +7,23 @@
 mod offsets;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 pub use offsets::{OffsetAndMetadata, Offsets, PendingOffsets, TopicOffsets};
 use weir_protocol::ids::{Offset, ProducerId};
 
+use super::consumer::ConsumerGroup;
 use super::group_type::GroupType;
 use super::ids::GroupId;
-use super::record::{CoordinatorRecord, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue};
+use super::record::{ConsumerRecord, CoordinatorRecord, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue};
 
 /// A group as stored in the log.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Group {
     /// A classic group's last stored generation; the default value for a group that only commits offsets.
     Classic(GroupMetadataValue),
+    /// A group of the consumer protocol. An operation shares it while it reads.
+    Consumer(Arc<ConsumerGroup>),
 }
 
 impl Group {
@@ -27,6 +31,15 @@ impl Group {
     pub fn group_type(&self) -> GroupType {
         match self {
             Group::Classic(_) => GroupType::Classic,
+            Group::Consumer(_) => GroupType::Consumer,
+        }
+    }
+
+    /// The stored generation, if it is a classic group.
+    pub fn as_classic(&self) -> Option<&GroupMetadataValue> {
+        match self {
+            Group::Classic(stored) => Some(stored),
+            Group::Consumer(_) => None,
         }
     }
 }
@@ -43,6 +56,16 @@ impl DurableState {
     /// A group, if the log contains it.
     pub fn group(&self, group_id: &str) -> Option<&Group> {
         self.groups.get(group_id)
+    }
+
+    /// A group with its id.
+    pub(super) fn entry(&self, group_id: &str) -> Option<(&GroupId, &Group)> {
+        self.groups.get_key_value(group_id)
+    }
+
+    /// A classic group's stored generation.
+    pub(super) fn classic(&self, group_id: &str) -> Option<&GroupMetadataValue> {
+        self.group(group_id)?.as_classic()
     }
 
     /// All groups, by id.
@@ -74,10 +97,30 @@ impl DurableState {
                 self.groups.insert(group, Group::Classic(value));
             }
             CoordinatorRecord::GroupMetadata { group, value: None } => {
-                self.groups.remove(&group);
+                if self.classic(&group).is_some() {
+                    self.groups.remove(&group);
+                }
             }
+            CoordinatorRecord::Consumer { group, record } => self.replay_consumer(group, *record),
             // The record stays in the log; this broker cannot use it.
             CoordinatorRecord::Unknown { .. } => {}
+        }
+    }
+
+    /// Any part of a consumer group creates the group, because compaction leaves the parts in any order. It replaces a
+    /// classic group, such as the one that an earlier offset has created.
+    fn replay_consumer(&mut self, group_id: GroupId, record: ConsumerRecord) {
+        match self.groups.get_mut(&group_id) {
+            Some(Group::Consumer(_)) if record == ConsumerRecord::GroupEpoch(None) => {
+                drop(self.groups.remove(&group_id))
+            }
+            Some(Group::Consumer(group)) => Arc::make_mut(group).replay(record),
+            _ if record.is_tombstone() => {}
+            _ => {
+                let mut group = ConsumerGroup::default();
+                group.replay(record);
+                self.groups.insert(group_id, Group::Consumer(Arc::new(group)));
+            }
         }
     }
 

@@ -148,6 +148,12 @@ fn members_table(name: &str, group: &GroupDescription, verbose: bool) -> String 
         // Kafka's lines end with a blank.
         false => columns.push(("", 0)),
     }
+    let is_classic = |member: &GroupMember| member.progress.as_ref()?.is_classic;
+    let speaks = |classic| group.members.iter().any(|member| is_classic(member) == Some(classic));
+    let is_migrating = verbose && speaks(true) && speaks(false);
+    if is_migrating {
+        columns.push(("UPGRADED", 0));
+    }
     let row = |member: &GroupMember| {
         let partitions = member.partitions.len().to_string();
         let mut row = vec![name.to_owned(), member.id.clone(), host(member), member.client_id.clone(), partitions];
@@ -155,8 +161,16 @@ fn members_table(name: &str, group: &GroupDescription, verbose: bool) -> String 
             row.insert(2, member.instance_id.clone().unwrap_or_default());
         }
         match verbose {
-            true => row.extend([NONE.to_owned(), assignment(&member.partitions), NONE.to_owned(), NONE.to_owned()]),
+            true => row.extend([
+                output::or_dash(member.progress.as_ref().map(|progress| progress.epoch)),
+                assignment(&member.partitions),
+                output::or_dash(group.assignment_epoch),
+                assignment(member.progress.as_ref().map_or(&[], |progress| &progress.target)),
+            ]),
             false => row.push(String::new()),
+        }
+        if is_migrating {
+            row.push(output::or_dash(is_classic(member).map(|is_classic| !is_classic)));
         }
         row
     };
@@ -189,7 +203,7 @@ pub(super) fn states(admin: &Admin, groups: &Groups, verbose: bool) -> Result<()
             group.state.clone(),
         ];
         if verbose {
-            row.extend([NONE.to_owned(), NONE.to_owned()]);
+            row.extend([group.epoch, group.assignment_epoch].map(output::or_dash));
         }
         row.push(group.members.len().to_string());
         output::print(&format!("\n{}", table(&columns, &[row])))?;
@@ -213,6 +227,7 @@ mod tests {
             client_id: "app".to_owned(),
             host: "10.0.0.1".to_owned(),
             partitions: partitions.iter().map(|index| partition(*index)).collect(),
+            progress: None,
         }
     }
 
@@ -224,6 +239,9 @@ mod tests {
             assignor: "range".to_owned(),
             coordinator: BrokerId(1),
             members,
+            epoch: None,
+            assignment_epoch: None,
+            rebalance_cause: None,
         }
     }
 

@@ -48,6 +48,9 @@ pub(crate) struct Options {
     /// Commits in `committed-offsets` (a day of 1,000 a second has 86,400,000).
     #[arg(long)]
     pub(crate) commits: Option<i64>,
+    /// Groups of three members in `heartbeats`.
+    #[arg(long)]
+    pub(crate) groups: Option<u32>,
     /// How often a node is killed under load.
     #[arg(long)]
     pub(crate) kills: Option<usize>,
@@ -98,6 +101,14 @@ pub(crate) enum Scenario {
     BesideCleaner,
     /// `__consumer_offsets` after millions of commits.
     CommittedOffsets,
+    /// Many stable groups of each protocol: memory, and CPU for their heartbeats.
+    Heartbeats,
+    /// A group of the consumer protocol with 100 members: one leaves, one joins.
+    Rebalance,
+    /// A restart with 1,000,000 committed offsets.
+    ManyOffsets,
+    /// Three nodes, of which a group's coordinator is killed.
+    Coordinator,
     /// Three nodes, replication 3: produce, 1,000 records/s one at a time, memory, idle CPU, 10,000 partitions.
     Cluster,
     /// Three nodes under load, one of them killed, frozen or restarted: the longest gap in acknowledged writes.
@@ -160,6 +171,11 @@ impl Options {
     /// Commits in `committed-offsets`.
     pub(crate) fn commits(&self) -> i64 {
         self.commits.unwrap_or(if self.quick { 200_000 } else { 5_000_000 })
+    }
+
+    /// Groups in `heartbeats`.
+    pub(crate) fn groups(&self) -> u32 {
+        self.groups.unwrap_or(if self.quick { 1000 } else { 10_000 })
     }
 
     /// How often a node is killed under load.

@@ -106,6 +106,7 @@ fn run(network: &Network, dir: &Path, faults: usize, seed: u64, verdict: &mut Ve
     verdict.check("the cluster is whole again by itself after each fault", &left_broken);
     verdict.check("a group goes on while the host of its coordinator is cut off", &stood_still);
     running.group.end(verdict)?;
+    running.consumer_group.end(verdict)?;
     running.load.end(verdict)?;
     verdict.check("no node has anything to complain of", &cluster.complaints(&COMPLAINTS)?);
     Ok(())
@@ -115,6 +116,8 @@ fn run(network: &Network, dir: &Path, faults: usize, seed: u64, verdict: &mut Ve
 struct Running {
     load: VerifiedLoad,
     group: GroupLoad,
+    /// A group of the consumer protocol, under the same rules.
+    consumer_group: GroupLoad,
 }
 
 impl Running {
@@ -123,11 +126,13 @@ impl Running {
         let group = Group {
             bootstrap: cluster.bootstrap(),
             id: GROUP.to_owned(),
+            is_of_consumer_protocol: false,
             topic: TOPIC.to_owned(),
             partitions: PARTITIONS,
             settle: SETTLE,
         };
-        Ok(Running { load, group: GroupLoad::begin(&group)? })
+        let other = Group { id: format!("{GROUP}-848"), is_of_consumer_protocol: true, ..group.clone() };
+        Ok(Running { load, group: GroupLoad::begin(&group)?, consumer_group: GroupLoad::begin(&other)? })
     }
 }
 

@@ -551,7 +551,7 @@ impl Broker {
         if state.is_under_min_isr() {
             return out.push(refuse(ErrorCode::NotEnoughReplicas));
         }
-        replica.log.append(&[Entry { epoch: state.leader_epoch(), value }]);
+        replica.log.append(&[Entry { epoch: state.leader_epoch(), value, continues_batch: false }]);
         let end = replica.log.log_end_offset();
         if self.bug == Some(Bug::AcknowledgeOnAppend) {
             out.push((

@@ -8,6 +8,8 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 pub(crate) struct Entry {
     pub(crate) epoch: LeaderEpoch,
     pub(crate) value: u64,
+    /// Whether it lies in one batch with the record before it: a log has both or neither.
+    pub(crate) continues_batch: bool,
 }
 
 /// The log of one replica.
@@ -42,7 +44,8 @@ impl ModelLog {
     pub(crate) fn from(&self, offset: Offset, most: usize) -> Vec<Entry> {
         let start = usize::try_from(offset.get()).unwrap_or(0).min(self.entries.len());
         let end = self.entries.len().min(start + most);
-        self.entries[start..end].to_vec()
+        let rest_of_batch = self.entries[end..].iter().take_while(|entry| entry.continues_batch).count();
+        self.entries[start..end + rest_of_batch].to_vec()
     }
 
     pub(crate) fn append(&mut self, entries: &[Entry]) {
@@ -72,7 +75,11 @@ impl ModelLog {
     /// thousandths.
     pub(crate) fn cut_power(&mut self, kept: usize) {
         let at_risk = self.entries.len() - self.flushed;
-        self.entries.truncate(self.flushed + at_risk * kept / 1_000);
+        let mut end = self.flushed + at_risk * kept / 1_000;
+        while self.entries.get(end).is_some_and(|entry| entry.continues_batch) {
+            end -= 1;
+        }
+        self.entries.truncate(end);
         // The records that are left are on the disk.
         self.flush();
         self.crash();

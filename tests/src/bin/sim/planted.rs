@@ -46,6 +46,12 @@ pub(crate) enum Bug {
     GiveAllOneAssignment,
     /// It does not tell members that their generation is over.
     KeepMembersInTheDark,
+    /// It tells a member of a consumer group its partitions as soon as they are in its own log.
+    AssignOnAppend,
+    /// It reads a consumer group from its log without the partitions that the members hold.
+    LoadNoAssignments,
+    /// It reads a consumer group from its log without its epochs.
+    LoadNoEpochs,
     /// A cleaner removes tombstones and markers that other replicas still need.
     CleanAlone,
     /// It removes them before `delete.retention.ms` is over.
@@ -79,6 +85,9 @@ impl Bug {
             Bug::LoadNoMembers => Some(Rule::MembersKeepOffsets),
             Bug::GiveAllOneAssignment => Some(Rule::OneOwner),
             Bug::KeepMembersInTheDark => Some(Rule::MembersAreTold),
+            Bug::AssignOnAppend => Some(Rule::AssignmentsAreCommitted),
+            Bug::LoadNoAssignments => Some(Rule::OneHolder),
+            Bug::LoadNoEpochs => Some(Rule::EpochsGoOn),
             _ => None,
         }
     }

@@ -216,7 +216,11 @@ impl World {
             faults,
             checker: Checker::new(records, bug),
             bug,
-            members: members.iter().map(|(group, instance)| Member::new(group, *instance)).collect(),
+            members: members
+                .iter()
+                .enumerate()
+                .map(|(number, (group, instance))| Member::new(number, group, *instance))
+                .collect(),
             administrator_requests: 0,
             next_offset: 0,
             next_value: 0,

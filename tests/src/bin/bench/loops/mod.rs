@@ -3,6 +3,7 @@
 //! Each loop is a process of its own with one thread, and so is its driver. A loop keeps none of a broker's promises;
 //! it only makes the system calls (and the checksum) that no broker can do without.
 
+mod answer;
 mod poll;
 mod receive;
 mod send_file;
@@ -14,6 +15,8 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+
+pub(crate) use answer::drive as drive_heartbeats;
 
 use crate::child::{self, ChildProcess};
 use crate::latencies::Percentiles;
@@ -32,6 +35,8 @@ pub(crate) enum Loop {
     SendFile { piece_bytes: usize, total_bytes: u64 },
     /// Wait for a record, write it, acknowledge it, forward it, take the consumer's next request.
     Poll { record_bytes: usize, records_per_second: u64, seconds: u64 },
+    /// Wait for a heartbeat on one of many connections, receive it, answer it.
+    Answer { per_second: u64, seconds: u64 },
 }
 
 /// Task of a loop's server.
@@ -90,6 +95,7 @@ pub(crate) fn serve(task: &str) -> Result<(), Box<dyn Error>> {
             send_file::serve(&listener, &task.dir, piece_bytes, total_bytes)?
         }
         Loop::Poll { record_bytes, .. } => poll::serve(&listener, &task.dir, record_bytes)?,
+        Loop::Answer { .. } => answer::serve(&listener)?,
     }
     // The parent reads this process's CPU time from /proc, and then ends the process.
     loop {
@@ -109,6 +115,10 @@ pub(crate) fn drive(task: &str) -> Result<(), Box<dyn Error>> {
         }
         Loop::Poll { record_bytes, records_per_second, seconds } => {
             poll::drive(task.port, task.loop_pid, record_bytes, records_per_second, seconds)?
+        }
+        Loop::Answer { per_second, seconds } => {
+            let address = format!("{}:{}", Ipv4Addr::LOCALHOST, task.port);
+            answer::drive((&address, task.loop_pid), &[answer::request()], (per_second, seconds), |_| Ok(()))?
         }
     };
     child::say(&run)?;

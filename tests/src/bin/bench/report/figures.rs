@@ -98,6 +98,26 @@ pub(crate) static FIGURES: &[Figure] = &[
     with_bar("beside.cleaner.p99", "  beside a running cleaner", "ms", Bar::TimesFigure("beside.none.p99", 1.3)),
     with_bar("offsets.size", "__consumer_offsets of 1,000 groups that commit for long", "MB", Bar::AtMost(20.0)),
     with_bar("offsets.load", "  restart until all groups are loaded", "ms", Bar::AtMost(300.0)),
+    with_bar("groups.classic.memory", "classic groups of 3 members: memory of a group", "KiB", Bar::AtMost(8.0)),
+    with_bar("groups.classic.cpu", "  their heartbeats, every 3 s", OF_A_CORE, Bar::TimesLoop(2.0)),
+    with_bar("groups.consumer.memory", "consumer groups of 3 members: memory of a group", "KiB", Bar::AtMost(8.0)),
+    with_bar("groups.consumer.cpu", "  their heartbeats, every 5 s", OF_A_CORE, Bar::TimesLoop(2.0)),
+    // One and two intervals of heartbeats, and 1.1 s.
+    with_bar(
+        "rebalance.leave",
+        "consumer group of 100 members: until all are assigned after one leaves",
+        "s",
+        Bar::AtMost(6.1),
+    ),
+    with_bar("rebalance.join", "  after one joins", "s", Bar::AtMost(11.1)),
+    with_bar("rebalance.needless", "  partitions that the other members have lost by both", "", Bar::AtMost(0.0)),
+    with_bar("offsets.million", "1,000,000 committed offsets: restart until all are served", "ms", Bar::AtMost(1000.0)),
+    with_bar(
+        "coordinator.kill",
+        "kill -9 of a group's coordinator: until heartbeats are answered",
+        "s",
+        Bar::AtMost(1.0),
+    ),
     // The loop's figure is the minimum for three nodes: 3 x (receive, checksum, write) and 2 x sendfile.
     with_bar("cluster.64k.cpu", "three nodes: produce acks=all, 64 KiB batches", CPU_PER_GB, Bar::TimesLoop(1.8)),
     more_is_better("cluster.64k.rate", "  the same", MB_PER_SECOND),

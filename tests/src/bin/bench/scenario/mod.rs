@@ -8,6 +8,7 @@ mod controller;
 mod failover;
 mod fsync;
 mod full_load;
+mod groups;
 mod idle;
 mod paced;
 mod partitions;
@@ -35,7 +36,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 18] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 22] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
@@ -49,6 +50,10 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 18] = [
     (Scenario::ManyKeys, "compaction with many keys", cleaner::many_keys::measure, false),
     (Scenario::BesideCleaner, "produce beside the log cleaner", cleaner::beside_load::measure, false),
     (Scenario::CommittedOffsets, "committed offsets", cleaner::committed_offsets::measure, false),
+    (Scenario::Heartbeats, "heartbeats of many groups", groups::heartbeats::measure, true),
+    (Scenario::Rebalance, "a member leaves a large group, and another joins", groups::rebalance::measure, true),
+    (Scenario::ManyOffsets, "a million committed offsets", groups::many_offsets::measure, true),
+    (Scenario::Coordinator, "three nodes, a group's coordinator killed", groups::failover::measure, true),
     (Scenario::Cluster, "three nodes", cluster::measure, true),
     (Scenario::Failover, "three nodes, one of them struck", failover::measure, true),
     (Scenario::CatchUp, "three nodes, one of them far behind", catch_up::measure, false),

@@ -13,15 +13,18 @@ use bytes::{Bytes, BytesMut};
 use uuid::Uuid;
 use weir_broker::clock::{Clock, Now};
 use weir_broker::coordinator::{CoordinatorShard, Pending, Reply};
-use weir_broker::group::{CoordinatorRecord, GroupConfig, GroupCoordinator, GroupCoordinatorShard, RequestContext};
+use weir_broker::group::{
+    ConsumerRecord, CoordinatorRecord, GroupConfig, GroupCoordinator, GroupCoordinatorShard, RequestContext,
+};
 use weir_broker::replication::LocalLog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 
+use super::cluster::OneTopic;
 use super::log::{GroupLog, ReplicaState};
 use super::records::{Records, Stored};
 use super::wire::{GroupAnswer, GroupRequest, Question, group_id};
-use super::{LONER, WORKERS};
+use super::{LONER, MODERN, WORKERS};
 use crate::message::Message;
 use crate::planted::Bug;
 use crate::replica::{Outbox, Replica, Role};
@@ -92,7 +95,8 @@ impl Groups {
             Uuid::from_u128(incarnation.as_u128() ^ count.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835))
         };
         Self {
-            coordinator: GroupCoordinator::new(config(), log.clone(), clock.clone()).with_random(random),
+            coordinator: GroupCoordinator::in_cluster(config(), Arc::new(OneTopic), log.clone(), clock.clone())
+                .with_random(random),
             log,
             records,
             clock,
@@ -111,7 +115,8 @@ impl Groups {
     pub(crate) fn describe(&self) -> String {
         let groups = self.coordinator.runtime().read(PARTITION, |shard| {
             let describe = |group| shard.describe_group(&group_id(group), 6);
-            [WORKERS, LONER].map(describe).map(|it| (it.group_state.to_string(), it.members.len()))
+            let classic = [WORKERS, LONER].map(describe).map(|it| (it.group_state.to_string(), it.members.len()));
+            (classic, shard.durable().group(MODERN).cloned())
         });
         format!("leads {:?}, loaded {:?}, {} wait, {groups:?}", self.leads, self.loaded, self.pending.len())
     }
@@ -198,10 +203,20 @@ impl Groups {
                     let record = CoordinatorRecord::GroupMetadata { group: group.clone(), value: Some(value) };
                     Stored::new(record).put_at(offset, &mut chunk);
                 }
+                CoordinatorRecord::Consumer { record, .. } if self.forgets(record) => {}
                 _ => stored.put_at(offset, &mut chunk),
             }
         }
         chunk.freeze()
+    }
+
+    /// Whether a planted bug leaves this record out of a load.
+    fn forgets(&self, record: &ConsumerRecord) -> bool {
+        match record {
+            ConsumerRecord::Current(..) => self.plants(Bug::LoadNoAssignments),
+            ConsumerRecord::GroupEpoch(_) | ConsumerRecord::TargetEpoch(_) => self.plants(Bug::LoadNoEpochs),
+            _ => false,
+        }
     }
 
     pub(crate) fn ask(&mut self, replica: &Replica, now_ms: i64, mut question: Question, out: &mut Outbox) {
@@ -210,6 +225,7 @@ impl Groups {
         let is_hasty = match &*question.request {
             GroupRequest::Commit(_) => self.plants(Bug::AnswerCommitOnAppend),
             GroupRequest::Fetch(_) => self.plants(Bug::ShowOffsetsOnAppend),
+            GroupRequest::ConsumerHeartbeat(_) => self.plants(Bug::AssignOnAppend),
             _ => false,
         };
         self.log.say_all_is_replicated(is_hasty);
@@ -323,6 +339,9 @@ fn hand_over(coordinator: &GroupCoordinator, request: &GroupRequest) -> Reply<Gr
         GroupRequest::Join(request) => coordinator.join_group(&context(9), request).map(GroupAnswer::Join),
         GroupRequest::Sync(request) => coordinator.sync_group(&context(5), request).map(GroupAnswer::Sync),
         GroupRequest::Heartbeat(request) => Reply::Ready(GroupAnswer::Heartbeat(coordinator.heartbeat(&request))),
+        GroupRequest::ConsumerHeartbeat(request) => {
+            coordinator.consumer_heartbeat(&context(1), &request).0.map(GroupAnswer::ConsumerHeartbeat)
+        }
         GroupRequest::Leave(request) => coordinator.leave_group(&context(5), request).map(other),
         GroupRequest::Commit(request) => coordinator.offset_commit(&context(9), &request).map(GroupAnswer::Commit),
         GroupRequest::Fetch(request) => coordinator.offset_fetch(&context(9), request).map(GroupAnswer::Fetch),

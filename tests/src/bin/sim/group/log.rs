@@ -133,7 +133,11 @@ impl CoordinatorLog for GroupLog {
         let first = state.replica_state.log_end;
         let numbers = self.records.keep(batch.freeze());
         state.replica_state.log_end = first + numbers.len() as i64;
-        state.appended.extend(numbers.into_iter().map(|value| Entry { epoch: leader_epoch, value }));
+        state.appended.extend(numbers.into_iter().enumerate().map(|(place, value)| Entry {
+            epoch: leader_epoch,
+            value,
+            continues_batch: place > 0,
+        }));
         Ok(first)
     }
 

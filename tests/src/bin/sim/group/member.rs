@@ -1,18 +1,21 @@
-//! A member of a group, as its client runs it: it joins, syncs, commits and fetches, handles errors, leaves, or dies.
+//! A member of a group, as its client runs it: it joins, syncs, commits and fetches, handles errors, leaves, or dies. A
+//! member of the consumer protocol joins and learns its partitions by heartbeats.
 //!
 //! It has one request under way at a time, and gives up on an answer after a while; a later answer is ignored.
 
 use bytes::Bytes;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use weir_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use weir_protocol::messages::leave_group_request::MemberIdentity;
 use weir_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use weir_protocol::messages::{
-    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, StrBytes, SyncGroupRequest,
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatRequest, JoinGroupRequest,
+    JoinGroupResponse, LeaveGroupRequest, StrBytes, SyncGroupRequest, TopicName,
 };
 
 use super::wire::{self, GroupAnswer, GroupRequest, code, commit_code, group_id, text};
-use super::{TOPIC, TOPIC_PARTITIONS};
+use super::{MODERN, TOPIC, TOPIC_ID, TOPIC_PARTITIONS};
 
 const SESSION_TIMEOUT_MS: i32 = 1_500;
 const REBALANCE_TIMEOUT_MS: i32 = 2_000;
@@ -36,6 +39,8 @@ enum Phase {
 #[derive(Debug)]
 pub(crate) struct Member {
     pub(crate) group: &'static str,
+    /// Its place among all members, for the ids that it makes itself.
+    number: usize,
     instance: Option<&'static str>,
     id: StrBytes,
     pub(crate) generation: i32,
@@ -51,9 +56,10 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    pub(crate) fn new(group: &'static str, instance: Option<&'static str>) -> Self {
+    pub(crate) fn new(number: usize, group: &'static str, instance: Option<&'static str>) -> Self {
         Self {
             group,
+            number,
             instance,
             id: StrBytes::new(),
             generation: -1,
@@ -78,14 +84,18 @@ impl Member {
         self.away_until_ms = now_ms + for_ms;
     }
 
-    /// The same as [`Member::crash`], but with a LeaveGroup.
+    /// The same as [`Member::crash`], but the member says that it leaves.
     pub(crate) fn leave(&mut self, now_ms: i64, for_ms: i64) -> (u64, GroupRequest) {
         let identity =
             MemberIdentity::default().with_member_id(self.id.clone()).with_group_instance_id(self.instance.map(text));
         let request = LeaveGroupRequest::default().with_group_id(group_id(self.group)).with_members(vec![identity]);
+        let request = match self.group {
+            MODERN => GroupRequest::ConsumerHeartbeat(self.heartbeat(if self.instance.is_some() { -2 } else { -1 })),
+            _ => GroupRequest::Leave(request),
+        };
         self.crash(now_ms, for_ms);
         self.requests += 1;
-        (self.requests, GroupRequest::Leave(request))
+        (self.requests, request)
     }
 
     fn start_over(&mut self) {
@@ -114,6 +124,16 @@ impl Member {
         }
         self.requests += 1;
         let request = match &self.phase {
+            Phase::Joining if self.group == MODERN => {
+                if self.id.is_empty() {
+                    self.id = text(&format!("member-{}-{}", self.number, self.requests));
+                }
+                GroupRequest::ConsumerHeartbeat(self.heartbeat(0))
+            }
+            Phase::Stable if self.group == MODERN && now_ms - self.last_heartbeat_ms >= HEARTBEAT_INTERVAL_MS => {
+                self.last_heartbeat_ms = now_ms;
+                GroupRequest::ConsumerHeartbeat(self.heartbeat(self.generation))
+            }
             Phase::Joining => GroupRequest::Join(self.join()),
             Phase::Syncing(assignments) => GroupRequest::Sync(self.sync(assignments)),
             Phase::Stable if now_ms - self.last_heartbeat_ms >= HEARTBEAT_INTERVAL_MS => {
@@ -132,9 +152,32 @@ impl Member {
                 GroupRequest::Commit(request.with_generation_id_or_member_epoch(self.generation))
             }
         };
-        let timeout_ms = if matches!(self.phase, Phase::Joining) { JOIN_TIMEOUT_MS } else { REQUEST_TIMEOUT_MS };
+        let timeout_ms = if matches!(request, GroupRequest::Join(_)) { JOIN_TIMEOUT_MS } else { REQUEST_TIMEOUT_MS };
         self.asked = Some((self.requests, now_ms + timeout_ms));
         Some((self.requests, request))
+    }
+
+    /// A heartbeat of the consumer protocol with all fields, as a client sends it when an answer may have been lost.
+    fn heartbeat(&self, epoch: i32) -> ConsumerGroupHeartbeatRequest {
+        let owned = TopicPartitions::default().with_topic_id(TOPIC_ID).with_partitions(self.owned.clone());
+        ConsumerGroupHeartbeatRequest::default()
+            .with_group_id(group_id(self.group))
+            .with_member_id(self.id.clone())
+            .with_member_epoch(epoch)
+            .with_instance_id(self.instance.map(text))
+            .with_rebalance_timeout_ms(REBALANCE_TIMEOUT_MS)
+            .with_subscribed_topic_names(Some(vec![TopicName(text(TOPIC))]))
+            .with_topic_partitions(Some(Vec::from_iter((epoch != 0).then_some(owned))))
+    }
+
+    fn on_heartbeat(&mut self, response: &ConsumerGroupHeartbeatResponse) {
+        if response.error_code != 0 {
+            return self.on_told(code(response.error_code));
+        }
+        (self.phase, self.generation) = (Phase::Stable, response.member_epoch);
+        if let Some(assignment) = &response.assignment {
+            self.owned = wire::indexes(assignment);
+        }
     }
 
     fn join(&self) -> JoinGroupRequest {
@@ -181,6 +224,7 @@ impl Member {
                 self.on_told(code(response.error_code));
             }
             GroupAnswer::Heartbeat(response) => self.on_told(code(response.error_code)),
+            GroupAnswer::ConsumerHeartbeat(response) => self.on_heartbeat(response),
             GroupAnswer::Commit(response) => {
                 let code = commit_code(response);
                 if code == ErrorCode::None {
@@ -208,6 +252,7 @@ impl Member {
         match told {
             ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId => self.start_over(),
             ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration => self.rejoin(),
+            ErrorCode::FencedMemberEpoch | ErrorCode::GroupIdNotFound if self.group == MODERN => self.rejoin(),
             // The next request goes to another coordinator, or to the same one again.
             _ => {}
         }

@@ -22,6 +22,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::LeaderEpoch;
 use weir_protocol::messages::{OffsetCommitRequest, OffsetFetchResponse, SyncGroupRequest, SyncGroupResponse};
 
+use super::consumer_rules::{Breach, ConsumerRules};
 use super::history::{GroupHistory, History, Moment};
 use super::records::{Records, Stored};
 use super::wire::{GroupAnswer, GroupRequest, Question, assigned, code};
@@ -36,11 +37,15 @@ pub(crate) enum Rule {
     MembersAreTold,
     MembersKeepOffsets,
     StateIsTheLogs,
+    OneHolder,
+    EpochsGoOn,
+    AssignmentsAreCommitted,
 }
 
 pub(crate) struct GroupRules {
     records: Records,
     history: History,
+    consumer: ConsumerRules,
     /// Moments that answers have reported, each with the epoch of its coordinator.
     reported: Vec<(LeaderEpoch, Moment)>,
     /// The member that owns a partition, by group, number of the group's deletions, generation and partition.
@@ -56,15 +61,25 @@ pub(crate) struct GroupRules {
 
 impl GroupRules {
     pub(crate) fn new(records: Records, only: Option<Rule>) -> Self {
-        let (history, reported, owners) = Default::default();
-        Self { records, history, reported, owners, since: (0, LeaderEpoch::NONE), only, broken: None, answered: 0 }
+        let (history, consumer, reported, owners) = Default::default();
+        Self {
+            records,
+            history,
+            consumer,
+            reported,
+            owners,
+            since: (0, LeaderEpoch::NONE),
+            only,
+            broken: None,
+            answered: 0,
+        }
     }
 
     /// Committed records were lost: `committed` has those that are left.
     pub(crate) fn start_over(&mut self, epoch: LeaderEpoch, committed: &[u64]) {
         self.since = (self.reported.len(), epoch);
         self.owners.clear();
-        self.history = History::default();
+        (self.history, self.consumer) = Default::default();
         self.check_log(committed);
     }
 
@@ -109,7 +124,17 @@ impl GroupRules {
                     self.break_rule(Rule::GenerationsGoOn, || format!("the log of group {group} goes {went}"));
                 }
             }
+            CoordinatorRecord::Consumer { record, .. } => {
+                let outcome = self.consumer.take(record);
+                self.note(outcome);
+            }
             _ => {}
+        }
+    }
+
+    fn note(&mut self, outcome: Result<(), Breach>) {
+        if let Err((rule, what)) = outcome {
+            self.break_rule(rule, || what);
         }
     }
 
@@ -155,6 +180,10 @@ impl GroupRules {
                 if partitions.map(|partition| code(partition.error_code)).all(|code| code == ErrorCode::None) {
                     self.check_commit(question, request);
                 }
+            }
+            (_, GroupAnswer::ConsumerHeartbeat(response)) if response.error_code == 0 => {
+                self.answered += 1;
+                self.note(self.consumer.check(response));
             }
             (GroupRequest::Fetch(_), GroupAnswer::Fetch(response)) => self.check_fetch(question, response),
             _ => {}

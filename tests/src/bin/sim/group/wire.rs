@@ -5,15 +5,17 @@ use std::sync::Arc;
 use bytes::Bytes;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::LeaderEpoch;
+use weir_protocol::messages::consumer_group_heartbeat_response::Assignment;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use weir_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use weir_protocol::messages::{
-    DeleteGroupsRequest, GroupId, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse,
-    LeaveGroupRequest, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetFetchRequest,
-    OffsetFetchResponse, StrBytes, SyncGroupRequest, SyncGroupResponse, TopicName,
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, DeleteGroupsRequest, GroupId, HeartbeatRequest,
+    HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest,
+    OffsetCommitResponse, OffsetDeleteRequest, OffsetFetchRequest, OffsetFetchResponse, StrBytes, SyncGroupRequest,
+    SyncGroupResponse, TopicName,
 };
 
-use super::{TOPIC, TOPIC_PARTITIONS};
+use super::{TOPIC, TOPIC_ID, TOPIC_PARTITIONS};
 use crate::message::Address;
 
 /// A request to the coordinator.
@@ -22,6 +24,7 @@ pub(crate) enum GroupRequest {
     Join(JoinGroupRequest),
     Sync(SyncGroupRequest),
     Heartbeat(HeartbeatRequest),
+    ConsumerHeartbeat(ConsumerGroupHeartbeatRequest),
     Leave(LeaveGroupRequest),
     Commit(OffsetCommitRequest),
     Fetch(OffsetFetchRequest),
@@ -35,6 +38,7 @@ pub(crate) enum GroupAnswer {
     Join(JoinGroupResponse),
     Sync(SyncGroupResponse),
     Heartbeat(HeartbeatResponse),
+    ConsumerHeartbeat(ConsumerGroupHeartbeatResponse),
     Commit(OffsetCommitResponse),
     Fetch(OffsetFetchResponse),
     /// An answer that needs no check of its own, because the effects of the request are checked.
@@ -76,7 +80,10 @@ pub(crate) fn commit(group: &str, partitions: &[i32], next_offset: &mut i64) -> 
             .with_committed_leader_epoch(-1)
     };
     let partitions = partitions.iter().map(partition).collect();
-    let topic = OffsetCommitRequestTopic::default().with_name(TopicName(text(TOPIC))).with_partitions(partitions);
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(TopicName(text(TOPIC)))
+        .with_topic_id(TOPIC_ID)
+        .with_partitions(partitions);
     OffsetCommitRequest::default()
         .with_group_id(group_id(group))
         .with_generation_id_or_member_epoch(-1)
@@ -102,4 +109,9 @@ pub(crate) fn commit_code(response: &OffsetCommitResponse) -> ErrorCode {
 /// The partitions that an assignment names: the members of this world write them as nothing but numbers.
 pub(crate) fn assigned(assignment: &Bytes) -> Vec<i32> {
     assignment.chunks_exact(4).map(|bytes| i32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]])).collect()
+}
+
+/// The partitions of an assignment in the consumer protocol.
+pub(crate) fn indexes(assignment: &Assignment) -> Vec<i32> {
+    assignment.topic_partitions.iter().flat_map(|topic| topic.partitions.iter().copied()).collect()
 }

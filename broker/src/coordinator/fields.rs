@@ -1,4 +1,4 @@
-//! Kafka's primitive types as the coordinator's records use them: classic and compact strings, bytes, arrays, tags.
+//! Kafka's primitive types as the records of internal topics use them: classic and compact strings, bytes, arrays, tags.
 //!
 //! Reading never allocates more than has arrived: lengths are checked against the remaining bytes first.
 
@@ -34,40 +34,54 @@ pub enum RecordError {
         /// The version found.
         version: i16,
     },
-    /// A record without a key: nothing in `__consumer_offsets` lacks one.
+    /// A record without a key: no record of an internal topic lacks one.
     #[error("the record has no key")]
     NoKey,
 }
 
 /// Reads primitives from one record, in classic form, or in compact form if `flexible` is set.
-pub(super) struct Reader {
+pub(crate) struct Reader {
     bytes: Bytes,
     flexible: bool,
 }
 
 impl Reader {
-    pub(super) fn new(bytes: Bytes) -> Self {
+    pub(crate) fn new(bytes: Bytes) -> Self {
         Reader { bytes, flexible: false }
     }
 
-    /// Sets whether the following lengths are compact and structures end in tagged fields.
-    pub(super) fn set_flexible(&mut self, flexible: bool) {
-        self.flexible = flexible;
+    /// Reads the version that leads a value, which must be in `0..=latest`. The value is flexible from `first_flexible` on.
+    pub(crate) fn version(
+        &mut self,
+        record: &'static str,
+        latest: i16,
+        first_flexible: i16,
+    ) -> Result<i16, RecordError> {
+        let version = self.i16()?;
+        if !(0..=latest).contains(&version) {
+            return Err(RecordError::Version { record, version });
+        }
+        self.flexible = version >= first_flexible;
+        Ok(version)
     }
 
-    pub(super) fn i16(&mut self) -> Result<i16, RecordError> {
+    pub(crate) fn i8(&mut self) -> Result<i8, RecordError> {
+        self.bytes.try_get_i8().map_err(|_| RecordError::Truncated)
+    }
+
+    pub(crate) fn i16(&mut self) -> Result<i16, RecordError> {
         self.bytes.try_get_i16().map_err(|_| RecordError::Truncated)
     }
 
-    pub(super) fn i32(&mut self) -> Result<i32, RecordError> {
+    pub(crate) fn i32(&mut self) -> Result<i32, RecordError> {
         self.bytes.try_get_i32().map_err(|_| RecordError::Truncated)
     }
 
-    pub(super) fn i64(&mut self) -> Result<i64, RecordError> {
+    pub(crate) fn i64(&mut self) -> Result<i64, RecordError> {
         self.bytes.try_get_i64().map_err(|_| RecordError::Truncated)
     }
 
-    pub(super) fn uuid(&mut self) -> Result<uuid::Uuid, RecordError> {
+    pub(crate) fn uuid(&mut self) -> Result<uuid::Uuid, RecordError> {
         self.bytes.try_get_u128().map(uuid::Uuid::from_u128).map_err(|_| RecordError::Truncated)
     }
 
@@ -101,7 +115,7 @@ impl Reader {
         }
     }
 
-    pub(super) fn nullable_string(&mut self, field: &'static str) -> Result<Option<StrBytes>, RecordError> {
+    pub(crate) fn nullable_string(&mut self, field: &'static str) -> Result<Option<StrBytes>, RecordError> {
         let length = self.length(true)?;
         if length < 0 {
             return Ok(None);
@@ -112,26 +126,41 @@ impl Reader {
         Ok(Some(StrBytes::from_string(text.to_owned())))
     }
 
-    pub(super) fn string(&mut self, field: &'static str) -> Result<StrBytes, RecordError> {
+    pub(crate) fn string(&mut self, field: &'static str) -> Result<StrBytes, RecordError> {
         self.nullable_string(field)?.ok_or(RecordError::Length { field, length: -1 })
     }
 
-    pub(super) fn bytes(&mut self, field: &'static str) -> Result<Bytes, RecordError> {
+    pub(crate) fn bytes(&mut self, field: &'static str) -> Result<Bytes, RecordError> {
         let length = self.length(false)?;
         Ok(Bytes::copy_from_slice(&self.take(field, length)?))
     }
 
-    /// The element count of an array, checked to be at most the number of remaining bytes.
-    pub(super) fn array_length(&mut self, field: &'static str) -> Result<usize, RecordError> {
+    /// Skips bytes that may be null. Returns their number.
+    pub(crate) fn skip_nullable_bytes(&mut self, field: &'static str) -> Result<usize, RecordError> {
         let length = self.length(false)?;
-        match usize::try_from(length) {
-            Ok(count) if count <= self.bytes.len() => Ok(count),
-            _ => Err(RecordError::Length { field, length }),
+        Ok(self.take(field, length.max(0))?.len())
+    }
+
+    /// An array; null counts as empty. It grows as elements are read: a large count alone allocates nothing.
+    pub(crate) fn array<T>(
+        &mut self,
+        field: &'static str,
+        mut element: impl FnMut(&mut Reader) -> Result<T, RecordError>,
+    ) -> Result<Vec<T>, RecordError> {
+        let length = self.length(false)?;
+        if length < -1 || length > self.bytes.len() as i64 {
+            return Err(RecordError::Length { field, length });
         }
+        (0..length).map(|_| element(self)).collect()
+    }
+
+    /// Skips the tagged fields at the end of a flexible structure.
+    pub(crate) fn skip_tags(&mut self) -> Result<(), RecordError> {
+        self.tagged_fields(|_, _| Ok(()))
     }
 
     /// Reads the tagged fields at the end of a flexible structure. `known` gets each tag and a reader of its bytes.
-    pub(super) fn tagged_fields(
+    pub(crate) fn tagged_fields(
         &mut self,
         mut known: impl FnMut(u32, &mut Reader) -> Result<(), RecordError>,
     ) -> Result<(), RecordError> {
@@ -149,26 +178,26 @@ impl Reader {
 }
 
 /// Writes primitives of one record in its classic form; the compact form has writers of its own.
-pub(super) fn put_string(out: &mut BytesMut, text: &str) {
+pub(crate) fn put_string(out: &mut BytesMut, text: &str) {
     // Ids and topic names arrived with 16-bit lengths, or were bounded by the operation that made them.
     debug_assert!(text.len() <= i16::MAX as usize);
     out.put_i16(text.len() as i16);
     out.put_slice(text.as_bytes());
 }
 
-pub(super) fn put_nullable_string(out: &mut BytesMut, text: Option<&str>) {
+pub(crate) fn put_nullable_string(out: &mut BytesMut, text: Option<&str>) {
     match text {
         Some(text) => put_string(out, text),
         None => out.put_i16(-1),
     }
 }
 
-pub(super) fn put_bytes(out: &mut BytesMut, bytes: &[u8]) {
+pub(crate) fn put_bytes(out: &mut BytesMut, bytes: &[u8]) {
     out.put_i32(bytes.len() as i32);
     out.put_slice(bytes);
 }
 
-pub(super) fn put_unsigned_varint(out: &mut BytesMut, mut value: u32) {
+pub(crate) fn put_unsigned_varint(out: &mut BytesMut, mut value: u32) {
     while value >= 0x80 {
         out.put_u8((value as u8 & 0x7f) | 0x80);
         value >>= 7;
@@ -176,7 +205,55 @@ pub(super) fn put_unsigned_varint(out: &mut BytesMut, mut value: u32) {
     out.put_u8(value as u8);
 }
 
-pub(super) fn put_compact_string(out: &mut BytesMut, text: &str) {
-    put_unsigned_varint(out, text.len() as u32 + 1);
-    out.put_slice(text.as_bytes());
+pub(crate) fn put_compact_string(out: &mut BytesMut, text: &str) {
+    put_compact_bytes(out, text.as_bytes());
+}
+
+pub(crate) fn put_compact_nullable_string(out: &mut BytesMut, text: Option<&str>) {
+    match text {
+        Some(text) => put_compact_string(out, text),
+        None => put_unsigned_varint(out, 0),
+    }
+}
+
+pub(crate) fn put_compact_bytes(out: &mut BytesMut, bytes: &[u8]) {
+    put_unsigned_varint(out, bytes.len() as u32 + 1);
+    out.put_slice(bytes);
+}
+
+pub(crate) fn put_compact_array<T>(
+    out: &mut BytesMut,
+    elements: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>,
+    mut put: impl FnMut(&mut BytesMut, T),
+) {
+    let elements = elements.into_iter();
+    put_unsigned_varint(out, elements.len() as u32 + 1);
+    elements.for_each(|element| put(out, element));
+}
+
+/// The tagged fields at the end of a flexible structure. They are added in the order of their tags.
+#[derive(Default)]
+pub(crate) struct Tags {
+    count: u32,
+    bytes: BytesMut,
+}
+
+impl Tags {
+    /// Adds a field, unless it has its default value: then `value` is `None`.
+    pub(crate) fn with<T>(mut self, tag: u32, value: Option<T>, put: impl FnOnce(&mut BytesMut, T)) -> Self {
+        if let Some(value) = value {
+            let mut field = BytesMut::new();
+            put(&mut field, value);
+            put_unsigned_varint(&mut self.bytes, tag);
+            put_unsigned_varint(&mut self.bytes, field.len() as u32);
+            self.bytes.put_slice(&field);
+            self.count += 1;
+        }
+        self
+    }
+
+    pub(crate) fn put(self, out: &mut BytesMut) {
+        put_unsigned_varint(out, self.count);
+        out.put_slice(&self.bytes);
+    }
 }

@@ -1,0 +1,31 @@
+//! The cluster as consumer groups need it: topics with their partitions, and the settings of groups.
+
+use std::fmt;
+use std::sync::Arc;
+
+use weir_controller::image::MetadataImage;
+
+use super::config::ConsumerTiming;
+
+/// Gives a shard the cluster's metadata. An operation takes one image and decides by that alone.
+pub trait ClusterView: fmt::Debug + Send + Sync + 'static {
+    /// The current metadata. Never blocks.
+    fn image(&self) -> Arc<MetadataImage>;
+
+    /// The intervals of a group, by its own settings in `image` or else by the broker's.
+    fn timing(&self, image: &MetadataImage, group_id: &str) -> ConsumerTiming;
+}
+
+/// A cluster without topics or settings, which is all that classic groups need.
+#[derive(Debug)]
+pub(super) struct NoCluster;
+
+impl ClusterView for NoCluster {
+    fn image(&self) -> Arc<MetadataImage> {
+        Arc::default()
+    }
+
+    fn timing(&self, _: &MetadataImage, _: &str) -> ConsumerTiming {
+        ConsumerTiming::default()
+    }
+}

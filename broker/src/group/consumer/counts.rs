@@ -1,0 +1,41 @@
+//! A set that counts how often each key was added.
+
+use std::borrow::Borrow;
+use std::hash::Hash;
+
+use ahash::AHashMap;
+
+/// Counts by key; none is zero.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Counts<K: Eq + Hash>(AHashMap<K, u32>);
+
+impl<K: Eq + Hash> Default for Counts<K> {
+    fn default() -> Self {
+        Self(AHashMap::new())
+    }
+}
+
+impl<K: Eq + Hash> Counts<K> {
+    pub(super) fn extend(&mut self, keys: impl IntoIterator<Item = K>) {
+        keys.into_iter().for_each(|key| *self.0.entry(key).or_default() += 1);
+    }
+
+    /// Takes one from the key's count.
+    pub(super) fn remove(&mut self, key: &K) {
+        match self.0.get_mut(key) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => _ = self.0.remove(key),
+        }
+    }
+
+    pub(super) fn contains<Q: Eq + Hash + ?Sized>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.0.contains_key(key)
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &K> {
+        self.0.keys()
+    }
+}

@@ -1,0 +1,155 @@
+//! ConsumerGroupHeartbeat v0–v1: a member joins, tells what has changed, and learns its partitions.
+//!
+//! A request leaves out what has not changed, and so does the answer. The heartbeat of a stable member writes nothing.
+
+use weir_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+use weir_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes};
+
+use super::membership::{self, Predecessor};
+use super::{ConsumerError, Draft, PatternSearch};
+use crate::group::consumer::{LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
+use crate::group::ids::{InstanceId, MemberId, detach};
+use crate::group::record::{
+    ConsumerRecord, HeldPartitions, MemberState, MemberSubscription, Partitions, TopicIdPartition,
+};
+use crate::group::shard::{Effects, GroupCoordinatorShard, JoinContext, Now};
+
+/// The rebalance timeout of a request that leaves it out.
+const SAME_TIMEOUT: i32 = -1;
+
+/// The result of a heartbeat.
+#[derive(Debug)]
+pub struct HeartbeatAnswer {
+    /// The answer to the member.
+    pub response: ConsumerGroupHeartbeatResponse,
+    /// Work for the caller, outside the shard's lock.
+    pub search: Option<PatternSearch>,
+}
+
+impl GroupCoordinatorShard {
+    /// Handles a heartbeat whose fields the caller has checked.
+    pub fn consumer_heartbeat(
+        &mut self,
+        now: Now,
+        context: &JoinContext<'_>,
+        request: &ConsumerGroupHeartbeatRequest,
+        effects: &mut Effects,
+    ) -> Result<HeartbeatAnswer, ConsumerError> {
+        if [LEAVE_EPOCH, STATIC_LEAVE_EPOCH].contains(&request.member_epoch) {
+            return self
+                .consumer_leave(now, request, effects)
+                .map(|response| HeartbeatAnswer { response, search: None });
+        }
+        let (owned, joins) = (owned(request), request.member_epoch == 0);
+        let (mut draft, member_id, predecessor) = match joins {
+            true => self.admit(now, context, request, effects)?,
+            false => {
+                let (id, group) = self.consumer_group(&request.group_id)?;
+                let (member_id, member) =
+                    membership::known((id, group), &request.member_id, request.instance_id.as_deref())?;
+                membership::check_epoch(member, request.member_epoch, owned.as_ref())?;
+                (self.draft(now, id.clone(), group.clone()), member_id.clone(), None)
+            }
+        };
+        let told = told(&draft.member(&member_id).subscription, context, request);
+        let has_resubscribed = draft.subscribe(&member_id, told);
+        draft.assign_if_due();
+        let member = draft.member(&member_id);
+        let next = draft.reconcile(&member, owned.as_ref(), has_resubscribed);
+        let current = next.as_ref().unwrap_or(&member.current);
+
+        // A client sends all fields after an error, and may have missed its assignment.
+        let names_topics = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
+        let is_full = request.rebalance_timeout_ms != SAME_TIMEOUT && names_topics && owned.is_some();
+        let has_changed = next.as_ref().is_some_and(|next| next.assigned != member.current.assigned);
+        let response = ConsumerGroupHeartbeatResponse::default()
+            .with_error_message(None)
+            .with_member_id(Some(member_id.to_wire()))
+            .with_member_epoch(current.epoch)
+            .with_heartbeat_interval_ms(draft.watch.timing.heartbeat_interval_ms)
+            .with_assignment((joins || is_full || has_changed).then(|| assignment(&current.assigned)));
+
+        if joins {
+            self.end_classic_group(&draft, effects);
+            predecessor.iter().for_each(|(old_id, _)| self.soft.forget_member(&draft.id, old_id));
+        }
+        self.soft.extend_session(&draft, &member_id, &member);
+        if next.is_some() || joins {
+            self.soft.forget_step(&draft.id, &member_id);
+            if current.state == MemberState::Unrevoked {
+                self.soft.await_step(&draft, &member_id, &member);
+            }
+        }
+        let search = draft.search_if_due();
+        next.into_iter().for_each(|next| draft.write_last(ConsumerRecord::Current(member_id.clone(), Some(next))));
+        self.emit(draft, effects);
+        Ok(HeartbeatAnswer { response, search })
+    }
+
+    /// Finds the group and the id of a member that joins. A member that is known may always join again.
+    fn admit(
+        &self,
+        now: Now,
+        context: &JoinContext<'_>,
+        request: &ConsumerGroupHeartbeatRequest,
+        effects: &Effects,
+    ) -> Result<(Draft, MemberId, Option<Predecessor>), ConsumerError> {
+        let mut draft = self.draft_for_join(now, &request.group_id, effects)?;
+        let instance_id = request.instance_id.as_deref();
+        draft.check_room(&request.member_id, instance_id)?;
+        // From version 1 on, the client makes the id (KIP-1082).
+        let member_id = match request.member_id.as_str() {
+            "" => MemberId::generated(context.random),
+            own => MemberId::from(own),
+        };
+        let predecessor = instance_id.map(|instance_id| draft.succeed(&member_id, instance_id, false)).transpose()?;
+        Ok((draft, member_id, predecessor.flatten()))
+    }
+}
+
+fn owned(request: &ConsumerGroupHeartbeatRequest) -> Option<Partitions> {
+    let topics = request.topic_partitions.as_ref()?.iter();
+    let partitions =
+        topics.flat_map(|it| it.partitions.iter().map(|&index| TopicIdPartition { topic: it.topic_id, index }));
+    Some(partitions.collect())
+}
+
+/// The member's subscription with the changes of the request; `None` if there are none.
+fn told(
+    old: &MemberSubscription,
+    context: &JoinContext<'_>,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> Option<MemberSubscription> {
+    let is_same_client = *old.client_id == *context.client_id && *old.client_host == *context.client_host;
+    let tells_nothing = request.rebalance_timeout_ms == SAME_TIMEOUT
+        && request.subscribed_topic_names.is_none()
+        && [&request.subscribed_topic_regex, &request.rack_id, &request.server_assignor].iter().all(|it| it.is_none());
+    if is_same_client && tells_nothing && old.classic.is_none() {
+        return None;
+    }
+    let latest = |told: &Option<StrBytes>, old: &Option<StrBytes>| told.as_ref().map(detach).or_else(|| old.clone());
+    let new = MemberSubscription {
+        instance_id: request.instance_id.as_deref().map(InstanceId::from).or_else(|| old.instance_id.clone()),
+        rack: latest(&request.rack_id, &old.rack),
+        client_id: StrBytes::from_string(context.client_id.to_owned()),
+        client_host: StrBytes::from_string(context.client_host.to_owned()),
+        topics: match &request.subscribed_topic_names {
+            Some(names) => MemberSubscription::sorted(names.iter().map(|name| detach(name)).collect()),
+            None => old.topics.clone(),
+        },
+        pattern: latest(&request.subscribed_topic_regex, &old.pattern).filter(|pattern| !pattern.is_empty()),
+        rebalance_timeout_ms: match request.rebalance_timeout_ms {
+            SAME_TIMEOUT => old.rebalance_timeout_ms,
+            told => told,
+        },
+        assignor: latest(&request.server_assignor, &old.assignor),
+        classic: None,
+    };
+    (new != *old).then_some(new)
+}
+
+fn assignment(assigned: &HeldPartitions) -> Assignment {
+    let topics = TopicIdPartition::by_topic(assigned.keys().copied()).into_iter();
+    let topics = topics.map(|(id, indexes)| TopicPartitions::default().with_topic_id(id).with_partitions(indexes));
+    Assignment::default().with_topic_partitions(topics.collect())
+}

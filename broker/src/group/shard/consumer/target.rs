@@ -1,0 +1,82 @@
+//! Computes the members' targets for the group's epoch (Kafka's `TargetAssignmentBuilder`).
+//!
+//! At most once in `consumer.assignment.interval.ms` (KIP-1263), so that members that start together share one computation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use weir_controller::image::{MetadataImage, Topic};
+
+use super::Draft;
+use crate::group::config::ConsumerConfig;
+use crate::group::consumer::assignor::{Assignor, GroupSpec, MemberSpec, Rack, TopicSpec};
+use crate::group::consumer::{ConsumerGroup, ConsumerMember};
+use crate::group::record::{ConsumerRecord, TargetEpoch};
+
+/// The offered assignor that most members ask for; of equals, and without any wish, the first that is offered.
+pub(super) fn preferred_assignor(group: &ConsumerGroup, config: &ConsumerConfig) -> Assignor {
+    let votes = |assignor: &Assignor| {
+        group.members().filter(|(_, member)| member.subscription.assignor.as_deref() == Some(assignor.name())).count()
+    };
+    config.assignors.iter().copied().rev().max_by_key(votes).unwrap_or(Assignor::Uniform)
+}
+
+impl Draft {
+    pub(super) fn assignor(&self) -> Assignor {
+        preferred_assignor(&self.group, &self.config.consumer)
+    }
+
+    /// Whether the present targets are old enough to be replaced.
+    pub(super) fn may_assign(&self) -> bool {
+        // A clock that was set back gives a negative age, which holds nothing up.
+        let age_ms = self.now.wall_ms.saturating_sub(self.group.target_epoch().timestamp_ms);
+        !(0..i64::from(self.watch.timing.assignment_interval_ms)).contains(&age_ms)
+    }
+
+    /// Writes new targets if the present ones are outdated, and old enough.
+    pub(super) fn assign_if_due(&mut self) {
+        if !self.group.needs_target() || !self.may_assign() {
+            return;
+        }
+        let (group, assignor) = (self.group.clone(), self.assignor());
+        let targets = assignor.assign(&spec(&group, &self.image));
+        for ((id, member), target) in group.members().zip(targets) {
+            if member.target.as_ref() != Some(&target) {
+                self.write(ConsumerRecord::Target(id.clone(), Some(target)));
+            }
+        }
+        let epoch = group.epoch().epoch;
+        tracing::debug!(group = %self.id, epoch, assignor = assignor.name(), "members have new targets");
+        self.write(ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp_ms: self.now.wall_ms })));
+    }
+}
+
+fn spec<'a>(group: &'a ConsumerGroup, image: &MetadataImage) -> GroupSpec<'a> {
+    let racks: BTreeSet<&str> = group.members().filter_map(|(_, member)| member.subscription.rack.as_deref()).collect();
+    let racks: BTreeMap<&str, Rack> = racks.into_iter().zip(0..).collect();
+    let topics: BTreeMap<&str, &Topic> =
+        group.topics().filter_map(|name| Some((name.as_str(), &**image.topic_by_name(name)?))).collect();
+    let places: BTreeMap<&str, usize> = topics.keys().copied().zip(0..).collect();
+    let member_spec = |(_, member): (_, &'a ConsumerMember)| {
+        let mut topics: Vec<usize> =
+            group.topics_of(member).filter_map(|it| places.get(it.as_str()).copied()).collect();
+        topics.sort_unstable();
+        topics.dedup();
+        MemberSpec {
+            instance_id: member.subscription.instance_id.as_deref(),
+            rack: member.subscription.rack.as_deref().map(|rack| racks[rack]),
+            topics,
+            previous: member.target.as_ref(),
+            assigned: &member.current.assigned,
+        }
+    };
+    let topic_spec = |topic: &Topic| {
+        let rack_of = |broker| racks.get(image.broker(broker)?.rack.as_deref()?).copied();
+        let replicas = topic.partitions().map(|(_, partition)| partition.replicas.iter().copied());
+        let racks = replicas.map(|brokers| brokers.filter(|_| !racks.is_empty()).filter_map(rack_of).collect());
+        TopicSpec { id: topic.id, racks: racks.collect() }
+    };
+    GroupSpec {
+        topics: topics.into_values().map(topic_spec).collect(),
+        members: group.members().map(member_spec).collect(),
+    }
+}

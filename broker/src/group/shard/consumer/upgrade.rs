@@ -1,0 +1,115 @@
+//! Turns a classic group into a consumer group when the first member of the consumer protocol joins it.
+//!
+//! The members keep their ids and partitions, and their generation becomes their epoch. The records of the change lie in one
+//! batch: a log with only some of them would have forgotten members that still read.
+
+use std::sync::Arc;
+
+use weir_protocol::error_code::ErrorCode;
+
+use super::{ConsumerError, Draft};
+use crate::group::classic::{ClassicGroup, ClassicState, Member};
+use crate::group::consumer::ConsumerMember;
+use crate::group::ids::GroupId;
+use crate::group::rebalance_cause::RebalanceCause;
+use crate::group::record::{
+    ClassicMembership, ConsumerRecord, CoordinatorRecord, CurrentAssignment, EmbeddedAssignment, EmbeddedSubscription,
+    GroupEpoch, MemberSubscription, TargetEpoch, TopicIdPartition,
+};
+use crate::group::shard::{Effects, Group, GroupCoordinatorShard, Now};
+
+impl GroupCoordinatorShard {
+    /// Begins the join of a member of the consumer protocol: in a consumer group that exists, is new, or was classic.
+    pub(super) fn draft_for_join(&self, now: Now, group_id: &str, effects: &Effects) -> Result<Draft, ConsumerError> {
+        if let Some(draft) = self.draft_of(now, group_id) {
+            return Ok(draft);
+        }
+        let mut draft = self.draft(now, GroupId::from(group_id), Arc::default());
+        if let Some(Group::Classic(_)) = self.durable.group(group_id) {
+            draft.records.push(CoordinatorRecord::GroupMetadata { group: draft.id.clone(), value: None });
+        }
+        if let Some(classic) = self.soft.classic.get(group_id).filter(|group| group.state() != ClassicState::Empty) {
+            let converted = draft.convert(classic).and_then(|()| match effects.fit_one_batch(&draft.records) {
+                true => Ok(()),
+                false => Err("its records exceed max.message.bytes of __consumer_offsets."),
+            });
+            converted.map_err(|reason| {
+                tracing::warn!(group = group_id, reason, "a classic group cannot become a consumer group");
+                let message = format!("Cannot upgrade classic group {group_id} to consumer group because {reason}");
+                ConsumerError::no_group(message)
+            })?;
+        }
+        Ok(draft)
+    }
+
+    /// Ends the classic group that the draft replaces, if there is one. Its members ask again, and meet the consumer group.
+    pub(super) fn end_classic_group(&mut self, draft: &Draft, effects: &mut Effects) {
+        if !self.soft.classic.contains_key(&draft.id) {
+            return;
+        }
+        tracing::info!(group = %draft.id, "a classic group becomes a consumer group");
+        self.end_group(draft.now, &draft.id, ErrorCode::RebalanceInProgress, effects);
+        draft.group.members().for_each(|(id, member)| self.soft.extend_session(draft, id, member));
+    }
+}
+
+impl Draft {
+    /// Writes the classic group's members. The error completes Kafka's sentence for it.
+    fn convert(&mut self, classic: &ClassicGroup) -> Result<(), &'static str> {
+        if !self.config.consumer.migration.allows_upgrade() {
+            return Err("online upgrade is disabled.");
+        } else if !classic.uses_consumer_protocol() {
+            return Err("the group does not use the consumer embedded protocol.");
+        } else if classic.members().len() > self.config.consumer.max_size {
+            return Err("the group size exceeds the consumer group maximum size.");
+        }
+        for member in classic.members() {
+            self.add_member(&member.id, self.converted(classic, member)?);
+        }
+        let (epoch, metadata_hash) = (classic.generation(), self.compare_topics());
+        self.write(ConsumerRecord::GroupEpoch(Some(GroupEpoch { epoch, metadata_hash, cause: None })));
+        self.write(ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp_ms: 0 })));
+        // A static member that only replaces another begins no epoch, so an unfinished rebalance needs its own.
+        if classic.state() != ClassicState::Stable || !self.holds_all_partitions() {
+            self.begin_epoch(&RebalanceCause::Converted);
+        }
+        Ok(())
+    }
+
+    fn converted(&self, classic: &ClassicGroup, member: &Member) -> Result<ConsumerMember, &'static str> {
+        const MALFORMED: &str = "the embedded consumer protocol is malformed.";
+        // No protocol is chosen before the first generation, and a member that joins need not offer the last one.
+        let chosen =
+            member.protocols.iter().find(|it| Some(&it.name) == classic.protocol()).or(member.protocols.first());
+        let embedded = EmbeddedSubscription::decode(&chosen.ok_or(MALFORMED)?.metadata).map_err(|_| MALFORMED)?;
+        let assignment = EmbeddedAssignment::decode(&member.assignment).map_err(|_| MALFORMED)?;
+        if assignment.has_user_data {
+            return Err("an unsupported custom assignor is in use. Please refer to the documentation or switch to a \
+                        default assignor before re-attempting the upgrade.");
+        }
+        let (epoch, target) = (classic.generation(), self.by_id(&assignment.partitions));
+        let assigned = target.iter().map(|partition| (*partition, epoch)).collect();
+        let (session_timeout_ms, protocols) = (member.timeouts.session_ms, member.protocols.clone());
+        let subscription = MemberSubscription {
+            instance_id: member.instance_id.clone(),
+            rack: embedded.rack,
+            client_id: member.client_id.clone(),
+            client_host: member.client_host.clone(),
+            topics: MemberSubscription::sorted(embedded.topics),
+            pattern: None,
+            rebalance_timeout_ms: member.timeouts.rebalance_ms,
+            assignor: None,
+            classic: Some(ClassicMembership { session_timeout_ms, protocols }),
+        };
+        let current = CurrentAssignment { epoch, previous_epoch: epoch, assigned, ..CurrentAssignment::default() };
+        Ok(ConsumerMember { subscription, target: Some(target), current })
+    }
+
+    fn holds_all_partitions(&self) -> bool {
+        self.group.topics().filter_map(|name| self.image.topic_by_name(name)).all(|topic| {
+            topic
+                .partitions()
+                .all(|(index, _)| self.group.is_held(TopicIdPartition { topic: topic.id, index: index.0 }))
+        })
+    }
+}

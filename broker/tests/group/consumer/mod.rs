@@ -1,0 +1,19 @@
+//! Groups of the consumer protocol (KIP-848): one module per transition, and random histories in `model`.
+
+mod client;
+mod downgrade;
+mod epochs;
+mod join;
+mod leave;
+mod loading;
+mod mixed;
+mod model;
+mod offsets;
+mod patterns;
+mod reconcile;
+mod records;
+mod refusals;
+mod requests;
+mod static_members;
+mod topics;
+mod upgrade;

@@ -1,0 +1,92 @@
+//! A member of a group of the consumer protocol that reads nothing: it takes and gives up partitions at once.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, FindCoordinatorRequest, GroupId, TopicName};
+use kafka_protocol::protocol::StrBytes;
+use uuid::Uuid;
+use weir_protocol::error_code::ErrorCode;
+use weir_tests::wire::Wire;
+
+pub(super) const TOPIC: &str = "consumed";
+pub(super) const HEARTBEAT: i16 = 1;
+const FIND_COORDINATOR: i16 = 3;
+/// How long a coordinator may take to appear and to load, and how often it is asked for.
+const PATIENCE: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(2);
+
+pub(super) fn text(text: impl Into<String>) -> StrBytes {
+    StrBytes::from_string(text.into())
+}
+
+/// Repeats `ask` while it returns a code that clients retry. Any other error is final.
+pub(super) fn until_served<T>(mut ask: impl FnMut() -> io::Result<(i16, T)>) -> io::Result<T> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        match ask()? {
+            (0, answer) => return Ok(answer),
+            (code, _) if ErrorCode::from_code(code).is_retriable() && Instant::now() < deadline => thread::sleep(POLL),
+            (code, _) => {
+                return Err(io::Error::other(format!("a coordinator answers {}", ErrorCode::from_code(code).name())));
+            }
+        }
+    }
+}
+
+/// The id and the address of a group's coordinator. The first question creates `__consumer_offsets`.
+pub(super) fn coordinator(wire: &mut Wire, group: &str) -> io::Result<(i32, String)> {
+    let request = FindCoordinatorRequest::default().with_key(text(group));
+    let found = until_served(|| wire.call(&request, FIND_COORDINATOR).map(|found| (found.error_code, found)))?;
+    Ok((found.node_id.0, format!("{}:{}", found.host.as_str(), found.port)))
+}
+
+#[derive(Debug)]
+pub(super) struct Member {
+    /// A heartbeat that tells nothing new.
+    pub(super) brief: ConsumerGroupHeartbeatRequest,
+    pub(super) owned: BTreeSet<(Uuid, i32)>,
+    pub(super) interval: Duration,
+}
+
+impl Member {
+    pub(super) fn new(group: &str) -> Self {
+        let id = text(&Uuid::new_v4().simple().to_string()[..22]);
+        let brief = ConsumerGroupHeartbeatRequest::default().with_group_id(GroupId(text(group))).with_member_id(id);
+        Self { brief, owned: BTreeSet::new(), interval: Duration::ZERO }
+    }
+
+    /// Sends a heartbeat, and reports a new assignment at once, as clients do.
+    pub(super) fn beat(&mut self, wire: &mut Wire) -> io::Result<()> {
+        let mut request = match self.brief.member_epoch {
+            0 => self
+                .report()
+                .with_rebalance_timeout_ms(300_000)
+                .with_subscribed_topic_names(Some(vec![TopicName(text(TOPIC))])),
+            _ => self.brief.clone(),
+        };
+        loop {
+            let response = until_served(|| wire.call(&request, HEARTBEAT).map(|it| (it.error_code, it)))?;
+            self.brief.member_epoch = response.member_epoch;
+            self.interval = Duration::from_millis(response.heartbeat_interval_ms.unsigned_abs().into());
+            let Some(assignment) = response.assignment else { return Ok(()) };
+            let topics = assignment.topic_partitions.iter();
+            self.owned = topics.flat_map(|it| it.partitions.iter().map(|index| (it.topic_id, *index))).collect();
+            request = self.report();
+        }
+    }
+
+    pub(super) fn leave(self, wire: &mut Wire) -> io::Result<()> {
+        let request = self.brief.with_member_epoch(-1);
+        until_served(|| wire.call(&request, HEARTBEAT).map(|response| (response.error_code, ())))
+    }
+
+    fn report(&self) -> ConsumerGroupHeartbeatRequest {
+        let partition =
+            |(id, index): &(Uuid, i32)| TopicPartitions::default().with_topic_id(*id).with_partitions(vec![*index]);
+        self.brief.clone().with_topic_partitions(Some(self.owned.iter().map(partition).collect()))
+    }
+}

@@ -1,0 +1,7 @@
+//! Consumer groups: the cost of many, the speed of a rebalance, and the move of a coordinator.
+
+pub(super) mod failover;
+pub(super) mod heartbeats;
+pub(super) mod many_offsets;
+mod member;
+pub(super) mod rebalance;

@@ -1,0 +1,48 @@
+//! The cluster as the consumer group sees it: the one topic that members read, and short intervals.
+
+use std::sync::{Arc, LazyLock};
+
+use weir_broker::group::{ClusterView, ConsumerTiming};
+use weir_controller::image::{MetadataDelta, MetadataImage};
+use weir_controller::record::{LeaderRecoveryState, MetadataRecord, PartitionRecord, TopicRecord};
+use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex};
+
+use super::{TOPIC, TOPIC_ID, TOPIC_PARTITIONS};
+
+static IMAGE: LazyLock<Arc<MetadataImage>> = LazyLock::new(|| {
+    let partition = |index| PartitionRecord {
+        partition: PartitionIndex(index),
+        topic_id: TOPIC_ID,
+        replicas: vec![BrokerId(1)],
+        isr: vec![BrokerId(1)],
+        removing_replicas: Vec::new(),
+        adding_replicas: Vec::new(),
+        leader: BrokerId(1),
+        leader_epoch: LeaderEpoch(0),
+        partition_epoch: PartitionEpoch(0),
+        directories: Vec::new(),
+        leader_recovery_state: LeaderRecoveryState::Recovered,
+        eligible_leader_replicas: None,
+        last_known_elr: None,
+    };
+    let topic = MetadataRecord::from(TopicRecord { name: TOPIC.into(), topic_id: TOPIC_ID });
+    let mut image = MetadataImage::default();
+    for record in [topic].into_iter().chain((0..TOPIC_PARTITIONS).map(|index| partition(index).into())) {
+        MetadataDelta::default().apply(&mut image, &record).expect("a topic and its partitions");
+    }
+    image.set_applied(Offset(1), LeaderEpoch(1));
+    Arc::new(image)
+});
+
+#[derive(Debug)]
+pub(super) struct OneTopic;
+
+impl ClusterView for OneTopic {
+    fn image(&self) -> Arc<MetadataImage> {
+        IMAGE.clone()
+    }
+
+    fn timing(&self, _: &MetadataImage, _: &str) -> ConsumerTiming {
+        ConsumerTiming { heartbeat_interval_ms: 300, session_timeout_ms: 1_500, assignment_interval_ms: 200 }
+    }
+}
