@@ -3,6 +3,7 @@
 //! Both are refused with UNSUPPORTED_VERSION until `group.version` is finalized, which happens once every node can read
 //! the records of such groups.
 
+use tokio::sync::Semaphore;
 use weir_controller::image::GROUP_VERSION_FEATURE;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::consumer_group_describe_response::DescribedGroup;
@@ -17,6 +18,11 @@ use crate::group::{PatternSearch, heartbeat_error, undescribed_consumer_group};
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
+/// Most searches that run at once: their pool of threads also serves fetches from the disk.
+const MAX_RUNNING_SEARCHES: usize = 2;
+
+static SEARCH_PLACES: Semaphore = Semaphore::const_new(MAX_RUNNING_SEARCHES);
+
 pub(super) fn heartbeat(call: Call, request: ConsumerGroupHeartbeatRequest) -> Dispatch {
     let may_describe = |topic: &str| call.authorise(Operation::Describe, Resource::Topic(topic));
     if let Err(message) = check_enabled(&call) {
@@ -30,7 +36,9 @@ pub(super) fn heartbeat(call: Call, request: ConsumerGroupHeartbeatRequest) -> D
         return call.ready(&heartbeat_error(code));
     }
     let (reply, search) = with_context(&call, |context| call.node.groups.consumer_heartbeat(context, &request));
-    search.into_iter().for_each(|search| start(&call, search));
+    if let Some(search) = search {
+        start(&call, search);
+    }
     send(call, reply)
 }
 
@@ -41,7 +49,10 @@ fn start(call: &Call, search: PatternSearch) {
     let may_see = move |topic: &str| {
         authoriser.as_ref().is_none_or(|it| it.allows(&principal, host, Operation::Describe, Resource::Topic(topic)))
     };
-    tokio::task::spawn_blocking(move || groups.store_matches(search.run(may_see)));
+    tokio::spawn(async move {
+        let _place = SEARCH_PLACES.acquire().await;
+        let _ = tokio::task::spawn_blocking(move || groups.store_matches(search.run(may_see))).await;
+    });
 }
 
 pub(super) fn describe(call: Call, mut request: ConsumerGroupDescribeRequest) -> Dispatch {

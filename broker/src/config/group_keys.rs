@@ -85,7 +85,7 @@ pub fn group_key(name: &str) -> Option<&'static Definition> {
     GROUP_KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|found| &GROUP_KEYS[found])
 }
 
-/// Validates all settings of a group against the broker's own keys.
+/// Validates all settings of a group against the broker's own keys. A flaw among the broker's keys alone is not the group's.
 pub fn validate(configs: &ResourceConfigs, settings: &Settings) -> Result<(), ApiError> {
     for (name, value) in configs {
         let key = group_key(name).ok_or_else(|| invalid(format!("Unknown group config name: {name}")))?;
@@ -95,8 +95,12 @@ pub fn validate(configs: &ResourceConfigs, settings: &Settings) -> Result<(), Ap
         Some(value) => value.trim().parse().unwrap_or_default(),
         None => settings.number(&format!("group.{name}")),
     };
+    let is_set = |name: &str| configs.contains_key(name);
     for (protocol, rest) in BOUNDED {
         let name = format!("{protocol}.{rest}");
+        if !is_set(&name) {
+            continue;
+        }
         for bound in ["min", "max"] {
             let limit_name = format!("group.{protocol}.{bound}.{rest}");
             check_bound(&name, worth(&name), bound, &limit_name, settings.number(&limit_name))?;
@@ -104,11 +108,13 @@ pub fn validate(configs: &ResourceConfigs, settings: &Settings) -> Result<(), Ap
     }
     let standby = "streams.num.standby.replicas";
     let most_standby = "group.streams.max.standby.replicas";
-    check_bound(standby, worth(standby), "max", most_standby, settings.number(most_standby))?;
+    if is_set(standby) {
+        check_bound(standby, worth(standby), "max", most_standby, settings.number(most_standby))?;
+    }
     for protocol in ["consumer", "share", "streams"] {
         let (session, heartbeat) =
             (format!("{protocol}.session.timeout.ms"), format!("{protocol}.heartbeat.interval.ms"));
-        if worth(&session) <= worth(&heartbeat) {
+        if (is_set(&session) || is_set(&heartbeat)) && worth(&session) <= worth(&heartbeat) {
             return Err(invalid(format!("{session} must be greater than {heartbeat}")));
         }
     }
@@ -162,6 +168,15 @@ mod tests {
         check(&[("consumer.session.timeout.ms", "44999")], Err(low));
         let high = "streams.num.standby.replicas must be less than or equal to group.streams.max.standby.replicas";
         check(&[("streams.num.standby.replicas", "3")], Err(high));
+    }
+
+    #[test]
+    fn a_flaw_among_the_brokers_keys_stops_no_change_of_other_keys() {
+        let given =
+            ["group.share.session.timeout.ms=4000", "group.consumer.session.timeout.ms=4000"].map(str::to_owned);
+        let (settings, _) = Settings::load(None, std::iter::empty(), &given).unwrap();
+        let configs = [("consumer.assignment.interval.ms".into(), "0".into())].into_iter().collect();
+        assert!(validate(&configs, &settings).is_ok());
     }
 
     #[test]

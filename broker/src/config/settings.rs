@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::broker_keys::{BROKER_KEYS, broker_key, is_inapplicable};
+use super::consumer_intervals;
 use super::definition::{ConfigError, Definition, Effect, Kind, list};
 use super::kafka_images::{self, FormerDataDir, ImageSettings};
 use super::properties::{self, Property};
@@ -107,6 +108,8 @@ pub enum SettingsWarning {
         /// The reason.
         why: String,
     },
+    /// Intervals of the consumer protocol and their bounds that contradict each other, with the values that count instead.
+    Corrected(Vec<(String, i64)>),
     /// Variables of Kafka's container images that set nothing here, by the reason.
     Variables(BTreeMap<&'static str, Vec<String>>),
     /// Keys of other versions and of plugins, which Kafka itself does not list.
@@ -129,6 +132,15 @@ impl std::fmt::Display for SettingsWarning {
             }
             Self::WithoutEffect { keys, why } => {
                 write!(f, "these configuration keys have no effect, for {why}: {}", keys.join(", "))
+            }
+            Self::Corrected(values) => {
+                let values: Vec<_> = values.iter().map(|(key, value)| format!("{key}={value}")).collect();
+                write!(
+                    f,
+                    "each interval of group.consumer must lie between its min and its max, and the heartbeat interval below the \
+                     session timeout, so these values count instead: {}",
+                    values.join(", ")
+                )
             }
             Self::Variables(reasons) => {
                 let reasons: Vec<_> =
@@ -220,6 +232,7 @@ impl Settings {
         }
         settings.name_node_in_both_ways();
         settings.derive_min_insync_replicas();
+        warnings.extend(settings.correct_consumer_intervals());
         let without_effect = without_effect.into_iter();
         warnings.extend(without_effect.map(|(why, keys)| SettingsWarning::WithoutEffect { keys, why: why.to_owned() }));
         if !inapplicable.is_empty() {
@@ -249,6 +262,12 @@ impl Settings {
             self.values.insert("min.insync.replicas".to_owned(), "2".to_owned());
             self.derives_min_insync_replicas = true;
         }
+    }
+
+    fn correct_consumer_intervals(&mut self) -> Option<SettingsWarning> {
+        let corrections = consumer_intervals::corrections(self);
+        self.values.extend(corrections.iter().map(|(key, value)| (key.clone(), value.to_string())));
+        (!corrections.is_empty()).then_some(SettingsWarning::Corrected(corrections))
     }
 
     /// Whether `min.insync.replicas` was derived from other settings.

@@ -7,7 +7,7 @@ use super::ids::MemberId;
 /// Most characters of a member's id in a cause: the client chooses the id.
 const MAX_ID_CHARS: usize = 200;
 
-/// See above.
+/// The change that began a rebalance. `Display` gives it as a clause.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum RebalanceCause {
     Joined(MemberId),
@@ -20,6 +20,7 @@ pub(crate) enum RebalanceCause {
     TooSlow(MemberId),
     TopicsChanged,
     PatternMatches,
+    IncompleteTargets,
     Converted,
     OverCapacity,
     NotStored,
@@ -37,6 +38,7 @@ impl fmt::Display for RebalanceCause {
             Self::TooSlow(member) => (member, "did not follow a rebalance within its rebalance timeout"),
             Self::TopicsChanged => return f.write_str("a subscribed topic was created, deleted or given partitions"),
             Self::PatternMatches => return f.write_str("a regular expression matches other topics"),
+            Self::IncompleteTargets => return f.write_str("the stored assignment was incomplete"),
             Self::Converted => return f.write_str("the group changed its protocol during a rebalance"),
             Self::OverCapacity => return f.write_str("the group is larger than group.max.size"),
             Self::NotStored => return f.write_str("the last assignment could not be stored"),

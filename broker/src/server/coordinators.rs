@@ -11,6 +11,7 @@ use weir_protocol::ids::BrokerId;
 
 use crate::clock::SystemClock;
 use crate::config::Settings;
+use crate::config::consumer_intervals::heartbeat_within_session;
 use crate::config::in_metadata::layers;
 use crate::coordinator::{CONSUMER_OFFSETS, Coordinators, InternalTopic, PartitionLog};
 use crate::group::{
@@ -100,30 +101,43 @@ impl ClusterView for Cluster {
     }
 }
 
-/// A group's own value counts within the broker's bounds, which may have changed since the value was set.
+/// A group's own intervals, or else the broker's.
 fn consumer_timing(id: BrokerId, settings: &Settings, image: &MetadataImage, group_id: &str) -> ConsumerTiming {
     let own = image.configs(&ConfigResource::new(ConfigResourceType::Group, group_id));
-    let value = |name: &str| {
-        let bound = |bound| settings.number(&format!("group.consumer.{bound}.{name}")) as i32;
-        match own.and_then(|own| own.get(&*format!("consumer.{name}"))?.trim().parse::<i32>().ok()) {
-            Some(own) => own.max(bound("min")).min(bound("max")),
-            None => layers(id, settings, image)
-                .text(&format!("group.consumer.{name}"))
-                .trim()
-                .parse()
-                .unwrap_or(bound("min")),
-        }
+    bounded_timing(settings, |name| {
+        let own = own.and_then(|own| own.get(&*format!("consumer.{name}"))?.trim().parse().ok());
+        own.or_else(|| layers(id, settings, image).text(&format!("group.consumer.{name}")).trim().parse().ok())
+    })
+}
+
+/// A value counts within the broker's bounds, which may have changed since the value was set.
+fn bounded_timing(settings: &Settings, value: impl Fn(&str) -> Option<i64>) -> ConsumerTiming {
+    let bounded = |name: &str| {
+        let bound = |bound| settings.number(&format!("group.consumer.{bound}.{name}"));
+        value(name).unwrap_or_default().max(bound("min")).min(bound("max"))
     };
+    let (heartbeat_ms, session_ms) =
+        heartbeat_within_session(bounded("heartbeat.interval.ms"), bounded("session.timeout.ms"));
     ConsumerTiming {
-        heartbeat_interval_ms: value("heartbeat.interval.ms"),
-        session_timeout_ms: value("session.timeout.ms"),
-        assignment_interval_ms: value("assignment.interval.ms"),
+        heartbeat_interval_ms: heartbeat_ms as i32,
+        session_timeout_ms: session_ms as i32,
+        assignment_interval_ms: bounded("assignment.interval.ms") as i32,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bounds_that_have_changed_leave_a_groups_heartbeat_below_its_session() {
+        let given = ["group.consumer.session.timeout.ms=9000", "group.consumer.max.session.timeout.ms=9000"];
+        let (settings, _) = Settings::load(None, std::iter::empty(), &given.map(str::to_owned)).unwrap();
+        let timing = bounded_timing(&settings, |name| Some(if name.starts_with("session") { 50_000 } else { 20_000 }));
+        let expected =
+            ConsumerTiming { heartbeat_interval_ms: 3_000, session_timeout_ms: 9_000, assignment_interval_ms: 15_000 };
+        assert_eq!(timing, expected);
+    }
 
     #[test]
     fn the_group_coordinator_has_its_limits_from_the_settings() {

@@ -60,6 +60,8 @@ fn requests_that_cannot_be_meant_are_refused() {
     assert_eq!(refusal(join("g", "").with_timeouts(5_999, 60_000)), ErrorCode::InvalidSessionTimeout);
     assert_eq!(refusal(join("g", "").with_timeouts(1_800_001, 60_000)), ErrorCode::InvalidSessionTimeout);
     assert_eq!(refusal(join("g", "").with_instance(&"x".repeat(20_000))), ErrorCode::InvalidRequest);
+    assert_eq!(refusal(join("g", &"m".repeat(40_000))), ErrorCode::InvalidRequest);
+    assert_eq!(refusal(join("g", "").offering(&[("range", ""); 101])), ErrorCode::InvalidRequest);
     let request = join("g", "").request;
     let long_client_id = "c".repeat(20_000);
     let from_far = RequestContext { client_id: &long_client_id, ..context(3) };

@@ -11,8 +11,9 @@ use weir_protocol::messages::consumer_protocol_assignment::TopicPartition as Ass
 use weir_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use weir_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use weir_protocol::messages::{
-    ConsumerProtocolAssignment, ConsumerProtocolSubscription, Encodable, GroupId, JoinGroupRequest, JoinGroupResponse,
-    StrBytes, SyncGroupRequest, TopicName,
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ConsumerProtocolAssignment,
+    ConsumerProtocolSubscription, Encodable, GroupId, JoinGroupRequest, JoinGroupResponse, StrBytes, SyncGroupRequest,
+    TopicName,
 };
 
 use crate::broker::Broker;
@@ -164,6 +165,31 @@ fn a_group_is_described_with_its_lag_in_records_and_time() {
     let table = broker.group(&["describe", "--all"]);
     assert!(table.out.starts_with("group app\nStable, type classic, assignor range, coordinator "), "{table:?}");
     assert!(table.out.contains("BEHIND") && table.out.contains("0s"), "{table:?}");
+}
+
+#[test]
+fn a_group_of_the_consumer_protocol_is_described_with_its_epochs_and_last_rebalance() {
+    let broker = broker_with_orders();
+    let text = StrBytes::from_static_str;
+    let request = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(GroupId(text("app")))
+        .with_member_id(text("first"))
+        .with_rebalance_timeout_ms(45_000)
+        .with_subscribed_topic_names(Some(vec![TopicName(text("orders"))]))
+        .with_topic_partitions(Some(Vec::new()));
+    let joined = with_client(&broker, async |client| {
+        let code = |answer: &ConsumerGroupHeartbeatResponse| ErrorCode::from_code(answer.error_code);
+        client.ask_coordinator(CoordinatorKind::Group, "app", &request, code).await.expect("the broker answers")
+    });
+    assert_eq!(joined.error_code, 0, "{joined:?}");
+    let table = broker.group(&["describe", "app"]);
+    assert!(table.out.starts_with("group app\nStable, type consumer, assignor uniform, epoch 2, "), "{table:?}");
+    assert!(table.out.contains("\nlast rebalance: member first joined\n"), "{table:?}");
+    let members = "MEMBER  INSTANCE  CLIENT  HOST       PARTITIONS  TARGET  EPOCH  TYPE\n\
+                   first   -         app     127.0.0.1           2       2      2  consumer\n";
+    assert!(table.out.ends_with(members), "{table:?}");
+    let described = broker.group(&["describe", "app", "-o", "json"]).json();
+    assert_eq!(described[0]["partitions"][1]["member_id"], "first");
 }
 
 #[test]

@@ -35,6 +35,10 @@ impl<K: Eq + Hash> Counts<K> {
         self.0.contains_key(key)
     }
 
+    pub(super) fn count(&self, key: &K) -> u32 {
+        self.0.get(key).copied().unwrap_or_default()
+    }
+
     pub(super) fn keys(&self) -> impl Iterator<Item = &K> {
         self.0.keys()
     }

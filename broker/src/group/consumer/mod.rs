@@ -127,9 +127,11 @@ impl ConsumerGroup {
         member.current.state == MemberState::Stable && member.current.epoch == self.target_epoch.epoch
     }
 
-    /// Whether any member holds the partition.
-    pub(crate) fn is_held(&self, partition: TopicIdPartition) -> bool {
-        self.holders.contains(&partition)
+    /// Whether a member other than this one holds the partition. After an upgrade, two may have to give up the same.
+    pub(crate) fn is_held_by_other(&self, member: &ConsumerMember, partition: TopicIdPartition) -> bool {
+        let CurrentAssignment { assigned, revoking, .. } = &member.current;
+        self.holders.count(&partition)
+            > u32::from(assigned.contains_key(&partition) || revoking.contains_key(&partition))
     }
 
     /// The topics that any member subscribes to, by name or by a resolved pattern, in no order.
@@ -228,7 +230,9 @@ impl ConsumerGroup {
 
     fn forget_subscription(&mut self, id: &MemberId, subscription: &MemberSubscription) {
         subscription.topics.iter().for_each(|topic| self.topics.remove(topic));
-        subscription.pattern.iter().for_each(|pattern| self.pattern_members.remove(pattern));
+        if let Some(pattern) = &subscription.pattern {
+            self.pattern_members.remove(pattern);
+        }
         let Some(instance_id) = &subscription.instance_id else { return };
         let Some(ids) = self.static_members.get_mut(instance_id) else { return };
         if let Some(place) = ids.iter().position(|known| known == id) {

@@ -71,8 +71,7 @@ impl Reconciliation<'_> {
         }
         let (epoch, mut state) = (self.group.target_epoch().epoch, MemberState::Stable);
         for partition in target.into_iter().filter(|partition| !current.assigned.contains_key(partition)) {
-            // A partition that this member has just given up is held by no other.
-            if self.group.is_held(partition) && !current.revoking.contains_key(&partition) {
+            if self.group.is_held_by_other(self.member, partition) {
                 state = MemberState::Unreleased;
             } else {
                 assigned.insert(partition, epoch);

@@ -23,7 +23,9 @@ impl GroupCoordinator {
         context: &RequestContext<'_>,
         request: &ConsumerGroupHeartbeatRequest,
     ) -> (Reply<ConsumerGroupHeartbeatResponse>, Option<PatternSearch>) {
-        if let Err(error) = check(context.api_version, request, &self.config.consumer) {
+        if let Err(error) =
+            check(context.api_version, request, &self.config.consumer).and_then(|()| self.check_pattern(request))
+        {
             return (Reply::Ready(explained(error)), None);
         }
         let join = JoinContext {
@@ -42,6 +44,22 @@ impl GroupCoordinator {
                 (self.runtime.release(completed.barrier, response, |_, code| heartbeat_error(code)), search)
             }
         }
+    }
+
+    /// Compiles the request's regular expression, unless the group has it already.
+    fn check_pattern(&self, request: &ConsumerGroupHeartbeatRequest) -> Result<(), ConsumerError> {
+        let Some(pattern) = request.subscribed_topic_regex.as_ref().filter(|it| !it.is_empty()) else { return Ok(()) };
+        let partition = self.runtime.partition_of(&request.group_id);
+        let is_known = || self.runtime.read(partition, |shard| shard.has_pattern(&request.group_id, pattern));
+        // A member with a broken expression may still leave.
+        if request.member_epoch < 0 || is_known().unwrap_or(false) {
+            return Ok(());
+        }
+        TopicPattern::new(pattern).map(drop).map_err(|reason| {
+            let pattern = pattern.as_str();
+            let message = format!("SubscribedTopicRegex `{pattern}` is not a valid regular expression: {reason}.");
+            ConsumerError::new(ErrorCode::InvalidRegularExpression, message)
+        })
     }
 
     /// Stores the result of a search. If that fails, a later heartbeat begins another.
@@ -103,15 +121,7 @@ fn check(
         let message = format!("ServerAssignor {asked} is not supported. Supported assignors: {offered}.");
         return Err(ConsumerError::new(ErrorCode::UnsupportedAssignor, message));
     }
-    // A member with a broken expression may still leave.
-    let Some(pattern) = request.subscribed_topic_regex.as_deref() else { return Ok(()) };
-    match (request.member_epoch >= 0 && !pattern.is_empty()).then(|| TopicPattern::new(pattern)) {
-        Some(Err(reason)) => Err(ConsumerError::new(
-            ErrorCode::InvalidRegularExpression,
-            format!("SubscribedTopicRegex `{pattern}` is not a valid regular expression: {reason}."),
-        )),
-        _ => Ok(()),
-    }
+    Ok(())
 }
 
 fn flaw(api_version: i16, request: &ConsumerGroupHeartbeatRequest) -> Option<&'static str> {

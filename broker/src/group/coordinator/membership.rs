@@ -134,13 +134,20 @@ fn check_join(
     if !timeouts.contains(&request.session_timeout_ms) {
         return Some(ErrorCode::InvalidSessionTimeout);
     }
+    if request.protocols.len() > MAX_PROTOCOLS {
+        return Some(ErrorCode::InvalidRequest);
+    }
     // Every string of a member goes into a record with 16-bit lengths. The instance id, or else the client id, is also
     // part of the member's id.
-    let names = request.protocols.iter().map(|protocol| &protocol.name).chain([&request.protocol_type]);
+    let names =
+        request.protocols.iter().map(|protocol| &protocol.name).chain([&request.protocol_type, &request.member_id]);
     let stems = [Some(context.client_id), request.group_instance_id.as_deref()];
     let stem_is_long = stems.into_iter().flatten().any(|stem| stem.len() > MAX_MEMBER_ID_STEM_BYTES);
     (stem_is_long || names.into_iter().any(is_too_long)).then_some(ErrorCode::InvalidRequest)
 }
+
+/// Most protocols in one JoinGroup. The shard compares them in pairs under its lock; clients offer fewer than ten.
+const MAX_PROTOCOLS: usize = 100;
 
 /// Limit that leaves room for the random part of the member id; clients allow instance ids of 249 characters.
 const MAX_MEMBER_ID_STEM_BYTES: usize = 16 * 1024;

@@ -1,8 +1,8 @@
 //! Removes offsets that are no longer needed: past their retention, or of a deleted topic (KIP-211).
 //!
-//! Retention runs from the time when a classic group became empty. For offsets of a consumer without a group, for topics
-//! that a stable group of consumers no longer subscribes to, and in a group of the consumer protocol, it runs from the commit. A group without members and
-//! offsets is removed too.
+//! Retention runs from the time when a classic group became empty. For offsets of a consumer without a group, for
+//! topics that a stable group of consumers no longer subscribes to, and in a group of the consumer protocol, it runs
+//! from the commit. A group without members and offsets is removed too.
 
 use std::collections::BTreeSet;
 

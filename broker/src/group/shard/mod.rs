@@ -1,13 +1,13 @@
 //! The pure core: all groups and offsets of one `__consumer_offsets` partition (Kafka's `GroupCoordinatorShard`).
 //!
-//! One file per operation; those on consumer groups are in `consumer`. An operation reads both halves, changes the soft half, and emits records and answers as
-//! [`Effects`]; only [`CoordinatorShard::replay`] changes the durable half. No clock, lock, random number or I/O
-//! in here: time, tickets and the random part of member ids are arguments, and the cluster's metadata is an
-//! immutable image.
+//! One file per operation; those on consumer groups are in `consumer`. An operation reads both halves, changes the soft
+//! half, and emits records and answers as [`Effects`]; only [`CoordinatorShard::replay`] changes the durable half. No
+//! clock, lock, random number or I/O in here: time, tickets and the random part of member ids are arguments, and the
+//! cluster's metadata is an immutable image.
 //!
-//! Invariants: a classic group with members has a soft group, and a consumer group has none; a soft group that is empty and expects no member is dropped at
-//! the end of the operation; each parked ticket is answered exactly once, at the latest when the shard is unloaded;
-//! when a soft group is stable and its record replayed, both halves agree.
+//! Invariants: a classic group with members has a soft group, and a consumer group has none; a soft group that is empty
+//! and expects no member is dropped at the end of the operation; each parked ticket is answered exactly once, at the
+//! latest when the shard is unloaded; when a soft group is stable and its record replayed, both halves agree.
 
 mod consumer;
 mod delete_group;

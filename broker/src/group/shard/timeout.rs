@@ -14,10 +14,10 @@ impl GroupCoordinatorShard {
             match timer {
                 // The next deadline may be of the same group, and must see these records replayed.
                 Timer::Session(group_id, member_id) if !self.soft.classic.contains_key(&group_id) => {
-                    return self.expel(now, (&group_id, member_id), RebalanceCause::Silent, effects);
+                    return self.expel(now, (&group_id, member_id), Timer::Session, RebalanceCause::Silent, effects);
                 }
                 Timer::Step(group_id, member_id) => {
-                    return self.expel(now, (&group_id, member_id), RebalanceCause::TooSlow, effects);
+                    return self.expel(now, (&group_id, member_id), Timer::Step, RebalanceCause::TooSlow, effects);
                 }
                 Timer::Session(group_id, member_id) => {
                     self.with_group(now, &group_id, effects, |group, operation| {

@@ -69,3 +69,14 @@ fn only_an_empty_group_is_deleted_and_nothing_of_it_stays_in_the_log() {
     bench.compact(usize::MAX, true);
     assert_eq!((bench.group_type(), &bench.log), (None, &Vec::new()));
 }
+
+#[test]
+fn a_member_that_joins_again_right_after_its_removal_stays() {
+    let mut bench = bench();
+    bench.settle([client("a")]);
+    bench.advance(CONSUMER_SESSION_MS);
+    assert!(bench.member_ids().is_empty());
+    bench.beat(&mut client("a"));
+    bench.advance(CONSUMER_SESSION_MS - 1);
+    assert_eq!(bench.member_ids(), ["a"]);
+}

@@ -1,5 +1,7 @@
 //! Another broker takes over a consumer group.
 
+use weir_broker::group::{ConsumerRecord, CoordinatorRecord};
+
 use super::client::*;
 
 #[test]
@@ -44,4 +46,16 @@ fn a_log_that_is_compacted_up_to_any_offset_gives_the_same_group() {
             assert_eq!(bench.replayed().durable().group(GROUP), bench.durable().group(GROUP), "up to {end}");
         }
     }
+}
+
+#[test]
+fn partitions_that_a_lost_record_has_left_without_a_reader_are_assigned() {
+    let mut bench = bench();
+    let [a, b] = bench.settle([client("a"), client("b")]);
+    bench.depart(&b, -1);
+    let Some(CoordinatorRecord::Consumer { record, .. }) = bench.log.pop() else { panic!("no record of the group") };
+    assert!(matches!(*record, ConsumerRecord::GroupEpoch(_)));
+    bench.fail_over();
+    assert_eq!(bench.settle([a])[0].owned.len(), 6);
+    assert_eq!(bench.cause(), "the stored assignment was incomplete");
 }

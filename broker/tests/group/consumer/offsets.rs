@@ -1,7 +1,7 @@
 //! Commits, fetches, deletions and expiry of a consumer group's offsets.
 
 use weir_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use weir_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use weir_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use weir_protocol::messages::{OffsetDeleteRequest, TopicName};
 
 use super::client::*;
@@ -48,6 +48,23 @@ fn a_fetch_names_the_present_epoch_of_a_member_or_no_member() {
     };
     assert_eq!([fetch(None, -1), fetch(Some("a"), a.epoch())], [ErrorCode::None; 2]);
     assert_eq!([fetch(Some("a"), 1), fetch(Some("x"), 2)], [ErrorCode::StaleMemberEpoch, ErrorCode::UnknownMemberId]);
+}
+
+#[test]
+fn a_member_gets_no_offset_of_an_earlier_topic_with_the_same_name() {
+    let mut bench = bench();
+    let [a] = bench.settle([client("a")]);
+    commit(&mut bench, "a", a.epoch(), 0, 9);
+    let fetch = |topic_id| {
+        let topic = OffsetFetchRequestTopics::default().with_name(TopicName(text(TOPIC))).with_topic_id(topic_id);
+        let request = OffsetFetchRequestGroup::default()
+            .with_group_id(group_id(GROUP))
+            .with_member_id(Some(text("a")))
+            .with_member_epoch(a.epoch())
+            .with_topics(Some(vec![topic.with_partition_indexes(vec![0])]));
+        bench.shard.fetch_offsets(&request, false).topics[0].partitions[0].committed_offset
+    };
+    assert_eq!([bench.cluster.id(TOPIC), uuid::Uuid::from_u128(7)].map(fetch), [7, -1]);
 }
 
 #[test]

@@ -69,3 +69,23 @@ fn the_result_for_an_expression_that_no_member_has_any_more_is_dropped() {
     bench.run(|shard, now, effects| shard.store_matches(now, answer.search.unwrap().run(|_| true), effects));
     assert_eq!(bench.log.len(), length);
 }
+
+#[test]
+fn a_search_that_returns_after_a_newer_one_is_dropped() {
+    let (mut bench, mut a) = (bench(), client("a").matching("to.*"));
+    let old = bench.send(&a.full()).unwrap();
+    a.obey(&old.response);
+    bench.cluster.grow("tomatoes", 2);
+    bench.pass(60_000, &[&a]);
+    let [a] = bench.settle([a]);
+    bench.run(|shard, now, effects| shard.store_matches(now, old.search.unwrap().run(|_| true), effects));
+    assert_eq!(bench.settle([a])[0].owned.len(), 8);
+}
+
+#[test]
+fn an_expression_is_known_to_the_group_of_its_member_alone() {
+    let mut bench = bench();
+    bench.beat(&mut client("a").matching("to.*"));
+    let is_known = |(group, pattern)| bench.shard.has_pattern(group, &text(pattern));
+    assert_eq!([(GROUP, "to.*"), (GROUP, "t.*"), ("other", "to.*")].map(is_known), [true, false, false]);
+}

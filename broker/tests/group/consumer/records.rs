@@ -48,6 +48,11 @@ fn golden() -> Vec<(ConsumerRecord, &'static str, String)> {
             "0000 0269 00 0263 0268 02 0274 01 00000005 00 01 00 0c 01 00000006 02 0272 02ab 00 00".into(),
         ),
         (
+            ConsumerRecord::Subscription("m".into(), Some(MemberSubscription::default())),
+            "0005 000167 00016d",
+            "0000 00 00 01 01 01 01 00000000 00 01 00 01 00".into(),
+        ),
+        (
             ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch: 3, timestamp_ms: 4 })),
             "0006 000167",
             "0000 00000003 01 00 08 0000000000000004".into(),

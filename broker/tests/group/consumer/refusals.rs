@@ -14,14 +14,14 @@ fn a_join_that_is_not_stored_leaves_nothing_behind() {
 }
 
 #[test]
-fn a_member_whose_removal_is_not_stored_is_removed_later() {
+fn a_member_whose_removal_is_not_stored_is_removed_soon() {
     let mut bench = bench();
     let [a, _] = bench.settle([client("a"), client("b")]);
     bench.refuses = true;
     bench.pass(CONSUMER_SESSION_MS, &[&a]);
     bench.refuses = false;
     assert_eq!(bench.member_ids(), ["a", "b"]);
-    bench.pass(CONSUMER_SESSION_MS, &[&a]);
+    bench.advance(500);
     assert_eq!(bench.member_ids(), ["a"]);
 }
 

@@ -94,3 +94,51 @@ fn a_group_of_another_kind_or_with_broken_metadata_is_not_upgraded() {
         assert_eq!(bench.refusal(&client("c").full()), ErrorCode::GroupIdNotFound);
     }
 }
+
+/// Lets a second rebalance interrupt one, which clears the assignments. In it the members report these partitions.
+fn rejoined(bench: &mut Bench, owned: [&[i32]; 2]) -> [Classic; 2] {
+    let mut classic = halves(bench);
+    for owned in [[&[][..]; 2], owned] {
+        for (member, owned) in classic.iter_mut().zip(owned) {
+            member.owned = owned.to_vec();
+            bench.send_join(member.join());
+        }
+        assert_eq!(bench.state(GROUP), "CompletingRebalance");
+    }
+    classic
+}
+
+#[test]
+fn partitions_that_classic_members_read_during_a_rebalance_go_to_no_other_member() {
+    let (mut bench, mut c) = (bench(), client("c"));
+    let mut classic = rejoined(&mut bench, [&[0, 1, 2], &[3, 4, 5]]);
+    bench.beat(&mut c);
+    assert!(c.owned.is_empty());
+    for _ in 0..3 {
+        classic.iter_mut().for_each(|member| bench.rejoin(member));
+    }
+    assert_eq!((bench.settle([c])[0].owned.len(), classic.map(|it| it.owned.len())), (2, [2, 2]));
+}
+
+#[test]
+fn a_partition_that_two_classic_members_claim_is_free_once_both_have_given_it_up() {
+    let mut bench = bench();
+    let [mut stale, mut reader] = rejoined(&mut bench, [&[0, 1, 2, 3, 4, 5]; 2]);
+    bench.beat(&mut client("c"));
+    (0..3).for_each(|_| bench.rejoin(&mut stale));
+    assert!(stale.owned.is_empty());
+    (0..2).for_each(|_| bench.rejoin(&mut reader));
+    bench.rejoin(&mut stale);
+    assert_eq!((stale.owned.len(), reader.owned.len()), (2, 2));
+}
+
+#[test]
+fn a_member_that_the_log_cannot_hold_does_not_disturb_a_classic_group() {
+    let mut bench = bench();
+    let ticket = bench.send_join(Classic::default().join());
+    bench.max_batch_bytes = 5_000;
+    let large = client("c").full().with_rack_id(Some(text(&"r".repeat(5_000))));
+    assert_eq!(bench.refusal(&large), ErrorCode::UnknownServerError);
+    bench.advance(1);
+    assert_eq!(code(bench.joined(ticket).unwrap().error_code), ErrorCode::None);
+}

@@ -88,7 +88,9 @@ impl ConsumerRecord {
         let mut out = BytesMut::new();
         out.put_i16(key_type);
         fields::put_string(&mut out, group);
-        part.into_iter().for_each(|part| fields::put_string(&mut out, part));
+        if let Some(part) = part {
+            fields::put_string(&mut out, part);
+        }
         out.freeze()
     }
 

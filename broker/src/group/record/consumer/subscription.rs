@@ -3,8 +3,10 @@
 //! ```text
 //! instance_id string?  rack_id string?  client_id string  client_host string  topics [string]  pattern string?
 //! rebalance_timeout i32  assignor string?
-//! tags: { 0: present i8 (1)  session_timeout i32  protocols [name string  metadata bytes  tags]  tags }
+//! tags: { 0: is_classic i8, and if that is 1: session_timeout i32  protocols [name string  metadata bytes  tags]  tags }
 //! ```
+//!
+//! Tag 0 is always written: without it, Kafka reads a classic member that has no protocols.
 
 use bytes::{BufMut, BytesMut};
 use weir_protocol::messages::StrBytes;
@@ -70,7 +72,7 @@ impl Value for MemberSubscription {
         fields::put_compact_string(out, self.pattern.as_deref().unwrap_or_default());
         out.put_i32(self.rebalance_timeout_ms);
         fields::put_compact_nullable_string(out, self.assignor.as_deref());
-        Tags::default().with(TAG_CLASSIC, self.classic.as_ref(), put_classic).put(out);
+        Tags::default().with(TAG_CLASSIC, Some(self.classic.as_ref()), put_classic).put(out);
     }
 
     fn read(reader: &mut Reader) -> Result<Self, RecordError> {
@@ -95,8 +97,9 @@ impl Value for MemberSubscription {
     }
 }
 
-fn put_classic(out: &mut BytesMut, classic: &ClassicMembership) {
-    out.put_i8(1);
+fn put_classic(out: &mut BytesMut, classic: Option<&ClassicMembership>) {
+    out.put_i8(classic.is_some().into());
+    let Some(classic) = classic else { return };
     out.put_i32(classic.session_timeout_ms);
     fields::put_compact_array(out, &classic.protocols, |out, protocol| {
         fields::put_compact_string(out, &protocol.name);

@@ -63,7 +63,9 @@ impl GroupCoordinatorShard {
         if let Some(next) = draft.reconcile(&draft.member(member_id), Some(&owned), has_resubscribed) {
             draft.write(ConsumerRecord::Current(member_id.clone(), Some(next)));
         }
-        predecessor.iter().for_each(|(old_id, _)| self.soft.forget_member(&draft.id, old_id));
+        if let Some((old_id, _)) = &predecessor {
+            self.soft.forget_member(&draft.id, old_id);
+        }
 
         let response = JoinGroupResponse::default()
             .with_member_id(member_id.to_wire())
@@ -125,6 +127,7 @@ impl GroupCoordinatorShard {
         Some(found.and_then(|(id, member)| {
             self.soft.extend_session(&draft, &id, &member);
             if !draft.has_step_for(&member) && !draft.lacks_driver() {
+                self.keep_watch(draft);
                 return Ok(());
             }
             self.soft.await_step(&draft, &id, &member);
@@ -171,7 +174,9 @@ impl Draft {
 
     /// Whether a JoinGroup would bring the member closer to its target.
     fn has_step_for(&self, member: &ConsumerMember) -> bool {
-        let is_awaited = |partition| !member.current.assigned.contains_key(&partition) && self.group.is_held(partition);
+        let is_awaited = |partition| {
+            !member.current.assigned.contains_key(&partition) && self.group.is_held_by_other(member, partition)
+        };
         match member.current.state {
             _ if member.current.epoch < self.group.target_epoch().epoch => true,
             MemberState::Stable => false,
@@ -189,7 +194,7 @@ impl Draft {
         }
         match self.group.needs_target() {
             true => self.may_assign(),
-            false => self.has_new_metadata && self.compare_topics() != self.group.epoch().metadata_hash,
+            false => self.find_outdated_targets().is_some(),
         }
     }
 

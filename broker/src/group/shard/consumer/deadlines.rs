@@ -12,6 +12,9 @@ use crate::group::rebalance_cause::RebalanceCause;
 use crate::group::record::MemberState;
 use crate::group::shard::{Effects, GroupCoordinatorShard, Now, SoftState, Timer};
 
+/// Delay before a removal is tried again that the log has refused.
+const REMOVAL_RETRY_MS: i64 = 500;
+
 impl SoftState {
     /// Gives a member its full session timeout from now on.
     pub(super) fn extend_session(&mut self, draft: &Draft, id: &MemberId, member: &ConsumerMember) {
@@ -61,11 +64,14 @@ impl GroupCoordinatorShard {
         &mut self,
         now: Now,
         (group_id, member_id): (&GroupId, MemberId),
+        missed: fn(GroupId, MemberId) -> Timer,
         cause: fn(MemberId) -> RebalanceCause,
         effects: &mut Effects,
     ) {
         if let Some(draft) = self.draft_of(now, group_id).filter(|draft| draft.group.member(&member_id).is_some()) {
-            self.remove_members(draft, &BTreeSet::from([member_id]), cause, effects);
+            self.remove_members(draft, &BTreeSet::from([member_id.clone()]), cause, effects);
+            // If the removal is stored, this timer finds no member. A member that joins again replaces it.
+            self.soft.timers.schedule(missed(group_id.clone(), member_id), now.monotonic_ms + REMOVAL_RETRY_MS);
         }
     }
 }

@@ -44,9 +44,11 @@ impl GroupCoordinatorShard {
     }
 }
 
-/// Adds a member to the record that does not exist. A classic group's rebalance is not in the log: a broker that takes over
-/// before its end would find a stable group with partitions that no member reads. This member's session ends soon there, and
-/// begins the rebalance again, as that of any member that has left a classic group since its last record.
+/// Makes the record say that a rebalance is due, by a placeholder member that never sends a heartbeat.
+///
+/// The record of a classic group has no field for a running rebalance. A broker that took over before its end would load a
+/// stable group, with partitions that no member reads. There the placeholder's session ends soon, and begins the rebalance
+/// again. The record of the next generation no longer names it.
 fn mark_unfinished(stored: &mut GroupMetadataValue, session_timeout_ms: i32) {
     let subscription = stored.members.first().map(|first| first.subscription.clone()).unwrap_or_default();
     let member_id = MemberId::from("departed-consumer-protocol-member");

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use uuid::Uuid;
 use weir_controller::image::MetadataImage;
 use weir_protocol::messages::StrBytes;
 
@@ -19,7 +20,7 @@ use crate::group::record::{
     ConsumerRecord, CoordinatorRecord, CurrentAssignment, NamedPartitions, Partitions, TopicIdPartition,
 };
 
-/// See above.
+/// An operation under way: its records, the group after them, and the time and metadata by which it decides.
 pub(super) struct Draft {
     pub(super) id: GroupId,
     pub(super) group: Arc<ConsumerGroup>,
@@ -77,8 +78,13 @@ impl Draft {
         owned: Option<&Partitions>,
         has_resubscribed: bool,
     ) -> Option<CurrentAssignment> {
-        let subscribes = |id| self.image.topic(id).is_some_and(|topic| self.group.subscribes(member, &topic.name));
+        let subscribes = |topic_id| self.subscribes(member, topic_id);
         Reconciliation { group: &self.group, member, owned, has_resubscribed, subscribes: &subscribes }.next()
+    }
+
+    /// Whether the topic exists, and the member subscribes to it.
+    pub(super) fn subscribes(&self, member: &ConsumerMember, topic_id: Uuid) -> bool {
+        self.image.topic(topic_id).is_some_and(|topic| self.group.subscribes(member, &topic.name))
     }
 
     /// The partitions that a classic member names, by topic id. Unknown topics are left out.

@@ -15,8 +15,8 @@ use crate::group::record::{ConsumerRecord, GroupEpoch, MemberSubscription};
 impl Draft {
     /// Stores what a member tells about itself, and begins an epoch if that or new metadata needs one. Returns whether the
     /// member's topics have changed.
-    pub(super) fn subscribe(&mut self, member_id: &MemberId, told: Option<MemberSubscription>) -> bool {
-        let Some(new) = told else {
+    pub(super) fn subscribe(&mut self, member_id: &MemberId, updated: Option<MemberSubscription>) -> bool {
+        let Some(new) = updated else {
             self.follow_topics();
             return false;
         };
@@ -40,11 +40,22 @@ impl Draft {
         has_resubscribed
     }
 
-    /// Begins an epoch if a subscribed topic was created, deleted or given more partitions.
-    pub(super) fn follow_topics(&mut self) {
-        if self.has_new_metadata && self.compare_topics() != self.group.epoch().metadata_hash {
-            self.begin_epoch(&RebalanceCause::TopicsChanged);
+    /// Begins an epoch if the targets no longer fit the subscribed topics.
+    fn follow_topics(&mut self) {
+        if let Some(cause) = self.find_outdated_targets() {
+            self.begin_epoch(&cause);
         }
+    }
+
+    /// The reason why the group needs an epoch although no member has changed, if there is one.
+    pub(super) fn find_outdated_targets(&mut self) -> Option<RebalanceCause> {
+        let has_checked = std::mem::replace(&mut self.watch.has_checked_targets, true);
+        if self.has_new_metadata && self.compare_topics() != self.group.epoch().metadata_hash {
+            return Some(RebalanceCause::TopicsChanged);
+        }
+        // A load skips a record that it cannot read, and the log may keep only the first batches of an operation.
+        let is_sound = has_checked || self.group.needs_target() || self.has_complete_targets();
+        (!is_sound).then_some(RebalanceCause::IncompleteTargets)
     }
 
     pub(super) fn begin_epoch(&mut self, cause: &RebalanceCause) {

@@ -40,19 +40,20 @@ impl GroupCoordinatorShard {
                 .consumer_leave(now, request, effects)
                 .map(|response| HeartbeatAnswer { response, search: None });
         }
-        let (owned, joins) = (owned(request), request.member_epoch == 0);
-        let (mut draft, member_id, predecessor) = match joins {
-            true => self.admit(now, context, request, effects)?,
+        let joins = request.member_epoch == 0;
+        let ((mut draft, member_id, predecessor), owned) = match joins {
+            true => (self.admit(now, context, request, effects)?, owned(request)),
             false => {
                 let (id, group) = self.consumer_group(&request.group_id)?;
                 let (member_id, member) =
                     membership::known((id, group), &request.member_id, request.instance_id.as_deref())?;
+                let owned = owned(request);
                 membership::check_epoch(member, request.member_epoch, owned.as_ref())?;
-                (self.draft(now, id.clone(), group.clone()), member_id.clone(), None)
+                ((self.draft(now, id.clone(), group.clone()), member_id.clone(), None), owned)
             }
         };
-        let told = told(&draft.member(&member_id).subscription, context, request);
-        let has_resubscribed = draft.subscribe(&member_id, told);
+        let updated = updated_subscription(&draft.member(&member_id).subscription, context, request);
+        let has_resubscribed = draft.subscribe(&member_id, updated);
         draft.assign_if_due();
         let member = draft.member(&member_id);
         let next = draft.reconcile(&member, owned.as_ref(), has_resubscribed);
@@ -69,19 +70,24 @@ impl GroupCoordinatorShard {
             .with_heartbeat_interval_ms(draft.watch.timing.heartbeat_interval_ms)
             .with_assignment((joins || is_full || has_changed).then(|| assignment(&current.assigned)));
 
+        let (has_stepped, must_revoke) = (next.is_some(), current.state == MemberState::Unrevoked);
+        if let Some(next) = next {
+            draft.write_last(ConsumerRecord::Current(member_id.clone(), Some(next)));
+        }
         if joins {
-            self.end_classic_group(&draft, effects);
-            predecessor.iter().for_each(|(old_id, _)| self.soft.forget_member(&draft.id, old_id));
+            self.end_classic_group(&draft, effects)?;
+        }
+        if let Some((old_id, _)) = &predecessor {
+            self.soft.forget_member(&draft.id, old_id);
         }
         self.soft.extend_session(&draft, &member_id, &member);
-        if next.is_some() || joins {
+        if has_stepped || joins {
             self.soft.forget_step(&draft.id, &member_id);
-            if current.state == MemberState::Unrevoked {
+            if must_revoke {
                 self.soft.await_step(&draft, &member_id, &member);
             }
         }
         let search = draft.search_if_due();
-        next.into_iter().for_each(|next| draft.write_last(ConsumerRecord::Current(member_id.clone(), Some(next))));
         self.emit(draft, effects);
         Ok(HeartbeatAnswer { response, search })
     }
@@ -115,7 +121,7 @@ fn owned(request: &ConsumerGroupHeartbeatRequest) -> Option<Partitions> {
 }
 
 /// The member's subscription with the changes of the request; `None` if there are none.
-fn told(
+fn updated_subscription(
     old: &MemberSubscription,
     context: &JoinContext<'_>,
     request: &ConsumerGroupHeartbeatRequest,

@@ -69,6 +69,8 @@ impl ConsumerError {
 pub(super) struct Watch {
     /// The metadata with which the group's topics were last compared.
     compared_at: Option<Offset>,
+    /// Whether the targets were checked since the last load or refused write.
+    has_checked_targets: bool,
     timing: ConsumerTiming,
     patterns: PatternProgress,
 }
@@ -102,8 +104,13 @@ impl GroupCoordinatorShard {
     }
 
     /// Ends an operation that has succeeded.
-    fn emit(&mut self, draft: Draft, effects: &mut Effects) {
-        effects.records.extend(draft.records);
+    fn emit(&mut self, mut draft: Draft, effects: &mut Effects) {
+        effects.records.append(&mut draft.records);
+        self.keep_watch(draft);
+    }
+
+    /// Keeps the draft's looks at the metadata for the group's next operation.
+    fn keep_watch(&mut self, draft: Draft) {
         match self.soft.watches.get_mut(&draft.id) {
             _ if draft.group.is_empty() => _ = self.soft.watches.remove(&draft.id),
             Some(watch) => *watch = draft.watch,

@@ -14,7 +14,7 @@ use crate::group::consumer::pattern::TopicPattern;
 use crate::group::ids::GroupId;
 use crate::group::rebalance_cause::RebalanceCause;
 use crate::group::record::{ConsumerRecord, ResolvedPattern};
-use crate::group::shard::{Effects, GroupCoordinatorShard, Now};
+use crate::group::shard::{Effects, Group, GroupCoordinatorShard, Now};
 
 /// Least time between two searches for the same expressions, so that topics that are created together share one.
 const MIN_INTERVAL_MS: i64 = 1_000;
@@ -37,13 +37,15 @@ pub struct PatternSearch {
     group: GroupId,
     patterns: Vec<StrBytes>,
     image: Arc<MetadataImage>,
-    wall_ms: i64,
+    started: Now,
 }
 
 /// The result of a [`PatternSearch`].
 #[derive(Debug)]
 pub struct PatternMatches {
     group: GroupId,
+    /// Monotonic time of the search's start, which tells it from the group's other searches.
+    started_ms: i64,
     matches: Vec<(StrBytes, ResolvedPattern)>,
 }
 
@@ -59,10 +61,10 @@ impl PatternSearch {
             let names = self.image.topics().map(|topic| &*topic.name);
             let names = names.filter(|name| compiled.as_ref().is_ok_and(|it| it.matches(name)) && may_see(name));
             let topics = names.map(|name| StrBytes::from_string(name.to_owned())).collect();
-            (pattern.clone(), ResolvedPattern { topics, version, timestamp_ms: self.wall_ms })
+            (pattern.clone(), ResolvedPattern { topics, version, timestamp_ms: self.started.wall_ms })
         };
         let matches = self.patterns.iter().map(resolve).collect();
-        PatternMatches { group: self.group, matches }
+        PatternMatches { group: self.group, started_ms: self.started.monotonic_ms, matches }
     }
 }
 
@@ -91,14 +93,22 @@ impl Draft {
             PatternProgress { started_ms: Some(self.now.monotonic_ms), is_running: true, fingerprint };
         let mut patterns: Vec<StrBytes> = self.group.subscribed_patterns().cloned().collect();
         patterns.sort_unstable();
-        Some(PatternSearch { group: self.id.clone(), patterns, image: self.image.clone(), wall_ms: self.now.wall_ms })
+        Some(PatternSearch { group: self.id.clone(), patterns, image: self.image.clone(), started: self.now })
     }
 }
 
 impl GroupCoordinatorShard {
-    /// Stores the result of a search, and begins an epoch if an expression has other topics now.
+    /// Whether a member of the group subscribes to this expression.
+    pub fn has_pattern(&self, group_id: &str, pattern: &StrBytes) -> bool {
+        matches!(self.durable.group(group_id), Some(Group::Consumer(group)) if group.has_pattern(pattern))
+    }
+
+    /// Stores the result of the group's last search, and begins an epoch if an expression has other topics now.
     pub fn store_matches(&mut self, now: Now, found: PatternMatches, effects: &mut Effects) {
         let Some(mut draft) = self.draft_of(now, &found.group) else { return };
+        if draft.watch.patterns.started_ms != Some(found.started_ms) {
+            return;
+        }
         draft.watch.patterns.is_running = false;
         let mut has_changed = false;
         for (pattern, new) in found.matches {

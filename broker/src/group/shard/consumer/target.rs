@@ -10,7 +10,7 @@ use super::Draft;
 use crate::group::config::ConsumerConfig;
 use crate::group::consumer::assignor::{Assignor, GroupSpec, MemberSpec, Rack, TopicSpec};
 use crate::group::consumer::{ConsumerGroup, ConsumerMember};
-use crate::group::record::{ConsumerRecord, TargetEpoch};
+use crate::group::record::{ConsumerRecord, TargetEpoch, TopicIdPartition};
 
 /// The offered assignor that most members ask for; of equals, and without any wish, the first that is offered.
 pub(super) fn preferred_assignor(group: &ConsumerGroup, config: &ConsumerConfig) -> Assignor {
@@ -30,6 +30,20 @@ impl Draft {
         // A clock that was set back gives a negative age, which holds nothing up.
         let age_ms = self.now.wall_ms.saturating_sub(self.group.target_epoch().timestamp_ms);
         !(0..i64::from(self.watch.timing.assignment_interval_ms)).contains(&age_ms)
+    }
+
+    /// Whether each subscribed partition is in the target of exactly one member that subscribes to it.
+    pub(super) fn has_complete_targets(&self) -> bool {
+        let of_members = self.group.members().flat_map(|(_, member)| {
+            member.targeted().filter(move |partition| self.subscribes(member, partition.topic))
+        });
+        let subscribed = self.group.topics().filter_map(|name| self.image.topic_by_name(name)).flat_map(|topic| {
+            topic.partitions().map(move |(index, _)| TopicIdPartition { topic: topic.id, index: index.0 })
+        });
+        let (mut targeted, mut subscribed): (Vec<_>, Vec<_>) = (of_members.collect(), subscribed.collect());
+        targeted.sort_unstable();
+        subscribed.sort_unstable();
+        targeted == subscribed
     }
 
     /// Writes new targets if the present ones are outdated, and old enough.

@@ -14,7 +14,7 @@ use crate::group::ids::GroupId;
 use crate::group::rebalance_cause::RebalanceCause;
 use crate::group::record::{
     ClassicMembership, ConsumerRecord, CoordinatorRecord, CurrentAssignment, EmbeddedAssignment, EmbeddedSubscription,
-    GroupEpoch, MemberSubscription, TargetEpoch, TopicIdPartition,
+    GroupEpoch, MemberState, MemberSubscription, Partitions, TargetEpoch,
 };
 use crate::group::shard::{Effects, Group, GroupCoordinatorShard, Now};
 
@@ -43,13 +43,18 @@ impl GroupCoordinatorShard {
     }
 
     /// Ends the classic group that the draft replaces, if there is one. Its members ask again, and meet the consumer group.
-    pub(super) fn end_classic_group(&mut self, draft: &Draft, effects: &mut Effects) {
+    /// Fails, and changes nothing, if the log would refuse a record of the draft.
+    pub(super) fn end_classic_group(&mut self, draft: &Draft, effects: &mut Effects) -> Result<(), ConsumerError> {
         if !self.soft.classic.contains_key(&draft.id) {
-            return;
+            return Ok(());
+        } else if !draft.records.iter().all(|record| effects.fits(record)) {
+            let message = "A record of the member exceeds max.message.bytes of __consumer_offsets.";
+            return Err(ConsumerError::new(ErrorCode::UnknownServerError, message));
         }
         tracing::info!(group = %draft.id, "a classic group becomes a consumer group");
         self.end_group(draft.now, &draft.id, ErrorCode::RebalanceInProgress, effects);
         draft.group.members().for_each(|(id, member)| self.soft.extend_session(draft, id, member));
+        Ok(())
     }
 }
 
@@ -63,20 +68,32 @@ impl Draft {
         } else if classic.members().len() > self.config.consumer.max_size {
             return Err("the group size exceeds the consumer group maximum size.");
         }
-        for member in classic.members() {
-            self.add_member(&member.id, self.converted(classic, member)?);
+        let members = classic.members().map(|member| Ok((&member.id, self.converted(classic, member)?)));
+        let members = members.collect::<Result<Vec<_>, &'static str>>()?;
+        let assigned: Partitions = members.iter().flat_map(|(_, (member, _))| member.targeted()).collect();
+        for (id, (mut member, owned)) in members {
+            // A member with a cooperative assignor reads on during a rebalance, while no assignment names its partitions. Its
+            // report may be old, so it must give them up: that only delays their next reader.
+            let current = &mut member.current;
+            current.revoking =
+                owned.into_iter().filter(|it| !assigned.contains(it)).map(|it| (it, current.epoch)).collect();
+            if !current.revoking.is_empty() {
+                current.state = MemberState::Unrevoked;
+            }
+            self.add_member(id, member);
         }
         let (epoch, metadata_hash) = (classic.generation(), self.compare_topics());
         self.write(ConsumerRecord::GroupEpoch(Some(GroupEpoch { epoch, metadata_hash, cause: None })));
         self.write(ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp_ms: 0 })));
         // A static member that only replaces another begins no epoch, so an unfinished rebalance needs its own.
-        if classic.state() != ClassicState::Stable || !self.holds_all_partitions() {
+        if classic.state() != ClassicState::Stable || !self.has_complete_targets() {
             self.begin_epoch(&RebalanceCause::Converted);
         }
         Ok(())
     }
 
-    fn converted(&self, classic: &ClassicGroup, member: &Member) -> Result<ConsumerMember, &'static str> {
+    /// The member, and the partitions that it has reported as its own.
+    fn converted(&self, classic: &ClassicGroup, member: &Member) -> Result<(ConsumerMember, Partitions), &'static str> {
         const MALFORMED: &str = "the embedded consumer protocol is malformed.";
         // No protocol is chosen before the first generation, and a member that joins need not offer the last one.
         let chosen =
@@ -102,14 +119,6 @@ impl Draft {
             classic: Some(ClassicMembership { session_timeout_ms, protocols }),
         };
         let current = CurrentAssignment { epoch, previous_epoch: epoch, assigned, ..CurrentAssignment::default() };
-        Ok(ConsumerMember { subscription, target: Some(target), current })
-    }
-
-    fn holds_all_partitions(&self) -> bool {
-        self.group.topics().filter_map(|name| self.image.topic_by_name(name)).all(|topic| {
-            topic
-                .partitions()
-                .all(|(index, _)| self.group.is_held(TopicIdPartition { topic: topic.id, index: index.0 }))
-        })
+        Ok((ConsumerMember { subscription, target: Some(target), current }, self.by_id(&embedded.owned)))
     }
 }

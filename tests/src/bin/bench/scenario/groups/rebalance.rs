@@ -69,7 +69,7 @@ impl Group {
     fn is_even(&self) -> io::Result<bool> {
         let shares = || self.members.iter().map(|(_, member)| member.owned.len());
         let read: BTreeSet<&(Uuid, i32)> = self.members.iter().flat_map(|(_, member)| &member.owned).collect();
-        if read.len() != shares().sum() {
+        if read.len() != shares().sum::<usize>() {
             return Err(io::Error::other("a partition has two owners"));
         }
         let least = PARTITIONS / self.members.len();
