@@ -38,6 +38,7 @@ fn members_that_fall_silent_together_leave_an_empty_group_whose_epochs_agree() {
     let group = bench.described();
     assert_eq!((group.group_state.as_str(), group.group_epoch), ("Empty", a.epoch() + 3));
     assert_eq!(group.assignment_epoch, group.group_epoch);
+    bench.advance(500);
     assert_eq!(
         bench.shard.next_deadline_ms(),
         Some(bench.config.offsets_retention_check_interval_ms),
