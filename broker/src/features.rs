@@ -13,12 +13,26 @@ pub struct Feature {
     pub min: i16,
     /// The highest level that this binary supports.
     pub max: i16,
+    /// Whether the cluster finalizes the highest level by itself once every node supports it. That suits a feature
+    /// that only adds to what clients can do.
+    pub is_automatic: bool,
 }
 
 /// The features that this binary implements. Others are left out, so that clients do not use them.
 pub static FEATURES: &[Feature] = &[
-    Feature { name: METADATA_VERSION_FEATURE, min: 7, max: 27 },
-    Feature { name: WEIR_METADATA_VERSION_FEATURE, min: 1, max: 1 },
-    Feature { name: ELIGIBLE_LEADER_REPLICAS_FEATURE, min: 0, max: 1 },
-    Feature { name: GROUP_VERSION_FEATURE, min: 0, max: 1 },
+    Feature { name: METADATA_VERSION_FEATURE, min: 7, max: 27, is_automatic: false },
+    Feature { name: WEIR_METADATA_VERSION_FEATURE, min: 1, max: 1, is_automatic: false },
+    Feature { name: ELIGIBLE_LEADER_REPLICAS_FEATURE, min: 0, max: 1, is_automatic: false },
+    Feature { name: GROUP_VERSION_FEATURE, min: 0, max: 1, is_automatic: true },
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_operator_changes_the_format_of_the_metadata_or_the_rules_of_elections() {
+        let of_operators = [METADATA_VERSION_FEATURE, WEIR_METADATA_VERSION_FEATURE, ELIGIBLE_LEADER_REPLICAS_FEATURE];
+        assert!(FEATURES.iter().all(|feature| !feature.is_automatic || !of_operators.contains(&feature.name)));
+    }
+}

@@ -9,7 +9,7 @@ use kafka_protocol::messages::alter_partition_reassignments_request::{Reassignab
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, BrokerId, DescribeClusterRequest, DescribeQuorumRequest,
+    AlterPartitionReassignmentsRequest, ApiVersionsRequest, BrokerId, DescribeClusterRequest, DescribeQuorumRequest,
     DescribeQuorumResponse, ListPartitionReassignmentsRequest, RemoveRaftVoterRequest, TopicName,
     UnregisterBrokerRequest, UpdateFeaturesRequest,
 };
@@ -328,4 +328,23 @@ fn the_last_of_three_nodes_says_that_the_quorum_is_lost() {
     let output = weir(&cluster, &["topic", "describe", "orders"]);
     let (told, why) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(told.contains("IN SYNC") && why.contains("ask for the offsets of topic orders"), "{told}{why}");
+}
+
+#[test]
+fn a_new_cluster_of_three_has_every_feature_at_its_highest_level() {
+    let dir = TempDir::new().expect("a directory");
+    let cluster = Cluster::start(dir.path(), 3, &[]).expect("three nodes form a cluster");
+    let request = ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str("test"))
+        .with_client_software_version(StrBytes::from_static_str("1"));
+    for address in cluster.bootstrap().split(',') {
+        let has_all = cluster.watch().wait_for(PATIENCE, || {
+            let told = Wire::connect(address)?.call(&request, 4)?;
+            let highest: Vec<_> = told.supported_features.iter().map(|it| (&*it.name, it.max_version)).collect();
+            let levels: Vec<_> = told.finalized_features.iter().map(|it| (&*it.name, it.max_version_level)).collect();
+            let has_all = levels == highest && levels.contains(&("group.version", 1));
+            has_all.then_some(()).ok_or_else(|| std::io::Error::other(format!("{levels:?}")))
+        });
+        has_all.expect("every feature is finalized");
+    }
 }

@@ -11,6 +11,7 @@ use super::topic_keys::TOPIC_KEYS;
 /// Keys whose default differs from Kafka's: the key, Kafka's default, and the reason.
 const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("advertised.address.per.client", "(none)", "Weir's own: on in the container image"),
+    ("auto.finalize.features.enable", "(none)", "Weir's own: an upgrade needs no last step"),
     ("broker.heartbeat.interval.ms", "2000", "a lost host is noticed sooner"),
     ("broker.session.timeout.ms", "9000", "a lost host is noticed sooner"),
     ("cluster.id", "(none)", "Weir's own: there is no format step that could set it"),

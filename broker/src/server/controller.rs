@@ -148,6 +148,7 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
     let default_replication =
         settings.set("default.replication.factor").map(|_| settings.number("default.replication.factor") as i16);
     let supported = FEATURES.iter().map(|feature| (Arc::from(feature.name), (feature.min, feature.max)));
+    let automatic = FEATURES.iter().filter(|feature| feature.is_automatic).map(|feature| Arc::from(feature.name));
     ControllerConfig {
         node_id: config.node_id,
         directory_id: metadata_dir.id,
@@ -164,6 +165,8 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
             internal_replication: internal_replication(settings),
             delete_topic_enable: settings.flag("delete.topic.enable"),
             supported_features: supported.collect(),
+            automatic_features: automatic.collect(),
+            auto_finalize_features: settings.flag("auto.finalize.features.enable"),
         },
     }
 }

@@ -15,6 +15,7 @@ mod alter_partition;
 mod alter_partition_reassignments;
 mod api_error;
 mod assign_replicas_to_dirs;
+mod automatic_features;
 mod broker_heartbeat;
 mod catalog;
 mod config_changes;
@@ -42,7 +43,7 @@ mod topic_name;
 mod unregister_broker;
 mod update_features;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -69,6 +70,7 @@ pub use api_error::ApiError;
 pub use assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, MAX_ASSIGNMENTS_PER_REQUEST, ReplicaDirectory,
 };
+pub use automatic_features::{HELD_FEATURES, first_feature_levels, pending_features};
 pub use broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerState};
 pub use catalog::{AnyConfig, ConfigCatalog};
 pub use config_changes::{AlterConfigsResponse, ResourceResult};
@@ -95,7 +97,7 @@ pub use report_logs::{LogReport, MAX_REPORTED_EPOCHS, Report, ReportLogsRequest,
 pub use topic_name::{CLUSTER_METADATA_TOPIC, MAX_TOPIC_NAME_LENGTH, check_topic_name};
 pub use unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 pub use update_features::{
-    ControllerFeatures, FeatureUpdate, FeatureUpdateType, UpdateFeaturesRequest, UpdateFeaturesResponse,
+    ControllerFeatures, FeatureUpdate, FeatureUpdateType, UpdateFeaturesRequest, UpdateFeaturesResponse, check_brokers,
 };
 
 /// The most partitions that one request may create (Kafka's `MAX_PARTITIONS_PER_BATCH`).
@@ -144,6 +146,10 @@ pub struct Defaults {
     pub delete_topic_enable: bool,
     /// The levels of each feature that this binary can run.
     pub supported_features: SupportedFeatures,
+    /// The features that the cluster finalizes by itself once every node supports them.
+    pub automatic_features: BTreeSet<Arc<str>>,
+    /// `auto.finalize.features.enable`.
+    pub auto_finalize_features: bool,
 }
 
 impl Default for Defaults {
@@ -155,6 +161,8 @@ impl Default for Defaults {
             internal_replication: BTreeMap::new(),
             delete_topic_enable: true,
             supported_features: BTreeMap::new(),
+            automatic_features: BTreeSet::new(),
+            auto_finalize_features: true,
         }
     }
 }

@@ -1,4 +1,5 @@
-//! UpdateFeatures: an operator finalizes feature levels (KIP-584). All updates of a request are made, or none.
+//! UpdateFeatures: an operator, or the active controller itself, finalizes feature levels (KIP-584). All updates of a
+//! request are made, or none.
 //!
 //! Counterpart of Kafka's `FeatureControlManager.updateFeatures`.
 
@@ -10,7 +11,7 @@ use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
-use super::{ApiError, Context, Decision, SupportedFeatures, eligible};
+use super::{ApiError, Context, Decision, SupportedFeatures, automatic_features, eligible};
 use crate::image::{ELIGIBLE_LEADER_REPLICAS_FEATURE, METADATA_VERSION_FEATURE, MetadataImage};
 use crate::record::{FeatureLevelRecord, MetadataRecord};
 
@@ -27,6 +28,9 @@ pub struct UpdateFeaturesRequest {
     /// The other controllers, added to the request by the active one.
     #[serde(skip)]
     pub controllers: Vec<ControllerFeatures>,
+    /// Whether the active controller makes the request by itself. A refusal then has the bare reason as its message.
+    #[serde(skip)]
+    pub is_automatic: bool,
 }
 
 /// The features that a controller supports.
@@ -80,7 +84,10 @@ pub(super) fn decide(
         };
         if let Err(reason) = outcome {
             let (level, name) = (update.level, &update.name);
-            let message = format!("Invalid update version {level} for feature {name}. {reason}");
+            let message = match request.is_automatic {
+                true => reason,
+                false => format!("Invalid update version {level} for feature {name}. {reason}"),
+            };
             return Decision::unchanged(Err(ApiError::new(ErrorCode::InvalidUpdateVersion, message)));
         }
         if update.level != image.feature_level(&update.name) {
@@ -89,6 +96,7 @@ pub(super) fn decide(
             records.push(MetadataRecord::from(record));
         }
     }
+    records.extend(automatic_features::note_holds(image, &request.updates, context.defaults));
     if request.validate_only {
         records.clear();
     }
@@ -104,6 +112,10 @@ fn check(
     let (name, level) = (&update.name, update.level);
     if level < 0 {
         return Err("A feature version cannot be less than 0.".to_owned());
+    }
+    // An operator's request may have been applied since the active controller chose the feature.
+    if request.is_automatic && !automatic_features::pending_features(image, context.defaults).contains(update) {
+        return Err("An operator has set its level.".to_owned());
     }
     // A feature that is off needs no support, but metadata.version is never off.
     if level != 0 || &**name == METADATA_VERSION_FEATURE {
@@ -136,11 +148,9 @@ fn check_all_nodes(
     update: &FeatureUpdate,
     context: &Context<'_>,
 ) -> Result<(), String> {
-    let range = |features: &SupportedFeatures| features.get(&update.name).copied().unwrap_or((0, 0));
+    let range = |features: &SupportedFeatures| range(features, &update.name);
     check_range("Local controller", range(&context.defaults.supported_features), update.level)?;
-    for broker in image.brokers() {
-        check_range(&format!("Broker {}", broker.id), range(&broker.features), update.level)?;
-    }
+    check_brokers(image, update)?;
     for ControllerFeatures { controller, supported, .. } in &request.controllers {
         let Some(supported) = supported else {
             return Err(format!("Controller {controller} does not answer, and may not support this feature."));
@@ -148,6 +158,18 @@ fn check_all_nodes(
         check_range(&format!("Controller {controller}"), range(supported), update.level)?;
     }
     Ok(())
+}
+
+/// Checks that every registered broker, fenced or not, can run the level. The error names the first that cannot.
+pub fn check_brokers(image: &MetadataImage, update: &FeatureUpdate) -> Result<(), String> {
+    for broker in image.brokers() {
+        check_range(&format!("Broker {}", broker.id), range(&broker.features, &update.name), update.level)?;
+    }
+    Ok(())
+}
+
+fn range(features: &SupportedFeatures, name: &str) -> (i16, i16) {
+    features.get(name).copied().unwrap_or((0, 0))
 }
 
 /// Returns the other records that a new level needs.

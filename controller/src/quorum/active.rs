@@ -32,6 +32,7 @@ use super::disk_space::DiskSpace;
 use super::failure::{ControllerFailure, SubmitError};
 use super::feature_survey;
 use super::fencing;
+use super::finalizing::{Finalizing, finalize_features};
 use super::internal_topics::{InternalTopics, raise_internal_topics};
 use super::leaderless::{LeaderlessElections, elect_leaderless};
 use super::log_reports::LogReports;
@@ -119,6 +120,8 @@ pub(crate) struct ActiveController {
     pub(crate) leaderless: LeaderlessElections,
     /// Schedule for adding replicas to internal topics.
     pub(crate) internal_topics: InternalTopics,
+    /// Schedule for finalizing the automatic features.
+    pub(crate) finalizing: Finalizing,
     /// Log reports of brokers on partitions without a leader.
     pub(crate) log_reports: LogReports,
     /// Log directories without room for clients.
@@ -192,6 +195,10 @@ impl ActiveController {
                 }
                 () = until(self.internal_topics.due()) => {
                     raise_internal_topics(&mut self).await;
+                    continue;
+                }
+                step = self.finalizing.next_step() => {
+                    finalize_features(&mut self, step).await;
                     continue;
                 }
                 taken = self.submissions.recv_many(&mut waiting, MAX_SUBMISSIONS_PER_PROPOSAL) => taken,
@@ -347,6 +354,7 @@ impl ActiveController {
                 if batch.records.iter().any(fencing::is_of_brokers) {
                     self.schedule_internal_topics();
                 }
+                self.finalizing.on_committed(std::time::Instant::now(), &batch.records);
                 if batch.records.len() > MAX_CONFIG_EFFECTS {
                     self.leaderless.schedule_round(std::time::Instant::now());
                 }
@@ -421,7 +429,7 @@ async fn due(watch: Option<Arc<BrokerWatch>>) -> Arc<BrokerWatch> {
 }
 
 /// Sleeps until `due`; forever if there is no such time.
-async fn until(due: Option<std::time::Instant>) {
+pub(super) async fn until(due: Option<std::time::Instant>) {
     match due {
         Some(due) => tokio::time::sleep_until(due.into()).await,
         None => std::future::pending().await,

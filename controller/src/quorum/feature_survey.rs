@@ -1,4 +1,4 @@
-//! Survey of the feature levels that the other controllers support, made when an operator wants to finalize a level.
+//! Survey of the feature levels that the other controllers support, made when a level is to be finalized.
 //!
 //! Brokers report their levels when they register. Controllers do not register in Weir; they know each other only from
 //! the membership. So the active controller asks them when a level is to be finalized, and stores no answer. Kafka has
@@ -35,6 +35,18 @@ pub(super) struct FeatureSurvey {
 impl FeatureSurvey {
     /// Asks all of them at once and returns their answers; an empty list if this node does not lead.
     pub(super) async fn run(self) -> Vec<ControllerFeatures> {
+        self.ask_all(|controller, error| {
+            tracing::warn!(%controller, %error, "a controller does not say which features it supports");
+        })
+        .await
+    }
+
+    /// Like [`Self::run`], for a survey that is repeated: it does not warn of a controller that is silent.
+    pub(super) async fn run_quietly(self) -> Vec<ControllerFeatures> {
+        self.ask_all(|_, _| {}).await
+    }
+
+    async fn ask_all(self, on_silence: fn(RaftNodeId, &CallError)) -> Vec<ControllerFeatures> {
         let others = {
             let server = self.raft.server_metrics();
             let server = server.borrow_watched();
@@ -44,13 +56,7 @@ impl FeatureSurvey {
             }
         };
         let answers = others.into_iter().map(async |(id, node)| {
-            let supported = match self.ask(&node.address(id)).await {
-                Ok(supported) => Some(supported),
-                Err(error) => {
-                    tracing::warn!(controller = %id, %error, "a controller does not say which features it supports");
-                    None
-                }
-            };
+            let supported = self.ask(&node.address(id)).await.inspect_err(|error| on_silence(id, error)).ok();
             ControllerFeatures { controller: id.node_id, directory_id: id.directory_id, supported }
         });
         join_all(answers).await
@@ -67,6 +73,13 @@ impl FeatureSurvey {
             }
         }
     }
+}
+
+/// Whether the quorum has a controller besides this node.
+pub(super) fn has_other_controllers(raft: &RaftNode) -> bool {
+    let server = raft.server_metrics();
+    let server = server.borrow_watched();
+    !others(server.membership_config.membership(), server.id).is_empty()
 }
 
 /// The other members that may be controllers: voters, and members with controller listeners.

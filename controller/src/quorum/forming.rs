@@ -14,10 +14,11 @@ use weir_storage::identity::{format_uuid, random_uuid};
 use super::active::{ActiveController, RaftNode, Submission, ended};
 use super::controller::ControllerConfig;
 use super::failure::SubmitError;
+use super::feature_survey::has_other_controllers;
 use super::publisher::Publication;
 use super::start_error::StartError;
 use super::types::{ControllerNode, RaftNodeId, RaftTypes};
-use crate::decide::FormClusterRequest;
+use crate::decide::{FormClusterRequest, first_feature_levels};
 
 /// Time limit for a node without peers to become the leader. It covers reading a log that has no snapshot.
 const LEADING_TIMEOUT: Duration = Duration::from_secs(300);
@@ -71,8 +72,7 @@ fn names(voters: &[RaftNodeId]) -> String {
     voters.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// Gives a cluster that has no id its first records: the id, and each feature at the highest level that this build
-/// supports. Returns the cluster's id.
+/// Gives a cluster that has no id its first records: the id and the levels of its features. Returns the cluster's id.
 pub(super) async fn form_cluster(
     active: &mut ActiveController,
     named: Option<Arc<str>>,
@@ -82,8 +82,7 @@ pub(super) async fn form_cluster(
     }
     let cluster_id = named.unwrap_or_else(|| format_uuid(&random_uuid()).into());
     let (answer, answered) = oneshot::channel();
-    let supported = active.context.defaults.supported_features.iter();
-    let features = supported.map(|(name, (_, highest))| (Arc::clone(name), *highest)).collect();
+    let features = first_feature_levels(&active.context.defaults, has_other_controllers(&active.raft));
     let request = FormClusterRequest { cluster_id: Arc::clone(&cluster_id), features }.into();
     active.serve(VecDeque::from([Submission { request, answer }])).await;
     let quorum = |reason: String| StartError::Quorum { reason };

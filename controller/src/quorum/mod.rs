@@ -10,6 +10,7 @@
 //! | `broker_watch`, `fencing` | liveness of brokers, with a clock and dials; fencing of dead ones |
 //! | `broker_clocks` | brokers whose clocks differ |
 //! | `rebalance`, `leaderless` | return of leaderships to preferred replicas; elections for partitions left without a leader |
+//! | `feature_survey`, `finalizing` | the features that the other controllers support; features that are finalized without a request |
 //! | `topic_news` | log lines about topics |
 //! | `state_machine`, `publisher` | the applied image, and the publishers that are called with its changes |
 //! | `log_store`, `metadata_log`, `flusher` | the Raft log: a storage log `__cluster_metadata-0`, fsynced before it counts |
@@ -47,6 +48,7 @@ mod failure;
 mod failure_tests;
 mod feature_survey;
 mod fencing;
+mod finalizing;
 mod flusher;
 mod formation;
 mod forming;

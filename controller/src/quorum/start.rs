@@ -24,6 +24,7 @@ use super::broker_watch::BrokerWatch;
 use super::clocks::Clocks;
 use super::controller::{ControllerConfig, PeerConfig};
 use super::feature_survey::FeatureSurvey;
+use super::finalizing::Finalizing;
 use super::forming;
 use super::internal_topics::InternalTopics;
 use super::leader_watch::LeaderWatch;
@@ -190,6 +191,7 @@ async fn serve(config: ControllerConfig, opened: Opened, intake: Intake, progres
         rebalance: LeaderRebalance::new(config.peers.as_ref().and_then(|peers| peers.leader_rebalance_interval)),
         leaderless: LeaderlessElections::default(),
         internal_topics: InternalTopics::default(),
+        finalizing: Finalizing::default(),
     };
     match (client, &config.peers) {
         (Some(client), Some(peers)) => {
@@ -242,7 +244,7 @@ async fn serve_with_peers(
     config: &ControllerConfig,
     peers: &PeerConfig,
     Calls { client, addresses, receiver }: Calls,
-    active: ActiveController,
+    mut active: ActiveController,
     stop: &Notify,
     progress: Progress,
 ) {
@@ -271,6 +273,7 @@ async fn serve_with_peers(
         in_progress: AtomicUsize::new(0),
     });
     let survey = FeatureSurvey { raft: raft.clone(), client: client.clone() };
+    active.finalizing = Finalizing::with_peers(survey.clone());
     let identity = Arc::clone(&client.identity);
     let access = PeerAccess { service, changes: queue, survey, identity, quorum_loss: peers.timing.quorum_loss() };
     let launched = Launched { raft: raft.clone(), runtime: Handle::current(), peers: Some(access) };

@@ -61,6 +61,8 @@ impl ActiveController {
     /// Begins a term once the image is complete. This node decides from here on.
     fn begin_term(&mut self, term: u64) {
         self.term.opened = Some(term);
+        // Also when a term is opened again: entries whose outcome was unknown are applied now.
+        self.finalizing.schedule_round(std::time::Instant::now());
         // A node without peers leads for good, and has no brokers to watch.
         if self.quorum_loss.is_none() || self.term.begun.replace(term) == Some(term) {
             return;
@@ -82,6 +84,7 @@ impl ActiveController {
         self.rebalance.on_inactive();
         self.leaderless.on_inactive();
         self.internal_topics.on_inactive();
+        self.finalizing.on_inactive();
         self.log_reports.clear();
         if let Some(watch) = &self.watch {
             watch.on_inactive();

@@ -6,6 +6,7 @@ mod alter_configs;
 mod alter_partition;
 mod alter_partition_reassignments;
 mod assign_replicas_to_dirs;
+mod automatic_features;
 mod broker_heartbeat;
 mod cluster;
 mod create_partitions;

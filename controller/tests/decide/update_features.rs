@@ -145,7 +145,8 @@ fn turning_a_feature_off_needs_no_controllers_answer() {
     let mut cluster = Cluster::of(&[1]);
     cluster.apply(FeatureLevelRecord { name: "group.version".into(), level: 1 });
     let updates = vec![update("group.version", 0, SafeDowngrade)];
-    let request = UpdateFeaturesRequest { updates, controllers: vec![controller(9, None)], validate_only: false };
+    let request =
+        UpdateFeaturesRequest { updates, controllers: vec![controller(9, None)], ..UpdateFeaturesRequest::default() };
     let (records, response) = decided!(cluster, UpdateFeatures(request));
     assert_eq!((records.len(), response), (1, Ok(())));
 }

@@ -68,3 +68,15 @@ fn a_voter_that_could_have_peers_and_has_none_wakes_for_nothing() {
     });
     assert_eq!(wakes, 0);
 }
+
+#[test]
+fn a_feature_costs_no_wake_while_it_waits_for_a_broker_nor_once_it_is_finalized() {
+    let mut quorum = Quorum::running(1);
+    quorum.register_broker();
+    quorum.upgrade(1);
+    let wakes_after = |topic| wakes_while_idle(quorum.node(1).controller(), || _ = quorum.create(topic));
+    assert_eq!((wakes_after("a"), quorum.group_version(1)), (0, 0));
+    quorum.register_broker_with_groups();
+    quorum.wait_for_group_version(1);
+    assert_eq!(wakes_after("b"), 0);
+}

@@ -7,6 +7,7 @@ mod durability;
 mod failure;
 mod faults;
 
+mod finalizing;
 mod idle;
 mod membership;
 mod peers;

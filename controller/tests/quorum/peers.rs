@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 use uuid::Uuid;
 use weir_controller::decide::{ControllerResponse, CreateTopicsRequest};
-use weir_controller::image::METADATA_VERSION_FEATURE;
+use weir_controller::image::{GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE};
 use weir_controller::liveness::DialOutcome;
 use weir_controller::quorum::{
     ConfiguredVoters, Controller, ControllerConfig, ControllerEndpoint, LivenessConfig, MemberRecord, PeerAddress,
@@ -198,6 +198,8 @@ pub(crate) struct Node {
     pub(crate) may_vote: bool,
     /// Highest `metadata.version` that its build supports.
     pub(crate) highest_version: i16,
+    /// Whether its build has `group.version`, which is automatic.
+    pub(crate) has_groups: bool,
     pub(crate) controller: Option<Arc<Controller>>,
 }
 
@@ -211,6 +213,7 @@ impl Node {
             record: Arc::default(),
             may_vote: true,
             highest_version: HIGHEST_METADATA_VERSION,
+            has_groups: false,
             controller: None,
         }
     }
@@ -301,6 +304,10 @@ impl Quorum {
         let mut config = config(directory);
         let highest = (METADATA_VERSION_FEATURE.into(), (LOWEST_METADATA_VERSION, node.highest_version));
         config.defaults.supported_features.extend([highest]);
+        if node.has_groups {
+            config.defaults.supported_features.insert(GROUP_VERSION_FEATURE.into(), (0, 1));
+            config.defaults.automatic_features.insert(GROUP_VERSION_FEATURE.into());
+        }
         ControllerConfig {
             node_id: BrokerId(node.number),
             directory_id: node.directory_id,
@@ -427,7 +434,7 @@ impl Quorum {
         begun.elapsed()
     }
 
-    fn submit_until_done(
+    pub(crate) fn submit_until_done(
         &self,
         what: &str,
         request: impl Fn(&Controller) -> weir_controller::decide::ControllerRequest,

@@ -12,6 +12,9 @@ pub(super) static KEYS: &[Definition] = &[
         "Number of samples from which the rate of moves between directories is computed.").without_effect(QUOTAS),
     key("alter.log.dirs.replication.quota.window.size.seconds", Int(1, MAX_INT), Some("1"), ReadOnly,
         "Length of each of these samples, in seconds.").without_effect(QUOTAS),
+    key("auto.finalize.features.enable", Boolean, Some("true"), ReadOnly,
+        "Whether features such as group.version are finalized once every node supports them, which ends the way back to an earlier \
+         release. The file of the active controller decides."),
     key("auto.leader.rebalance.enable", Boolean, Some("true"), ReadOnly,
         "Whether leaderships return to preferred replicas automatically."),
     key("broker.heartbeat.interval.ms", Int(1, MAX_INT), Some("375"), ReadOnly,

@@ -17,7 +17,7 @@ pub(super) mod why;
 
 use std::sync::LazyLock;
 
-use weir_controller::decide::REMOVED_VOTERS;
+use weir_controller::decide::{HELD_FEATURES, REMOVED_VOTERS};
 
 use super::definition::Definition;
 use super::definition::Kind::{List, Long};
@@ -43,7 +43,9 @@ pub static BROKER_KEYS: LazyLock<Vec<&'static Definition>> = LazyLock::new(|| {
 
 /// Keys that are set while brokers run, and listed only if they are set (KIP-73).
 #[rustfmt::skip]
-static UNLISTED_KEYS: [Definition; 4] = [
+static UNLISTED_KEYS: [Definition; 5] = [
+    row::key(HELD_FEATURES, List, None, ClusterWide,
+        "Features that an operator turned off or lowered. The cluster does not finalize them by itself."),
     row::key(REMOVED_VOTERS, List, None, ClusterWide,
         "Controllers whose vote an operator removed. Configuration files that name them as voters do not give it back."),
     row::key("follower.replication.throttled.rate", Long(0, row::MAX_LONG), None, ClusterWide,

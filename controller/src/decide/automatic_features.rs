@@ -1,0 +1,69 @@
+//! Features that the cluster finalizes by itself, and the record of those that an operator turned off.
+//!
+//! A level of zero leaves no trace in the image or in a snapshot, so it cannot tell a feature that an operator turned
+//! off from one that is still to come. The operator's choice is therefore a config of all brokers: a build that does
+//! not know it keeps it, and Kafka's tools show it. Kafka finalizes nothing by itself.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::{Defaults, FeatureUpdate, FeatureUpdateType, config_changes};
+use crate::image::{ConfigResource, MetadataImage};
+use crate::record::MetadataRecord;
+
+/// The config that lists the automatic features that an operator turned off or lowered.
+pub const HELD_FEATURES: &str = "controller.held.features";
+
+/// The updates that the cluster has yet to make by itself: each automatic feature that is not held, to the highest
+/// level of this build.
+pub fn pending_features(image: &MetadataImage, defaults: &Defaults) -> Vec<FeatureUpdate> {
+    if !defaults.auto_finalize_features || image.cluster_id().is_none() {
+        return Vec::new();
+    }
+    let held = held_features(image);
+    let updates = defaults.automatic_features.iter().filter(|name| !held.contains(&***name)).map(|name| {
+        FeatureUpdate { name: name.clone(), level: highest(defaults, name), update_type: FeatureUpdateType::Upgrade }
+    });
+    updates.filter(|update| image.feature_level(&update.name) < update.level).collect()
+}
+
+/// The levels that a new cluster starts with: the highest of this build. Other controllers may be of an earlier
+/// release, so with them the automatic features are left to be finalized as in any cluster.
+pub fn first_feature_levels(defaults: &Defaults, has_other_controllers: bool) -> Vec<(Arc<str>, i16)> {
+    let takes_automatic = defaults.auto_finalize_features && !has_other_controllers;
+    let features = defaults.supported_features.iter();
+    let features = features.filter(|(name, _)| takes_automatic || !defaults.automatic_features.contains(*name));
+    features.map(|(name, (_, highest))| (Arc::clone(name), *highest)).collect()
+}
+
+/// Returns the record that notes an operator's `updates`, if they change the held features. A downgrade holds a
+/// feature, even one that is still off. An upgrade to the highest level releases it.
+pub(super) fn note_holds(
+    image: &MetadataImage,
+    updates: &[FeatureUpdate],
+    defaults: &Defaults,
+) -> Option<MetadataRecord> {
+    let before = held_features(image);
+    let mut held = before.clone();
+    for update in updates.iter().filter(|update| defaults.automatic_features.contains(&update.name)) {
+        match (update.update_type == FeatureUpdateType::Upgrade, update.level == highest(defaults, &update.name)) {
+            (true, true) => held.remove(&*update.name),
+            (false, false) => held.insert(&update.name),
+            _ => continue,
+        };
+    }
+    if held == before {
+        return None;
+    }
+    let value = (!held.is_empty()).then(|| Arc::from(Vec::from_iter(held).join(",")));
+    Some(config_changes::record(&ConfigResource::default_broker(), &HELD_FEATURES.into(), value).into())
+}
+
+fn held_features(image: &MetadataImage) -> BTreeSet<&str> {
+    let list = image.configs(&ConfigResource::default_broker()).and_then(|configs| configs.get(HELD_FEATURES));
+    list.into_iter().flat_map(|list| list.split(',')).map(str::trim).filter(|name| !name.is_empty()).collect()
+}
+
+fn highest(defaults: &Defaults, name: &str) -> i16 {
+    defaults.supported_features.get(name).map_or(0, |(_, highest)| *highest)
+}
