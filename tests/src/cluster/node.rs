@@ -69,6 +69,8 @@ pub struct NodeOptions {
     pub host: Host,
     /// Program that the node runs.
     pub program: Program,
+    /// The `weir` binary of another version, in place of the one under test.
+    pub binary: Option<PathBuf>,
     /// `broker.rack`.
     pub rack: String,
     /// `controller.quorum.voters`; where it is empty, `settings` name the controllers to ask.
@@ -108,6 +110,7 @@ impl NodeOptions {
                 http_port,
                 host: host.clone(),
                 program: Program::Weir,
+                binary: None,
                 rack: format!("zone-{id}"),
                 voters: String::new(),
                 settings: settings.to_vec(),

@@ -49,7 +49,7 @@ impl Program {
     pub(super) fn command(&self, options: &NodeOptions, config: &Path) -> Command {
         match self {
             Program::Weir => {
-                let mut command = options.host.command(&paths::weir_binary());
+                let mut command = options.host.command(&options.binary.clone().unwrap_or_else(paths::weir_binary));
                 // These variables configure the harness; the broker would take them for settings.
                 for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("WEIR_")) {
                     command.env_remove(name);

@@ -1,0 +1,46 @@
+//! The upgrade suite: nodes of the released version and of this one in one cluster, and on one directory.
+//!
+//! `rolling` upgrades three nodes under load, and takes two of them back first. `edges` covers a single node, features
+//! that an operator holds, and nodes of the released version that come too late.
+//!
+//! `upgrade RELEASED`: RELEASED is the `weir` binary of the released version, which `tests/run` builds.
+
+mod edges;
+mod group_version;
+mod nodes;
+mod rolling;
+
+use std::env;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use tempfile::TempDir;
+
+use weir_tests::load::AnyError;
+use weir_tests::verdict::Verdict;
+
+/// A scenario takes the released binary and a directory for its nodes.
+type Scenario = fn(&Path, &Path, &mut Verdict) -> Result<(), AnyError>;
+
+const SCENARIOS: [(&str, Scenario); 4] = [
+    ("rolling", rolling::run),
+    ("single-node", edges::single_node),
+    ("held", edges::held),
+    ("formed-mixed", edges::formed_mixed),
+];
+
+fn main() -> Result<ExitCode, AnyError> {
+    let released = PathBuf::from(env::args_os().nth(1).ok_or("usage: upgrade RELEASED")?);
+    let dir = TempDir::new()?;
+    let mut verdict = Verdict::new("upgrade");
+    for (name, scenario) in SCENARIOS {
+        println!("upgrade: {name}");
+        let outcome = scenario(&released, &dir.path().join(name), &mut verdict);
+        verdict
+            .check(&format!("{name} runs to its end"), &Vec::from_iter(outcome.err().map(|error| error.to_string())));
+    }
+    if verdict.is_broken() {
+        println!("upgrade: everything is kept in {}", dir.keep().display());
+    }
+    Ok(verdict.finish())
+}
