@@ -16,9 +16,16 @@ use super::restarts::Restarts;
 const NODES: usize = 3;
 
 /// Settings of both brokers, besides their listeners. Weir accepts all of them, and acts on those that it implements.
-const SETTINGS: [&str; 13] = [
+const SETTINGS: [&str; 18] = [
     // With the default of three seconds, every driver with a group would mostly wait.
     "group.initial.rebalance.delay.ms=0",
+    // Members of the consumer protocol take their intervals from the broker: these are the classic members' own.
+    "group.consumer.heartbeat.interval.ms=300",
+    "group.consumer.min.heartbeat.interval.ms=300",
+    "group.consumer.session.timeout.ms=6000",
+    "group.consumer.min.session.timeout.ms=6000",
+    // The epochs in an answer do not depend on the time since the last assignment.
+    "group.consumer.assignment.interval.ms=0",
     "offsets.topic.num.partitions=5",
     "offsets.topic.replication.factor=1",
     // Room for the largest message that the drivers send.
