@@ -50,9 +50,10 @@ pub enum Brokers {
 }
 
 /// Every driver, the slow ones first so that they overlap with the rest.
-pub const DRIVERS: [Driver; 14] = [
+pub const DRIVERS: [Driver; 15] = [
     driver("jvm-tools", Toolchain::Java, "JvmTools", 300),
     driver("java", Toolchain::Java, "JavaClient", 300),
+    driver("java-consumer-protocol", Toolchain::Java, "ConsumerProtocol", 300),
     driver("librdkafka-rust", Toolchain::Cargo, "librdkafka-driver", 180),
     driver("confluent-python", Toolchain::Python, "confluent_driver.py", 180),
     driver("kafka-python", Toolchain::Python, "kafka_python_driver.py", 180),

@@ -182,7 +182,8 @@ final class AdminConfigCases {
     private static void groups(Admin admin) throws Exception {
         ConfigResource group = new ConfigResource(Type.GROUP, "java-config-group");
         changed(admin, "group", group, "consumer.session.timeout.ms", "50000", OpType.SET, "50000 ");
-        Outcome.of("config.group.listed", () -> admin.listConfigResources(java.util.Set.of(Type.GROUP), new ListConfigResourcesOptions()).all().get());
+        Outcome.of("config.group.listed", () -> admin.listConfigResources(java.util.Set.of(Type.GROUP), new ListConfigResourcesOptions()).all().get()
+            .stream().filter(resource -> resource.name().startsWith("java-")).toList());
         Outcome.of("config.group.refused.unknown", () -> alter(admin, group, "retention.ms", "1", OpType.SET));
         Outcome.of("config.group.refused.not-a-number", () -> alter(admin, group, "consumer.session.timeout.ms", "soon", OpType.SET));
         Outcome.of("config.group.refused.low", () -> alter(admin, group, "consumer.session.timeout.ms", "1000", OpType.SET));

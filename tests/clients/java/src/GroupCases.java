@@ -10,7 +10,7 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
-/** Consumer groups: eager and cooperative rebalances, static members, patterns, the newer protocol. */
+/** Classic groups: eager and cooperative rebalances, static members, patterns. */
 final class GroupCases {
     private static final String TOPIC = "java-groups";
     private static final int PARTITIONS = 6;
@@ -36,7 +36,6 @@ final class GroupCases {
         Outcome.section("groups.fenced", GroupCases::fencedMember);
         Outcome.section("groups.pattern", GroupCases::pattern);
         Outcome.section("groups.mixed", GroupCases::inconsistentProtocols);
-        Outcome.section("groups.next-protocol", GroupCases::nextProtocol);
     }
 
     private static KafkaConsumer<byte[], byte[]> member(String group, String name, String... more) {
@@ -156,15 +155,5 @@ final class GroupCases {
         });
         first.close();
         second.close(org.apache.kafka.clients.consumer.CloseOptions.timeout(Duration.ofSeconds(2)));
-    }
-
-    private static void nextProtocol() throws Exception {
-        try (var consumer = Brokers.consumer("group.id", "java-next", "group.protocol", "consumer")) {
-            consumer.subscribe(List.of(TOPIC));
-            Outcome.of("java-next.assigned", () -> {
-                settle(List.of(consumer), List.of(6));
-                return Brokers.partitions(consumer.assignment());
-            });
-        }
     }
 }

@@ -1,3 +1,4 @@
+import java.io.PrintStream;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Map;
@@ -11,13 +12,16 @@ import java.util.stream.Collectors;
 /** Prints outcome lines: `case = outcome`, free of ports, times and random ids. */
 final class Outcome {
     private static final long PATIENCE_MS = 60_000;
+    // The streams of the driver itself: a tool in another thread may have replaced those of System.
+    private static final PrintStream OUT = System.out;
+    private static final PrintStream ERR = System.err;
 
     private Outcome() {
     }
 
     static synchronized void line(String name, Object outcome) {
-        System.out.println(name + " = " + String.valueOf(outcome).replace("\n", "\\n"));
-        System.out.flush();
+        OUT.println(name + " = " + String.valueOf(outcome).replace("\n", "\\n"));
+        OUT.flush();
     }
 
     /** Runs the body; its result or its error is the outcome. */
@@ -36,10 +40,10 @@ final class Outcome {
             body.run();
             line(name, "done");
         } catch (Throwable error) {
-            error.printStackTrace();
+            error.printStackTrace(ERR);
             line(name, error(error));
         }
-        System.err.println(name + " took " + (System.currentTimeMillis() - started) + " ms");
+        ERR.println(name + " took " + (System.currentTimeMillis() - started) + " ms");
     }
 
     static String error(Throwable error) {

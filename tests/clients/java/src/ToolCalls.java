@@ -76,7 +76,7 @@ abstract class ToolCalls {
     }
 
     /** The compared parts of the lines that a tool printed, and how it ended. */
-    private static List<String> lines(String name, String input, Plain plain, Main main, String... arguments) {
+    static List<String> lines(String name, String input, Plain plain, Main main, String... arguments) {
         said = new ByteArrayOutputStream();
         exited = null;
         PrintStream captured = new PrintStream(said, true, StandardCharsets.UTF_8);

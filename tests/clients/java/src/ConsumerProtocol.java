@@ -1,0 +1,66 @@
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Predicate;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.ConsumerGroupDescription;
+import org.apache.kafka.common.GroupState;
+
+/**
+ * The clients suite's driver for the Java client with `group.protocol=consumer` (KIP-848).
+ *
+ * Its sections wait for heartbeats most of the time, so all run at once, each with groups and topics of its own. Epochs depend on the order in which
+ * heartbeats arrive; the driver `heartbeats` compares them.
+ */
+public final class ConsumerProtocol {
+    static final Admin ADMIN = Brokers.admin();
+    private static final List<Thread> SECTIONS = new ArrayList<>();
+
+    private ConsumerProtocol() {
+    }
+
+    public static void main(String[] arguments) throws Exception {
+        ToolCalls.takeExits();
+        // The first group makes the broker create the topic of the coordinators.
+        Outcome.section("consume", MemberCases::consume);
+        start("patterns", MemberCases::patterns);
+        start("patterns.broken", MemberCases::brokenPattern);
+        start("session", MemberCases::sessionOfTheGroup);
+        start("assignors", MemberCases::assignors);
+        start("static", MemberCases::staticMembers);
+        start("topics", MemberCases::changedTopics);
+        start("handover", HandoverCases::handover);
+        start("eager", () -> HandoverCases.migration("eager", "RangeAssignor"));
+        start("cooperative", () -> HandoverCases.migration("cooperative", "CooperativeStickyAssignor"));
+        start("admin", AdminConsumerGroupCases::run);
+        start("tools", ConsumerGroupTools::run);
+        for (Thread section : SECTIONS) {
+            section.join();
+        }
+        Runtime.getRuntime().halt(0);
+    }
+
+    private static void start(String name, Outcome.Body body) {
+        Thread section = new Thread(() -> Outcome.section(name, body));
+        section.start();
+        SECTIONS.add(section);
+    }
+
+    static ConsumerGroupDescription describe(String group) throws Exception {
+        return ADMIN.describeConsumerGroups(List.of(group)).describedGroups().get(group).get();
+    }
+
+    /** Waits until the group has so many members and none of them has to change anything. */
+    static ConsumerGroupDescription stable(String group, int members) throws Exception {
+        GroupState state = members == 0 ? GroupState.EMPTY : GroupState.STABLE;
+        return await(group, described -> described.groupState() == state && described.members().size() == members);
+    }
+
+    static ConsumerGroupDescription await(String group, Predicate<ConsumerGroupDescription> condition) throws Exception {
+        ConsumerGroupDescription[] last = {describe(group)};
+        Outcome.until("a state of " + group, () -> condition.test(last[0]), () -> {
+            Thread.sleep(50);
+            last[0] = describe(group);
+        });
+        return last[0];
+    }
+}
