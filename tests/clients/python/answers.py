@@ -116,14 +116,17 @@ def answer(api, version, **fields):
     return until(f"a coordinator for {api}", step)
 
 
-def ask(api, case, since=0, only="", **fields):
-    """Asks at every version, and returns the answers by version. Where a request asks for everything, `only` is the prefix of the names that count."""
+def ask(api, case, since=0, only="", tidy=lambda answered: answered, **fields):
+    """Asks at every version, and returns the answers by version.
+
+    Where a request asks for everything, `only` is the prefix of the names that count. `tidy` turns an answer into the one that is printed.
+    """
     ASKED.add(api)
     offered = [version for version in OFFERED.get(REQUESTS[api]["apiKey"], ()) if version >= since]
     answers = {version: answer(api, version, **fields) for version in offered}
     by_version, told = "{v}" in repr(fields), {}
     for version, answered in answers.items():
-        for path, value in leaves(api, answered):
+        for path, value in leaves(api, tidy(answered)):
             if by_version:
                 path, value = path.replace(f"-v{version}", "-vN"), value.replace(f"-v{version}", "-vN")
             # Other drivers may fill a list at one broker before the other: an empty list does not count then.

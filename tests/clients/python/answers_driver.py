@@ -1,39 +1,15 @@
 """The answers to requests by hand, field by field: each API that the broker offers, its successes and its usual errors, nulls included."""
 
-from answers import answer, ask, not_asked
+from answers import ask, not_asked
+from answers_topics import NOBODY, id_of, look_up, make, topic
 from kafka_batches import batch, message_set
-from outcome import line, until
+from outcome import line
 
-NOBODY = "00000000-0000-0000-0000-00000000002a"
 NAME = "answers"
-IDS = {}
-
-
-def topic(name, **more):
-    return {"name": name, "numPartitions": 1, "replicationFactor": 1, **more}
 
 
 def entries(**values):
     return [{"name": name.replace("_", "."), "value": value} for name, value in values.items()]
-
-
-def make(*names, partitions=1):
-    """Creates topics for the requests below, and waits until they have leaders."""
-    answer("CreateTopics", 5, timeoutMs=20_000, topics=[topic(name, numPartitions=partitions) for name in names])
-    look_up(*names)
-
-
-def look_up(*names):
-    """Waits until the topics have leaders, and notes their ids."""
-    def step():
-        topics = answer("Metadata", 12, topics=[{"name": name} for name in names], allowAutoTopicCreation=False)["topics"]
-        IDS.update({each["name"]: each["topicId"] for each in topics})
-        return all(each["errorCode"] == 0 and all(partition["errorCode"] == 0 for partition in each["partitions"]) for each in topics)
-    until(f"leaders of {names}", step)
-
-
-def id_of(name):
-    return IDS.get(name, NOBODY)
 
 
 # Connections and the cluster.
@@ -314,6 +290,9 @@ committed("without a group", "")
 ask("OffsetFetch", "of an unknown member", since=9, groups=[{"groupId": f"{NAME}-v4", "memberId": "nobody", "memberEpoch": 3, "topics": None}])
 
 ask("DescribeGroups", "groups", groups=[f"{NAME}-v4", f"{NAME}-simple", f"{NAME}-unknown", ""], includeAuthorizedOperations=True)
+# heartbeats_driver.py has the groups of the consumer protocol.
+ask("ConsumerGroupHeartbeat", "of an unknown group", groupId=f"{NAME}-unknown", memberId="nobody", memberEpoch=1)
+ask("ConsumerGroupDescribe", "classic groups", groupIds=[f"{NAME}-v4", f"{NAME}-simple"], includeAuthorizedOperations=True)
 ask("ListGroups", "all", only=NAME)
 ask("ListGroups", "by state", since=4, only=NAME, statesFilter=["Stable"])
 ask("ListGroups", "by an unknown state", since=4, only=NAME, statesFilter=["NoSuchState"])

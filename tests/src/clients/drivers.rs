@@ -50,7 +50,7 @@ pub enum Brokers {
 }
 
 /// Every driver, the slow ones first so that they overlap with the rest.
-pub const DRIVERS: [Driver; 15] = [
+pub const DRIVERS: [Driver; 16] = [
     driver("jvm-tools", Toolchain::Java, "JvmTools", 300),
     driver("java", Toolchain::Java, "JavaClient", 300),
     driver("java-consumer-protocol", Toolchain::Java, "ConsumerProtocol", 300),
@@ -65,6 +65,7 @@ pub const DRIVERS: [Driver; 15] = [
     Driver { at: Brokers::One, ..driver("wire", Toolchain::Cargo, "wire-driver", 180) },
     Driver { at: Brokers::One, ..driver("compaction", Toolchain::Cargo, "compaction-driver", 180) },
     Driver { at: Brokers::One, ..driver("answers", Toolchain::Python, "answers_driver.py", 180) },
+    Driver { at: Brokers::One, ..driver("heartbeats", Toolchain::Python, "heartbeats_driver.py", 180) },
     Driver { at: Brokers::Several, ..driver("jvm-cluster-tools", Toolchain::Java, "JvmClusterTools", 300) },
 ];
 
