@@ -187,6 +187,48 @@ def groups(strategy, **more):
     members[0].close()
 
 
+def consumer_protocol(admin):
+    """A group of the consumer protocol (KIP-848). librdkafka leaves an expression that begins with ^ to the broker."""
+    name = "confluent-kip848"
+    results(admin.create_topics([NewTopic(name, 4, -1)]))
+    writer, got = producer(), []
+
+    def member(client_id, topic, **more):
+        client = consumer(name, group_protocol="consumer", client_id=client_id, enable_auto_commit=True, fetch_wait_max_ms=100, **more)
+        client.subscribe([topic])
+        return client
+
+    def settle(live, records):
+        def step():
+            got.extend((m.partition(), m.offset()) for client in live for m in client.consume(100, 0.05) if m.error() is None)
+            return all(len(client.assignment()) == 4 // len(live) for client in live) and len(set(got)) >= records
+        until(f"shares of {len(live)} members", step)
+
+    def share(live):
+        """Waits for equal shares, and then for ten more records of each partition."""
+        before = len(set(got))
+        settle(live, before)
+        send(writer, name, [(None, b"v", None, index % 4) for index in range(40)])
+        settle(live, before + 40)
+        for client in live:
+            of_coordinator(lambda client=client: client.commit(offsets=client.position(client.assignment()), asynchronous=False))
+
+    def described():
+        group, = results(admin.describe_consumer_groups([name]))
+        members = sorted((m.client_id, len(m.assignment.topic_partitions), len(m.target_assignment.topic_partitions)) for m in group.members)
+        return group.state.name == "STABLE" and (group.type.name, group.partition_assignor, members)
+    first = member("a", name, group_remote_assignor="range")
+    share([first])
+    second = member("b", "^confluent-kip8.8")
+    share([first, second])
+    line("kip848.described", until("a stable group", lambda: of_coordinator(described)))
+    first.close()
+    share([second])
+    line("kip848.read", f"{len(got)} records, {len(set(got))} different")
+    line("kip848.committed", of_coordinator(lambda: [p.offset for p in second.committed([TopicPartition(name, index) for index in range(4)], timeout=10)]))
+    second.close()
+
+
 def read_a_group(topic):
     client = consumer("confluent-auto", enable_auto_commit=True)
     client.subscribe([topic])
@@ -255,6 +297,7 @@ def main():
         "topics": lambda: topics(admin), "codecs": codecs, "shapes": shapes, "large": large, "partitioning": partitioning, "acknowledgements": acknowledgements,
         "positions": positions, "range": lambda: groups("range"), "cooperative": lambda: groups("cooperative-sticky"), "roundrobin": lambda: groups("roundrobin"),
         "auto": lambda: read_a_group("confluent-gzip-plain"), "administration": lambda: administration(admin), "transactions": transactions, "tls": tls,
+        "kip848": lambda: consumer_protocol(admin),
     }
     for name, step in steps.items():
         of(f"section.{name}", lambda step=step: step() or "done", describe)

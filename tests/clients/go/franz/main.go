@@ -372,6 +372,7 @@ func main() {
 	outcome.Section("large", func() error { return large(admin) })
 	outcome.Section("partitioning", partitioning)
 	outcome.Section("groups", func() error { return groups(admin) })
+	outcome.Section("kip848", func() error { return consumerProtocol(admin) })
 	outcome.Section("administration", func() error { return administration(admin) })
 	outcome.Section("transactions", transactions)
 	outcome.Section("tls", secured)
