@@ -13,6 +13,8 @@ use crate::paths;
 pub enum Toolchain {
     /// Nothing beyond this crate's own binaries.
     Cargo,
+    /// The binary in the cache that is built from `tests/clients/rust`, outside the workspace.
+    Rust,
     /// `java`.
     Java,
     /// The virtual environment in the cache.
@@ -50,12 +52,13 @@ pub enum Brokers {
 }
 
 /// Every driver, the slow ones first so that they overlap with the rest.
-pub const DRIVERS: [Driver; 16] = [
+pub const DRIVERS: [Driver; 17] = [
     driver("jvm-tools", Toolchain::Java, "JvmTools", 300),
     driver("java", Toolchain::Java, "JavaClient", 300),
     driver("java-consumer-protocol", Toolchain::Java, "ConsumerProtocol", 300),
     driver("librdkafka-rust", Toolchain::Cargo, "librdkafka-driver", 180),
     driver("confluent-python", Toolchain::Python, "confluent_driver.py", 180),
+    driver("confluent-rust", Toolchain::Rust, "confluent-rust", 180),
     driver("kafka-python", Toolchain::Python, "kafka_python_driver.py", 180),
     driver("aiokafka", Toolchain::Python, "aiokafka_driver.py", 180),
     driver("franz-go", Toolchain::Go, "franz", 180),
@@ -79,10 +82,16 @@ impl Driver {
         self.needs().exists()
     }
 
+    /// Whether it runs when no driver is named. Confluent's Rust client takes two minutes to build.
+    pub fn runs_unnamed(&self) -> bool {
+        self.toolchain != Toolchain::Rust
+    }
+
     fn needs(&self) -> PathBuf {
         let cache = paths::cache_dir();
         match self.toolchain {
             Toolchain::Cargo => sibling_binary(self.program),
+            Toolchain::Rust => cache.join("rust/debug").join(self.program),
             Toolchain::Java => cache.join("java/classes").join(format!("{}.class", self.program)),
             Toolchain::Python => cache.join("python/bin/python"),
             Toolchain::Go => cache.join("go").join(self.program),
@@ -113,7 +122,7 @@ impl Driver {
                 command.env("KAFKAJS_NO_PARTITIONER_WARNING", "1");
                 command
             }
-            Toolchain::Go | Toolchain::Cargo => Command::new(self.needs()),
+            Toolchain::Go | Toolchain::Cargo | Toolchain::Rust => Command::new(self.needs()),
         }
     }
 }

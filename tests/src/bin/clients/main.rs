@@ -103,7 +103,8 @@ fn chosen(names: &[String], subject: Subject) -> Result<Vec<Driver>, AnyError> {
         Subject::Cluster => driver.at != Brokers::One,
         Subject::Weir | Subject::Reference => driver.at != Brokers::Several,
     };
-    let asked = |driver: &&Driver| fits(driver) && (names.is_empty() || names.iter().any(|name| name == driver.name));
+    let is_named = |driver: &Driver| names.iter().any(|name| name == driver.name);
+    let asked = |driver: &&Driver| fits(driver) && (is_named(driver) || names.is_empty() && driver.runs_unnamed());
     let (ready, missing): (Vec<Driver>, Vec<Driver>) = DRIVERS.iter().filter(asked).partition(|d| d.is_installed());
     for driver in &missing {
         println!("skipped: {} needs its {:?} part installed by tests/run", driver.name, driver.toolchain);
