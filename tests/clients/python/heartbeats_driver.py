@@ -194,6 +194,22 @@ def expression():
     group.describe("dropped")
 
 
+def deleted_topic():
+    """A topic of an expression is deleted. Epochs are not compared: they depend on the moment of the next search for topics."""
+    group, doomed = Group("deleted", only_latest=True), f"{NAME}-doomed"
+    make(doomed)
+    member = {"groupId": group.id, "memberId": "a"}
+    epoch = answer("ConsumerGroupHeartbeat", 1, **member, rebalanceTimeoutMs=60_000, subscribedTopicRegex=f"{NAME}(-doomed)?", topicPartitions=[])["memberEpoch"]
+
+    def next_assignment():
+        answered = answer("ConsumerGroupHeartbeat", 1, **member, memberEpoch=epoch)
+        return answered["assignment"] and tidy(answered)
+    before = until("the topics of the expression", next_assignment)
+    epoch = before["memberEpoch"]
+    answer("DeleteTopics", 5, topicNames=[doomed], timeoutMs=20_000)
+    line("deleted topic", f"{before['assignment']}, then {until('the loss of the topic', next_assignment)['assignment']}")
+
+
 def syntax():
     """The topics of an expression, or its refusal. Each expression also matches the first topic, so that its resolution shows."""
     for number, tail in enumerate(EXPRESSIONS):
@@ -270,5 +286,5 @@ def no_migration():
 answer("FindCoordinator", 4, coordinatorKeys=[NAME])
 make(NAME, partitions=4)
 make(OTHER)
-for section in (invalid_requests, rebalance, slow_member, static_members, expression, syntax, migration, no_migration):
+for section in (invalid_requests, rebalance, slow_member, static_members, expression, deleted_topic, syntax, migration, no_migration):
     section()

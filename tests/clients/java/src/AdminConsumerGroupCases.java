@@ -22,7 +22,7 @@ final class AdminConsumerGroupCases {
     }
 
     static void run() throws Exception {
-        Brokers.create(ADMIN, NAME, 2);
+        ConsumerProtocol.createWithLongSession(NAME, NAME, 2);
         Brokers.create(ADMIN, UNREAD.topic(), 1);
         // The offsets make a classic group, which the first member takes over.
         Outcome.of("admin.alter-offsets.new", () -> alter(Map.of(READ, new OffsetAndMetadata(0), UNREAD, new OffsetAndMetadata(7, "seven"))));

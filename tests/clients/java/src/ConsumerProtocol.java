@@ -1,9 +1,13 @@
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Predicate;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.ConsumerGroupDescription;
 import org.apache.kafka.common.GroupState;
+import org.apache.kafka.common.config.ConfigResource;
 
 /**
  * The clients suite's driver for the Java client with `group.protocol=consumer` (KIP-848).
@@ -43,6 +47,13 @@ public final class ConsumerProtocol {
         Thread section = new Thread(() -> Outcome.section(name, body));
         section.start();
         SECTIONS.add(section);
+    }
+
+    /** Gives the group sessions of a minute, and creates its topic. A coordinator that assigns the topic has heard of the setting. */
+    static void createWithLongSession(String group, String topic, int partitions) throws Exception {
+        var session = new AlterConfigOp(new ConfigEntry("consumer.session.timeout.ms", "60000"), AlterConfigOp.OpType.SET);
+        ADMIN.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, group), List.of(session))).all().get();
+        Brokers.create(ADMIN, topic, partitions);
     }
 
     static ConsumerGroupDescription describe(String group) throws Exception {

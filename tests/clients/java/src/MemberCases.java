@@ -1,16 +1,12 @@
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.Admin;
-import org.apache.kafka.clients.admin.AlterConfigOp;
-import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.ConsumerGroupDescription;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.config.ConfigResource;
 
 /** Members of the consumer protocol: commits, expressions, assignors, static members, topics that change. */
 final class MemberCases {
@@ -43,7 +39,10 @@ final class MemberCases {
         Outcome.line("consume.committed-on-close", ADMIN.listConsumerGroupOffsets(name).partitionsToOffsetAndMetadata().get().get(partition).offset());
     }
 
-    /** Kafka resolves the expressions of a group at most every ten seconds, so this section waits for one change only. */
+    /**
+     * Kafka resolves the expressions of a group at most every ten seconds, so this section waits for one change only. The driver `heartbeats` deletes a
+     * matching topic: the Java client may then throw in its network thread, and never ask for metadata again.
+     */
     static void patterns() throws Exception {
         for (String topic : List.of("kip848-match-1", "kip848-match-1-and-more", "not-kip848-match-1")) {
             Brokers.create(ADMIN, topic, 2);
@@ -57,9 +56,6 @@ final class MemberCases {
             Outcome.line("patterns.later", Outcome.sorted(first.owned()));
             try (Member second = new Member(ledger, "kip848-patterns", "b").matching("kip848-match-\\d+")) {
                 Member.settle(2, first, second);
-                ADMIN.deleteTopics(List.of("kip848-match-1")).all().get();
-                Outcome.until("the loss of a topic", () -> Stream.of(first, second)
-                    .allMatch(member -> member.owned().stream().map(TopicPartition::topic).toList().equals(List.of("kip848-match-2"))), () -> Thread.sleep(10));
                 Outcome.line("patterns.faults", ledger.faults());
             }
         }
@@ -75,10 +71,7 @@ final class MemberCases {
     /** Two static members stop. The later one has the broker's session and expires, while the earlier one has the long session of its group. */
     static void sessionOfTheGroup() throws Exception {
         String topic = "kip848-session";
-        var session = new AlterConfigOp(new ConfigEntry("consumer.session.timeout.ms", "60000"), AlterConfigOp.OpType.SET);
-        ADMIN.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, "kip848-session-long"), List.of(session))).all().get();
-        // A coordinator that assigns this topic has heard of the earlier change.
-        Brokers.create(ADMIN, topic, 1);
+        ConsumerProtocol.createWithLongSession("kip848-session-long", topic, 1);
         try (Member brief = new Member(new Ledger(), "kip848-session-short", "a", INSTANCE, "a").reading(topic);
              Member patient = new Member(new Ledger(), "kip848-session-long", "a", INSTANCE, "a").reading(topic)) {
             Member.settle(1, brief, patient);
@@ -121,7 +114,7 @@ final class MemberCases {
 
     static void staticMembers() throws Exception {
         String name = "kip848-static";
-        Brokers.create(ADMIN, name, 4);
+        ConsumerProtocol.createWithLongSession(name, name, 4);
         Ledger ledger = new Ledger();
         try (Member stays = new Member(ledger, name, "a", INSTANCE, "a").reading(name)) {
             Set<TopicPartition> before;
