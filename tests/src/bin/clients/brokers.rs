@@ -16,7 +16,7 @@ use super::restarts::Restarts;
 const NODES: usize = 3;
 
 /// Settings of both brokers, besides their listeners. Weir accepts all of them, and acts on those that it implements.
-const SETTINGS: [&str; 18] = [
+const SETTINGS: [&str; 19] = [
     // With the default of three seconds, every driver with a group would mostly wait.
     "group.initial.rebalance.delay.ms=0",
     // Members of the consumer protocol take their intervals from the broker: these are the classic members' own.
@@ -30,6 +30,9 @@ const SETTINGS: [&str; 18] = [
     "offsets.topic.replication.factor=1",
     // Room for the largest message that the drivers send.
     "socket.request.max.bytes=104857600",
+    // The reference clears a buffer of the message's size for each read. With small reads the largest message holds up
+    // a network thread for longer than the sessions of other drivers last.
+    "socket.receive.buffer.bytes=-1",
     // Drivers write records with fixed timestamps of long ago, which retention would delete; and reads of configs show
     // settings from a file.
     "log.retention.ms=-1",
