@@ -61,10 +61,9 @@ final class MemberCases {
         }
     }
 
-    /** The driver `heartbeats` compares the reason. */
     static void brokenPattern() throws Exception {
         try (Member member = new Member(new Ledger(), "kip848-broken", "a").matching("kip848-(")) {
-            Outcome.line("patterns.broken.end", member.end().replaceAll("(regular expression): .*", "$1"));
+            Outcome.line("patterns.broken.end", member.end());
         }
     }
 
