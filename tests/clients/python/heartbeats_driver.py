@@ -42,8 +42,9 @@ class Group:
         configs = [{"name": "consumer.session.timeout.ms", "value": "60000"}, {"name": "consumer.heartbeat.interval.ms", "value": "7000"}]
         groups = [{"resourceType": GROUP_RESOURCE, "resourceName": self.id.format(v=version)} for version in range(self.since, 2)]
         answer("IncrementalAlterConfigs", 1, resources=[{**group, "configs": configs} for group in groups])
-        # Kafka's coordinator hears of a change after the answer. It hears of a later topic later still.
-        make(f"{NAME}-after-{name}")
+        # Kafka's coordinator hears of a change after Metadata shows it, but before Metadata shows the next one.
+        for step in (1, 2):
+            make(f"{NAME}-after-{name}-{step}")
 
     def beat(self, case, member, epoch, owned=None, **fields):
         if owned is not None:
@@ -196,9 +197,9 @@ def expression():
 
 def deleted_topic():
     """A topic of an expression is deleted. Epochs are not compared: they depend on the moment of the next search for topics."""
-    group, doomed = Group("deleted", only_latest=True), f"{NAME}-doomed"
+    doomed = f"{NAME}-doomed"
     make(doomed)
-    member = {"groupId": group.id, "memberId": "a"}
+    member = {"groupId": Group("deleted", only_latest=True).id, "memberId": "a"}
     epoch = answer("ConsumerGroupHeartbeat", 1, **member, rebalanceTimeoutMs=60_000, subscribedTopicRegex=f"{NAME}(-doomed)?", topicPartitions=[])["memberEpoch"]
 
     def next_assignment():
