@@ -39,3 +39,4 @@ pub mod server;
 pub mod start;
 mod survey;
 pub mod tls_settings;
+pub mod transaction;

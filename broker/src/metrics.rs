@@ -11,6 +11,7 @@ mod process;
 use std::fmt::Write;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
@@ -25,6 +26,7 @@ use weir_storage::manager::FORECAST_HORIZON;
 
 use crate::administration::Administration;
 use crate::broker::Broker;
+use crate::clock::now_ms;
 use crate::config::in_metadata::layers;
 use crate::http::{Monitored, Text};
 use crate::net::NetworkMetrics;
@@ -34,6 +36,9 @@ use crate::survey::Survey;
 use cleaning::cleaned_topics;
 use detail::Detail;
 use process::Process;
+
+/// Time that a scrape waits in all for coordinators that are busy.
+const BUSY_SHARD_WAIT: Duration = Duration::from_millis(20);
 
 /// All metrics of a broker.
 #[derive(Debug)]
@@ -148,6 +153,7 @@ impl Gathered {
         let set_aside = broker.groups.runtime().unreadable_records();
         let help = "Records of the offsets topic that could not be read.";
         counter(encoder, "group_records_set_aside", help, None, set_aside)?;
+        transactions(encoder, broker)?;
         let local = broker.partitions.local();
         let watched = local.committed().watched_keys() + local.appended().watched_keys();
         gauge(encoder, "purgatory_watched", "Partitions watched by waiting requests.", watched)
@@ -358,6 +364,22 @@ const HISTOGRAM: prometheus_client::metrics::MetricType = prometheus_client::met
 
 fn histogram(mut encoder: MetricEncoder<'_>, histogram: &Histogram) -> std::fmt::Result {
     encoder.encode_histogram::<NoLabelSet>(histogram.sum_seconds(), histogram.count(), &histogram.buckets(), None)
+}
+
+fn transactions(encoder: &mut DescriptorEncoder<'_>, broker: &Broker) -> std::fmt::Result {
+    let (unfinished, oldest_ms) = broker.transactions.unfinished(Instant::now() + BUSY_SHARD_WAIT);
+    gauge(encoder, "transactions_unfinished", "Transactions coordinated here that keep readers waiting.", unfinished)?;
+    let age_ms = oldest_ms.map_or(0, |started_ms| now_ms().saturating_sub(started_ms));
+    let age_seconds = usize::try_from(age_ms / 1000).unwrap_or(0);
+    gauge(encoder, "transaction_oldest_age_seconds", "Time since the oldest of them began.", age_seconds)?;
+    let set_aside = broker.transactions.runtime().unreadable_records();
+    counter(
+        encoder,
+        "transaction_records_set_aside",
+        "Records of transactions that could not be read.",
+        None,
+        set_aside,
+    )
 }
 
 fn gauge(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: usize) -> std::fmt::Result {

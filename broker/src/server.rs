@@ -58,6 +58,7 @@ use crate::runtime_thread::RuntimeThread;
 use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::survey::{Leaders, Surveyor, Surveys};
 use crate::tls_settings;
+use crate::transaction::{Peers, finish_transactions};
 
 use controller::RunningController;
 pub use node::Node;
@@ -82,6 +83,8 @@ pub struct Server {
     /// Runs group timers, and tasks that wait for replicas.
     side: RuntimeThread,
     timers: RuntimeThread,
+    /// Writes and sends the markers of transactions.
+    markers: RuntimeThread,
     /// Looks at disks and asks other brokers, for metrics.
     survey: RuntimeThread,
     files: JoinHandle<()>,
@@ -133,8 +136,9 @@ impl Server {
             &replica_settings,
             survey.handle().clone(),
         ));
-        let (groups, coordinators) =
-            coordinators::start(config.node_id, &config.settings, &controller, &partitions, side.handle());
+        let peers = Peers::new(config.node_id, replica_settings.listener.clone(), replica_settings.tls.clone());
+        let coordinators::Started { groups, transactions, decisions, coordinators } =
+            coordinators::start(config.node_id, &config.settings, &controller, &partitions, peers, side.handle());
         let (files, tasks) = mpsc::channel();
         let metadata = (image, &controller_client);
         let replicas = start_replicas(replica_settings, &partitions, metadata, &coordinators, &files, &side)?;
@@ -204,6 +208,7 @@ impl Server {
             departures,
             coordinators,
             groups,
+            transactions,
             producer_ids: ProducerIds::default(),
             auto_create_topics: config.settings.flag("auto.create.topics.enable"),
             fetch_max_bytes: config.settings.number("fetch.max.bytes") as usize,
@@ -213,6 +218,8 @@ impl Server {
         http.has_started(Arc::new(Exposition::new(broker.clone(), network.metrics())));
         let timers = RuntimeThread::spawn("weir-timers").map_err(StartError::Thread)?;
         broker.coordinators.spawn_timers(timers.handle());
+        let markers = RuntimeThread::spawn("weir-markers").map_err(StartError::Thread)?;
+        markers.handle().spawn(finish_transactions(broker.clone(), decisions));
         let files = spawn_files_thread(broker.clone(), tasks)?;
         if let Some(controllers) = &controller_network {
             controllers.handler().set_apis(Arc::new(ControllerApis::new(broker.administration.clone())));
@@ -230,6 +237,7 @@ impl Server {
             metadata_logs,
             side,
             timers,
+            markers,
             survey,
             files,
         })
@@ -265,6 +273,8 @@ impl Server {
         self.http.stop();
         self.side.stop();
         self.timers.stop();
+        // Its tasks hold the broker. They append, so they end before the logs are closed.
+        drop(self.markers);
         self.survey.abandon();
         // An active controller hands over before it stops, and must stay reachable for that.
         self.broker.controller().shutdown();

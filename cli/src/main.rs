@@ -49,6 +49,7 @@ mod terminal;
 mod timestamp;
 mod topic;
 mod topic_lookup;
+mod transaction;
 mod welcome;
 mod zone_risk;
 
@@ -91,6 +92,9 @@ enum Command {
     /// Show consumer groups and their lag, and change their offsets.
     #[command(alias = "groups")]
     Group(group::Arguments),
+    /// Show the transactions that keep readers waiting, and abort them.
+    #[command(alias = "transactions")]
+    Transaction(transaction::Arguments),
     /// Show and change the settings of topics, brokers and groups.
     #[command(alias = "configs")]
     Config(config::Arguments),
@@ -143,6 +147,7 @@ fn carry_out(command: Command) -> Result<(), CommandError> {
         Command::Produce(arguments) => run(produce::run(arguments)),
         Command::Consume(arguments) => run(consume::run(arguments)),
         Command::Group(arguments) => run(group::run(arguments)),
+        Command::Transaction(arguments) => run(transaction::run(arguments)),
         Command::Config(arguments) => run(config::run(arguments)),
         Command::Health(arguments) => run(health::run(arguments)),
         Command::Cluster(arguments) => run(cluster::run(arguments)),

@@ -23,6 +23,14 @@ pub const LAST_KEY: i16 = 20_099;
 /// described group has it too, with the cause of its last rebalance in UTF-8. Other brokers skip it.
 pub const REBALANCE_CAUSE_TAG: i32 = 10_000;
 
+/// A tagged field of DescribeTransactions that only Weir knows. If the request has it, empty, each described transaction
+/// has it too, with the client id and the host of its producer in UTF-8.
+pub const TRANSACTION_CLIENT_TAG: i32 = 10_000;
+
+/// An empty tagged field of a marker in WriteTxnMarkers v1 that only Weir knows: the marker's epoch is above that of its
+/// transaction's batches. It stands for `TransactionVersion` 2 of v2, which the codec lacks.
+pub const RAISING_MARKER_TAG: i32 = 10_000;
+
 /// An API among Weir's nodes. The numbers go over the wire and never change their meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(i16)]

@@ -14,7 +14,7 @@
 //! Invariants: last offsets ascend, and none is below the segment's base or at or above the log's end. A torn last
 //! entry is never read; opening the index cuts it off before the first append.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -26,6 +26,9 @@ use crate::absent::if_there;
 use crate::faults::{self, Operation};
 
 const VERSION: i16 = 0;
+
+/// Entries that a search reads from the file at a time.
+const ENTRIES_PER_READ: usize = 128;
 
 /// One aborted transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,18 +186,39 @@ impl TransactionIndex {
         upper_bound: Offset,
         out: &mut Vec<AbortedTransaction>,
     ) -> Result<bool, TransactionIndexError> {
-        let bytes = if self.written > 0 { self.bytes()? } else { Vec::new() };
-        let written = bytes.as_chunks().0.iter().take(self.written).map(AbortedTransaction::decode);
-        for entry in written.chain(self.unwritten.iter().copied().map(Ok)) {
-            let entry = entry?;
-            if entry.last_offset >= fetch_offset && entry.first_offset < upper_bound {
+        self.search(fetch_offset, |entry| {
+            if entry.first_offset < upper_bound {
                 out.push(entry);
             }
-            if entry.last_stable_offset >= upper_bound {
-                return Ok(true);
+            entry.last_stable_offset >= upper_bound
+        })
+    }
+
+    /// Shows `is_last` the transactions whose markers are at or above `from`, in their order, until it returns `true`.
+    /// Returns whether it has.
+    pub(crate) fn search(
+        &self,
+        from: Offset,
+        mut is_last: impl FnMut(AbortedTransaction) -> bool,
+    ) -> Result<bool, TransactionIndexError> {
+        // A reader at the end of the log opens no file. The last offset of a sealed index is not known.
+        let may_be_in_file = self.written > 0 && (self.last_offset == Offset::NONE || self.last_offset >= from);
+        if may_be_in_file
+            && let Some(file) = if_there(faults::meet(Operation::Open).and_then(|()| File::open(&self.path)))?
+        {
+            let count = self.written.min(file.metadata()?.len() as usize / AbortedTransaction::BYTES);
+            let mut entries = [[0; AbortedTransaction::BYTES]; ENTRIES_PER_READ];
+            for at in (first_at_or_above(&file, count, from)?..count).step_by(ENTRIES_PER_READ) {
+                let entries = &mut entries[..ENTRIES_PER_READ.min(count - at)];
+                file.read_exact_at(entries.as_flattened_mut(), (at * AbortedTransaction::BYTES) as u64)?;
+                for entry in entries {
+                    if is_last(AbortedTransaction::decode(entry)?) {
+                        return Ok(true);
+                    }
+                }
             }
         }
-        Ok(false)
+        Ok(self.unwritten.iter().filter(|entry| entry.last_offset >= from).any(|entry| is_last(*entry)))
     }
 
     /// Drops the entries whose last offset is at or above `offset`.
@@ -230,6 +254,20 @@ impl TransactionIndex {
         let read = if_there(faults::meet(Operation::Open).and_then(|()| std::fs::read(&self.path)))?;
         Ok(read.unwrap_or_default())
     }
+}
+
+/// The number of the first of `count` entries in `file` whose marker is at or above `from`.
+fn first_at_or_above(file: &File, count: usize, from: Offset) -> Result<usize, TransactionIndexError> {
+    let (mut low, mut high, mut entry) = (0, count, [0; AbortedTransaction::BYTES]);
+    while low < high {
+        let middle = low.midpoint(high);
+        file.read_exact_at(&mut entry, (middle * AbortedTransaction::BYTES) as u64)?;
+        match AbortedTransaction::decode(&entry)?.last_offset < from {
+            true => low = middle + 1,
+            false => high = middle,
+        }
+    }
+    Ok(low)
 }
 
 #[cfg(test)]

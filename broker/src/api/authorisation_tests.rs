@@ -97,6 +97,7 @@ impl Bench {
             format!("log.dirs={}", dir.path().display()),
             "http.listener=".to_owned(),
             "offsets.topic.num.partitions=1".to_owned(),
+            "transaction.state.log.num.partitions=1".to_owned(),
         ];
         let authoriser = Arc::new(Denies::default());
         let mut config = BrokerConfig::new(Settings::load(None, std::iter::empty(), &settings).unwrap().0).unwrap();
@@ -193,6 +194,11 @@ fn a_client_that_is_denied_an_operation_gets_kafkas_error() {
     let topic_id: Uuid = created.topics[0].topic_id;
     bench.ask_until_done(&cases::look_for_coordinator());
     bench.ask_until_done(&cases::commit());
+    let [_, ResponseKind::InitProducerId(producer)] = cases::start_producer().map(|it| bench.ask_until_done(&it))
+    else {
+        panic!()
+    };
+    bench.ask_until_done(&cases::open_transaction(&producer));
     let cases = cases::all(topic_id);
     for case in &cases {
         bench.check(case);

@@ -1,13 +1,17 @@
 //! FindCoordinator (10): the broker that coordinates a key, such as a group (KIP-699).
 
+use std::sync::Arc;
+
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::find_coordinator_response::Coordinator;
 use weir_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse, StrBytes};
 
 use super::call::Call;
+use crate::coordinator;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
+use crate::transaction::{NOT_OFFERED, is_offered};
 
 /// First version with several keys in one request.
 const FIRST_VERSION_WITH_BATCHES: i16 = 4;
@@ -20,7 +24,7 @@ pub(super) fn handle(call: Call, request: FindCoordinatorRequest) -> Dispatch {
         false => vec![request.key.to_string()],
     };
     let key_type = request.key_type;
-    let topic = call.node.coordinators.of_key_type(key_type).map(|coordinator| coordinator.topic().name);
+    let topic = offered(&call, key_type).map(|coordinator| coordinator.topic().name);
     let missing = topic.filter(|topic| call.image().topic_by_name(topic).is_none());
     let Some(missing) = missing.filter(|_| keys.iter().any(|key| authorise(&call, key_type, key).is_ok())) else {
         return call.ready(&answer(&call, key_type, keys));
@@ -55,18 +59,22 @@ fn coordinator(call: &Call, key_type: i8, key: String) -> Coordinator {
             .with_node_id(BrokerId(-1))
             .with_port(-1)
     };
-    let found = match (call.node.coordinators.of_key_type(key_type), key_type) {
+    let found = match (offered(call, key_type), key_type) {
         _ if let Err(code) = authorise(call, key_type, &key) => Err(refused(code, code.message())),
         (Some(coordinator), _) => leader(call, coordinator.topic().name, || coordinator.partition_of(&key))
             .ok_or_else(|| refused(ErrorCode::CoordinatorNotAvailable, "The coordinator is not available.")),
         // The only code that every client treats as final: librdkafka retries after any other until its caller's
         // timeout.
-        (None, TRANSACTION) => {
-            Err(refused(ErrorCode::TransactionalIdAuthorizationFailed, "This broker does not support transactions."))
-        }
+        (None, TRANSACTION) => Err(refused(ErrorCode::TransactionalIdAuthorizationFailed, NOT_OFFERED)),
         (None, _) => Err(refused(ErrorCode::InvalidRequest, ErrorCode::InvalidRequest.message())),
     };
     found.unwrap_or_else(|refused| refused).with_key(StrBytes::from_string(key))
+}
+
+/// The coordinator for a type of keys, unless its feature is off.
+fn offered(call: &Call, key_type: i8) -> Option<&Arc<dyn coordinator::Coordinator>> {
+    let is_off = key_type == TRANSACTION && !is_offered(&call.image());
+    call.node.coordinators.of_key_type(key_type).filter(|_| !is_off)
 }
 
 fn authorise(call: &Call, key_type: i8, key: &str) -> Result<(), ErrorCode> {

@@ -18,26 +18,36 @@ use crate::security::{Operation, Resource};
 const FIRST_WITH_TOPIC_IDS: i16 = 10;
 
 /// The answer for one topic so far: the partitions that are refused, and whether the coordinator is asked for others.
-struct Refused {
+pub(super) struct Refused {
     answer: OffsetCommitResponseTopic,
     has_more: bool,
 }
 
 pub(super) fn handle(call: Call, mut request: OffsetCommitRequest) -> Dispatch {
-    let image = call.image();
-    let by_id = call.version() >= FIRST_WITH_TOPIC_IDS;
     let authorised = call.authorise(Operation::Read, Resource::Group(&request.group_id));
-    let refused = request.topics.iter_mut().map(|topic| {
-        let found = authorised.and_then(|()| find(&call, &image, by_id, topic));
-        take_refused(found, topic)
-    });
-    let refused: Vec<Refused> = refused.collect();
-    request.topics.retain(|topic| !topic.partitions.is_empty());
+    let refused = refuse_unknown(&call, authorised, call.version() >= FIRST_WITH_TOPIC_IDS, &mut request);
     if request.topics.is_empty() {
         return call.ready(&joined(refused, OffsetCommitResponse::default()));
     }
     let reply = with_context(&call, |context| call.node.groups.offset_commit(context, &request));
     send(call, reply.map(|committed| joined(refused, committed)))
+}
+
+/// Removes from the request what the coordinator is not asked for; everything, unless the request is `authorised`.
+pub(super) fn refuse_unknown(
+    call: &Call,
+    authorised: Result<(), ErrorCode>,
+    by_id: bool,
+    request: &mut OffsetCommitRequest,
+) -> Vec<Refused> {
+    let image = call.image();
+    let refused = request.topics.iter_mut().map(|topic| {
+        let found = authorised.and_then(|()| find(call, &image, by_id, topic));
+        take_refused(found, topic)
+    });
+    let refused = refused.collect();
+    request.topics.retain(|topic| !topic.partitions.is_empty());
+    refused
 }
 
 /// The topic, if it exists and the client may read it.
@@ -85,7 +95,7 @@ fn identified(answer: OffsetCommitResponseTopic, topic: &OffsetCommitRequestTopi
 
 /// Merges both answers, one for each topic in the order of the request; the coordinator keeps that order for its
 /// topics.
-fn joined(refused: Vec<Refused>, committed: OffsetCommitResponse) -> OffsetCommitResponse {
+pub(super) fn joined(refused: Vec<Refused>, committed: OffsetCommitResponse) -> OffsetCommitResponse {
     let mut committed = committed.topics.into_iter();
     let join = |Refused { mut answer, has_more }: Refused| {
         let rest = if has_more { committed.next() } else { None };

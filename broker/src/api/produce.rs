@@ -1,7 +1,8 @@
 //! Produce (0): appends batches in place, in the received frame and in arrival order.
 //!
 //! The ordered stage validates and appends. Only the acknowledgement may wait, for replicas (acks=all) or for a sync
-//! that the topic asks for. The bytes are received once and written once.
+//! that the topic asks for. The bytes are received once and written once. The first batch of a transaction in a
+//! partition waits for the coordinator before it is appended, and so do the requests behind it.
 
 use std::io;
 use std::ops::Range;
@@ -18,12 +19,13 @@ use weir_protocol::messages::produce_response::{
 };
 use weir_protocol::messages::{BrokerId, ProduceRequest, ProduceResponse, StrBytes, TopicName};
 use weir_protocol::records::batch::BatchHeader;
+use weir_storage::log::Admission;
 
 use super::call::Call;
 use super::leaders::{Leader, endpoints};
-use super::produced_batch;
 use super::topics::is_internal;
-use crate::net::{Dispatch, Frame};
+use super::{produce_in_transaction, produced_batch};
+use crate::net::{Dispatch, Frame, Response};
 use crate::partition::{Appended, Partition, PartitionError, Placement, ProduceOrigin};
 use crate::security::{Operation, Resource};
 
@@ -35,17 +37,19 @@ const FIRST_VERSION_WITH_LEADERS: i16 = 10;
 const ACKS_ALL: i16 = -1;
 
 /// Records of one partition, as a range of the frame.
-struct Part {
-    partition: Result<Arc<Partition>, PartitionError>,
+pub(super) struct Part {
+    pub(super) partition: Result<Arc<Partition>, PartitionError>,
     index: i32,
-    records: Option<Range<usize>>,
+    pub(super) records: Option<Range<usize>>,
+    /// Set for a transactional batch of a request that names its transactional id.
+    pub(super) admission: Option<Admission>,
 }
 
 /// A topic of the request.
-struct Topic {
+pub(super) struct Topic {
     name: TopicName,
     id: uuid::Uuid,
-    parts: Vec<Part>,
+    pub(super) parts: Vec<Part>,
 }
 
 /// The conditions that an acknowledgement still waits for.
@@ -61,10 +65,35 @@ struct Pending {
     place: (usize, usize),
 }
 
-pub(super) fn handle(call: Call, request: ProduceRequest, mut frame: Frame) -> Dispatch {
+pub(super) fn handle(call: Call, mut request: ProduceRequest, frame: Frame) -> Dispatch {
+    request.transactional_id.take_if(|id| id.is_empty());
     let (acks, timeout_ms) = (request.acks, request.timeout_ms);
     let refusal = refusal(&call, &request);
-    let topics = locate(&call, request, &frame);
+    // Copied, so that it does not keep the frame alive.
+    let transactional_id = request.transactional_id.as_ref().map(|id| StrBytes::from_string(id.to_string()));
+    let mut topics = locate(&call, request, &frame);
+    if let Some(refusal) = refusal {
+        topics.iter_mut().flat_map(|topic| &mut topic.parts).for_each(|part| part.partition = Err(refusal.clone()));
+    }
+    let Some(enlistment) =
+        transactional_id.and_then(|id| produce_in_transaction::admit(&call, &id, &mut topics, &frame))
+    else {
+        return append_all(call, topics, frame, acks, timeout_ms);
+    };
+    let turn = call.connection.hold_later_requests();
+    Dispatch::Waiting(Box::pin(async move {
+        produce_in_transaction::confirm(&call, enlistment, &mut topics, &frame).await;
+        let appended = append_all(call, topics, frame, acks, timeout_ms);
+        drop(turn);
+        match appended {
+            Dispatch::Ready(response) => response,
+            Dispatch::Waiting(response) => response.await,
+            Dispatch::None | Dispatch::Close => Response::close(),
+        }
+    }))
+}
+
+fn append_all(call: Call, topics: Vec<Topic>, mut frame: Frame, acks: i16, timeout_ms: i32) -> Dispatch {
     let mut pending = Vec::new();
     let mut response = ProduceResponse::default();
     // With acks=1 no follower confirms that this broker leads. After this process was suspended, the answer waits until
@@ -78,10 +107,7 @@ pub(super) fn handle(call: Call, request: ProduceRequest, mut frame: Frame) -> D
     for (at_topic, topic) in topics.into_iter().enumerate() {
         let mut answer = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.id);
         for (at_part, part) in topic.parts.into_iter().enumerate() {
-            let appended = match &refusal {
-                Some(refusal) => Err(refusal.clone().into()),
-                None => append(&call, &part, bytes, acks),
-            };
+            let appended = append(&call, &part, bytes, acks);
             if let (Ok(appended), Ok(partition)) = (&appended, &part.partition) {
                 let flushed = flush(partition, appended);
                 let waits = flushed.is_some() || held || acks == ACKS_ALL && !is_replicated(partition, appended);
@@ -113,14 +139,9 @@ fn refusal(call: &Call, request: &ProduceRequest) -> Option<PartitionError> {
     {
         return Some(code.into());
     }
-    if !matches!(request.acks, -1..=1) {
-        return Some(ErrorCode::InvalidRequiredAcks.into());
-    }
-    request.transactional_id.is_some().then(no_transactions)
-}
-
-fn no_transactions() -> PartitionError {
-    PartitionError::new(ErrorCode::UnsupportedVersion, "This broker does not support transactions.")
+    // A producer that gets no answers would commit without knowing whether its records were written.
+    let is_valid = matches!(request.acks, -1 | 1) || request.acks == 0 && request.transactional_id.is_none();
+    (!is_valid).then(|| ErrorCode::InvalidRequiredAcks.into())
 }
 
 /// Refuses a write to a coordinator's topic: a foreign record there would overwrite the coordinator's state. Kafka
@@ -159,7 +180,7 @@ fn locate(call: &Call, request: ProduceRequest, frame: &Frame) -> Vec<Topic> {
                 Placement::Unknown => Err(ErrorCode::UnknownTopicOrPartition.into()),
             };
             let records = data.records.as_ref().and_then(|records| frame.range_of(records));
-            Part { partition, index: data.index, records }
+            Part { partition, index: data.index, records, admission: None }
         });
         Topic { parts: parts.collect(), id: topic.topic_id, name: owned(&topic.name) }
     };
@@ -202,11 +223,16 @@ fn append(call: &Call, part: &Part, frame: &mut [u8], acks: i16) -> Result<Appen
     let partition = part.partition.as_ref().map_err(Clone::clone)?;
     let records = part.records.clone().and_then(|range| frame.get_mut(range)).unwrap_or_default();
     let records = produced_batch::only_batch(call.version(), records)?;
-    // All other errors in the header are reported by the log.
-    if BatchHeader::parse(records).is_ok_and(|header| header.is_transactional()) {
-        return Err(no_transactions().into());
-    }
-    let appended = partition.append(records, ProduceOrigin::Client, acks == ACKS_ALL, call.now_ms());
+    let admission = match &part.admission {
+        Some(admission) => admission,
+        // Errors in the header are reported by the log.
+        None if BatchHeader::parse(records).is_ok_and(|header| header.is_transactional()) => {
+            return Err(PartitionError::from(ErrorCode::TransactionalIdAuthorizationFailed).into());
+        }
+        None => &Admission::Unchecked,
+    };
+    let appended =
+        partition.append_admitted(records, ProduceOrigin::Client, admission, acks == ACKS_ALL, call.now_ms());
     appended.map_err(|error| Refused::by(partition, error))
 }
 

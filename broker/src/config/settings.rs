@@ -500,13 +500,13 @@ mod tests {
 
     #[test]
     fn keys_that_do_not_apply_are_named_once_with_the_reason() {
-        let file = ["zookeeper.connect=a:1", "transaction.max.timeout.ms=5", "transaction.max.timeout.ms=6"];
+        let file = ["zookeeper.connect=a:1", "group.share.max.size=5", "group.share.max.size=6"];
         let (settings, warnings) = load(&[], &file).unwrap();
         let warnings: Vec<_> = warnings.iter().map(ToString::to_string).collect();
         assert_eq!(
             warnings,
             [
-                "these configuration keys have no effect, for transactions are not built: transaction.max.timeout.ms",
+                "these configuration keys have no effect, for share groups are not built: group.share.max.size",
                 "these configuration keys of Kafka's do not apply to Weir and are ignored: zookeeper.connect",
             ]
         );

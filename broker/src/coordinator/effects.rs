@@ -1,8 +1,10 @@
 //! The effects that an operation returns to the runtime: records to append, and answers to parked requests.
 
 use weir_protocol::records::batch::BatchHeader;
+use weir_storage::log::Admission;
 
-use super::{CoordinatorShard, LogRecord};
+use super::transactional::Transactional;
+use super::{CoordinatorShard, LogRecord, Producer};
 
 /// The most bytes that a record needs in its batch in addition to key and value: lengths, deltas, attributes and header
 /// count.
@@ -16,6 +18,8 @@ pub struct Effects<S: CoordinatorShard> {
     pub records: Vec<S::Record>,
     /// Answers to parked requests, including the operation's own.
     pub answers: Vec<S::Answer>,
+    /// Set if the operation belongs to a producer's transaction.
+    pub(super) transactional: Option<Transactional>,
     /// The largest batch that the log accepts.
     max_batch_bytes: usize,
 }
@@ -30,7 +34,12 @@ impl<S: CoordinatorShard> Default for Effects<S> {
 impl<S: CoordinatorShard> Effects<S> {
     /// No effects yet, for a log that accepts batches up to this size.
     pub fn for_log(max_batch_bytes: usize) -> Self {
-        Effects { records: Vec::new(), answers: Vec::new(), max_batch_bytes }
+        Effects { records: Vec::new(), answers: Vec::new(), transactional: None, max_batch_bytes }
+    }
+
+    /// Makes all records a part of the producer's transaction.
+    pub(crate) fn in_transaction(&mut self, producer: Producer, admission: Admission) {
+        self.transactional = Some(Transactional::Records(producer, admission));
     }
 
     /// The largest batch that the log accepts.

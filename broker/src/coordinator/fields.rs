@@ -26,6 +26,14 @@ pub enum RecordError {
         /// Which field.
         field: &'static str,
     },
+    /// A number that stands for nothing.
+    #[error("{field} has the unknown value {value}")]
+    Value {
+        /// Which field.
+        field: &'static str,
+        /// The number found.
+        value: i64,
+    },
     /// A version this broker cannot read.
     #[error("version {version} of {record} is not known")]
     Version {

@@ -8,10 +8,10 @@ use weir_controller::decide::NewTopic;
 use crate::config::Settings;
 
 /// Every topic that has a coordinator in this broker.
-pub(crate) const INTERNAL_TOPICS: &[&InternalTopic] = &[CONSUMER_OFFSETS];
+pub(crate) const INTERNAL_TOPICS: &[&InternalTopic] = &[CONSUMER_OFFSETS, TRANSACTION_STATE];
 
 /// Internal topics of Apache Kafka whose coordinators this broker does not have.
-const WITHOUT_COORDINATOR: &[&str] = &["__transaction_state", "__share_group_state"];
+const WITHOUT_COORDINATOR: &[&str] = &["__share_group_state"];
 
 /// Groups and committed offsets.
 pub(crate) const CONSUMER_OFFSETS: &InternalTopic = &InternalTopic {
@@ -21,6 +21,22 @@ pub(crate) const CONSUMER_OFFSETS: &InternalTopic = &InternalTopic {
     replication_factor: "offsets.topic.replication.factor",
     configs: &[("cleanup.policy", "compact"), ("compression.type", "producer")],
     configs_from_broker: &[("segment.bytes", "offsets.topic.segment.bytes")],
+    min_insync_replicas: None,
+};
+
+/// Transactional ids and their transactions.
+pub(crate) const TRANSACTION_STATE: &InternalTopic = &InternalTopic {
+    name: "__transaction_state",
+    key_type: 1,
+    partitions: "transaction.state.log.num.partitions",
+    replication_factor: "transaction.state.log.replication.factor",
+    configs: &[
+        ("cleanup.policy", "compact"),
+        ("compression.type", "uncompressed"),
+        ("unclean.leader.election.enable", "false"),
+    ],
+    configs_from_broker: &[("segment.bytes", "transaction.state.log.segment.bytes")],
+    min_insync_replicas: Some("transaction.state.log.min.isr"),
 };
 
 /// The definition of an internal topic.
@@ -38,6 +54,9 @@ pub struct InternalTopic {
     pub(crate) configs: &'static [(&'static str, &'static str)],
     /// Topic settings, and the broker settings that have their values.
     pub(crate) configs_from_broker: &'static [(&'static str, &'static str)],
+    /// The broker setting for `min.insync.replicas`. Unless it is set, the topic has the default of all topics, which
+    /// lets a cluster of two brokers go on without one.
+    pub(crate) min_insync_replicas: Option<&'static str>,
 }
 
 /// The internal topic with this name, if it has a coordinator in this broker.
@@ -61,6 +80,8 @@ impl InternalTopic {
         let brokers = i16::try_from(brokers.max(1)).unwrap_or(i16::MAX);
         let configs = self.configs.iter().copied();
         let from_broker = self.configs_from_broker.iter().map(|(config, setting)| (*config, settings.text(setting)));
+        let min_insync = self.min_insync_replicas.and_then(|key| Some(("min.insync.replicas", settings.set(key)?)));
+        let configs = configs.chain(min_insync);
         NewTopic {
             name: self.name.into(),
             num_partitions: settings.number(self.partitions) as i32,
@@ -90,7 +111,7 @@ mod tests {
 
     #[test]
     fn topics_of_coordinators_that_are_not_here_are_internal_too() {
-        assert!(is_internal("__transaction_state") && internal_topic("__transaction_state").is_none());
+        assert!(is_internal("__share_group_state") && internal_topic("__share_group_state").is_none());
         assert!(!is_internal("__counters"));
     }
 }

@@ -3,6 +3,7 @@
 use bytes::BytesMut;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
+use weir_storage::log::Admission;
 
 /// Called once, when the records are replicated, or with an error when this broker cannot replicate them any more.
 pub type ReplicatedCallback = Box<dyn FnOnce(Result<(), ErrorCode>) + Send>;
@@ -23,6 +24,18 @@ pub trait CoordinatorLog: Send + Sync + 'static {
         leader_epoch: LeaderEpoch,
         batch: BytesMut,
     ) -> Result<Offset, ErrorCode>;
+
+    /// [`CoordinatorLog::append`] for the batches and the markers of transactions. A log that keeps no state of producers
+    /// has nothing to check.
+    fn append_admitted(
+        &self,
+        partition: PartitionIndex,
+        leader_epoch: LeaderEpoch,
+        batch: BytesMut,
+        _admission: &Admission,
+    ) -> Result<Offset, ErrorCode> {
+        self.append(partition, leader_epoch, batch)
+    }
 
     /// The largest batch that the partition accepts, header included; it may change from call to call. Fails if the
     /// partition is no longer here.

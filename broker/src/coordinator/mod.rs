@@ -9,7 +9,7 @@
 //! ```
 //!
 //! - `shard`: the traits of a pure core, its records and its answers; `effects`: what its operations return;
-//!   `fields`: the types that records are made of.
+//!   `fields`: the types that records are made of; `transactional`: writes for a producer's transaction.
 //! - `runtime`: the shell around the shards of one topic. It loads, appends, replays, answers, runs timers and unloads.
 //! - `log`: the partitions as the runtime needs them; `partition_log`: the broker's partitions in that role.
 //! - `internal_topic`: the definition of every internal topic; `registry`: the running coordinators by topic.
@@ -37,13 +37,15 @@ mod runtime;
 mod shard;
 #[cfg(test)]
 pub(crate) mod tests;
+mod transactional;
 
 pub use effects::Effects;
 pub use internal_topic::InternalTopic;
-pub(crate) use internal_topic::{CONSUMER_OFFSETS, INTERNAL_TOPICS, internal_topic, is_internal};
+pub(crate) use internal_topic::{CONSUMER_OFFSETS, INTERNAL_TOPICS, TRANSACTION_STATE, internal_topic, is_internal};
 pub use log::{CoordinatorLog, ReplicatedCallback};
 pub(crate) use partition_log::PartitionLog;
 pub(crate) use registry::{Coordinator, Coordinators};
 pub use reply::{Pending, Reply};
 pub use runtime::{CoordinatorRuntime, LoadError, LoadSummary};
 pub use shard::{CoordinatorShard, DeletedTopic, LogRecord, ParkedAnswer, Ticket};
+pub use transactional::{Marker, Producer};

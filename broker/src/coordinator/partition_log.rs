@@ -11,7 +11,7 @@ use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
-use weir_storage::log::{FileSlice, Log, ReadUpperBound};
+use weir_storage::log::{Admission, FileSlice, Log, ReadUpperBound};
 
 use super::{Coordinator, CoordinatorLog, InternalTopic, LoadError, ReplicatedCallback};
 use crate::clock::now_ms;
@@ -63,11 +63,21 @@ impl CoordinatorLog for PartitionLog {
         &self,
         partition: PartitionIndex,
         leader_epoch: LeaderEpoch,
+        batch: BytesMut,
+    ) -> Result<Offset, ErrorCode> {
+        self.append_admitted(partition, leader_epoch, batch, &Admission::Unchecked)
+    }
+
+    fn append_admitted(
+        &self,
+        partition: PartitionIndex,
+        leader_epoch: LeaderEpoch,
         mut batch: BytesMut,
+        admission: &Admission,
     ) -> Result<Offset, ErrorCode> {
         let partition = self.partition(partition)?;
         partition.check_leadership(leader_epoch).map_err(|error| error.code)?;
-        let appended = partition.append(&mut batch, ProduceOrigin::Coordinator, true, now_ms());
+        let appended = partition.append_admitted(&mut batch, ProduceOrigin::Coordinator, admission, true, now_ms());
         let appended = appended.map_err(|error| error.code)?;
         if appended.leader_epoch != leader_epoch {
             return Err(ErrorCode::NotLeaderOrFollower);

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::runtime::Handle;
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
 
 use super::{
-    CoordinatorRuntime, CoordinatorShard, DeletedTopic, InternalTopic, LoadError, LoadSummary, PartitionLog,
-    partition_log,
+    CoordinatorRuntime, CoordinatorShard, DeletedTopic, InternalTopic, LoadError, LoadSummary, Marker, PartitionLog,
+    Reply, partition_log,
 };
 use crate::partition::{Partition, PartitionTable};
 
@@ -34,6 +35,9 @@ pub(crate) trait Coordinator: Send + Sync + 'static {
 
     /// Ends the partition's shard: another broker leads from `leader_epoch` on, or the partition is gone.
     fn unload(&self, partition: PartitionIndex, leader_epoch: LeaderEpoch);
+
+    /// Appends a transaction's marker, and applies it to the partition's shard. The reply comes when it is replicated.
+    fn end_transaction(&self, partition: PartitionIndex, marker: Marker) -> Reply<ErrorCode>;
 
     /// Removes what belongs to deleted topics.
     fn on_topics_deleted(&self, topics: &[DeletedTopic]);
@@ -72,6 +76,10 @@ impl<S: CoordinatorShard> Coordinator for CoordinatorRuntime<S> {
 
     fn unload(&self, partition: PartitionIndex, leader_epoch: LeaderEpoch) {
         self.unload(partition, leader_epoch);
+    }
+
+    fn end_transaction(&self, partition: PartitionIndex, marker: Marker) -> Reply<ErrorCode> {
+        self.end_transaction(partition, marker)
     }
 
     fn on_topics_deleted(&self, topics: &[DeletedTopic]) {

@@ -23,9 +23,10 @@ pub use classic::{ClassicState, Protocol};
 pub use cluster_view::ClusterView;
 pub use config::{ConsumerConfig, ConsumerTiming, GroupConfig, MigrationPolicy};
 pub use consumer::assignor::Assignor;
+pub(crate) use consumer::pattern::TopicPattern;
 pub use consumer::{ConsumerGroup, ConsumerMember};
 pub use coordinator::{GroupCoordinator, RequestContext};
-pub(crate) use coordinator::{heartbeat_error, undescribed_consumer_group};
+pub(crate) use coordinator::{heartbeat_error, refused_commit, undescribed_consumer_group};
 pub use group_type::GroupType;
 pub use ids::{GroupId, InstanceId, MemberId};
 pub use record::{

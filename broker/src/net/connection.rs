@@ -237,6 +237,7 @@ impl<H: Handler> Connection<H> {
 
     fn may_receive(&self, now: Instant) -> bool {
         !self.answers.ended()
+            && !self.context.is_held.get()
             && self.answers.muted_until(now).is_none()
             && !self.takes_no_more()
             && !self.is_pipeline_full()

@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use rustls::pki_types::CertificateDer;
@@ -62,9 +63,27 @@ pub struct ConnectionContext {
     pub has_asked_for_metadata: Cell<bool>,
     /// The timer that the connection's waiting requests use, one after the other.
     pub alarm: RefCell<Alarm>,
+    /// Whether a [`Hold`] exists.
+    pub(super) is_held: Cell<bool>,
+}
+
+/// Keeps later requests of a connection from their ordered stage until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Hold(Rc<ConnectionContext>);
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        self.0.is_held.set(false);
+    }
 }
 
 impl ConnectionContext {
+    /// Extends the ordered stage of the current request into its waiting stage, which must own the result.
+    pub(crate) fn hold_later_requests(self: &Rc<Self>) -> Hold {
+        self.is_held.set(true);
+        Hold(self.clone())
+    }
+
     /// A context for handler tests: a loopback plaintext connection.
     pub fn for_tests(id: u64) -> ConnectionContext {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
@@ -80,6 +99,7 @@ impl ConnectionContext {
             can_use_address_again: OnceCell::new(),
             has_asked_for_metadata: Cell::new(false),
             alarm: RefCell::default(),
+            is_held: Cell::new(false),
         }
     }
 }

@@ -219,6 +219,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         can_use_address_again: OnceCell::new(),
         has_asked_for_metadata: Cell::new(false),
         alarm: RefCell::default(),
+        is_held: Cell::new(false),
     });
     let reason = Box::pin(Connection::new(transport, reader, handler, Rc::clone(&context), thread, usage).run()).await;
     log_closed(&context, &reason);

@@ -11,10 +11,11 @@ use parking_lot::Mutex;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::records::batch::BatchHeader;
-use weir_storage::log::{AppendInfo, AppendOrigin, Log};
+use weir_storage::log::{Admission, AppendInfo, AppendOrigin, Log};
 
 use super::refusals::Refusals;
 use super::{Partition, PartitionError};
+use crate::coordinator::Producer;
 use crate::replication::{LeaderState, Role};
 
 /// The producer of the appended records.
@@ -48,14 +49,50 @@ impl Partition {
         acks_all: bool,
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
+        self.append_admitted(records, origin, &Admission::Unchecked, acks_all, now_ms)
+    }
+
+    /// [`Self::append`] for the batches and the markers of transactions.
+    pub(crate) fn append_admitted(
+        &self,
+        records: &mut [u8],
+        origin: ProduceOrigin,
+        admission: &Admission,
+        acks_all: bool,
+        now_ms: i64,
+    ) -> Result<Appended, PartitionError> {
         if origin == ProduceOrigin::Client
             && self.refusals.is_recent(|| self.local.now_ms())
             && self.continues_unknown_producer(records)
         {
             return Err(Refusals::send_again());
         }
-        let appended = self.try_append(records, origin, acks_all, now_ms);
-        appended.map_err(|error| self.refusals.note(error, self.local.now_ms()))
+        if matches!(admission, Admission::Verified(_) | Admission::Added(_))
+            && origin == ProduceOrigin::Client
+            && BatchHeader::parse(records).is_ok_and(|it| self.unconfirmed.comes_too_early(&it, self.local.now_ms()))
+        {
+            return Err(Refusals::send_again());
+        }
+        self.try_append(records, origin, admission, acks_all, now_ms).map_err(|error| self.refuse(error))
+    }
+
+    /// See [`Log::admission`].
+    pub(crate) fn admission(&self, producer: Producer, raises_epoch: bool) -> Result<Admission, PartitionError> {
+        let admission = self.hold().and_then(|held| {
+            held.tenure().check_leadership(LeaderEpoch::NONE)?;
+            Ok(held.log().admission(producer.id, producer.epoch, raises_epoch)?)
+        });
+        admission.map_err(|error| self.refuse(error))
+    }
+
+    /// Notes that the producer will send `batch` again, because its coordinator has not confirmed it.
+    pub(crate) fn note_unconfirmed(&self, batch: &BatchHeader) {
+        self.unconfirmed.note(batch, self.local.now_ms());
+    }
+
+    /// Notes that a batch is not appended, and returns the error for its producer.
+    fn refuse(&self, error: PartitionError) -> PartitionError {
+        self.refusals.note(error, self.local.now_ms())
     }
 
     /// Whether `batch` continues a producer's sequence while the log knows nothing of that producer.
@@ -69,6 +106,7 @@ impl Partition {
         &self,
         records: &mut [u8],
         origin: ProduceOrigin,
+        admission: &Admission,
         acks_all: bool,
         now_ms: i64,
     ) -> Result<Appended, PartitionError> {
@@ -84,10 +122,10 @@ impl Partition {
         };
         let info = match held.leader_state() {
             Some(state) => self.append_with_followers(log, state, acks_all, |log| {
-                log.append_as_leader(records, leader_epoch, origin, now_ms).map_err(PartitionError::from)
+                log.append_admitted(records, leader_epoch, origin, admission, now_ms).map_err(PartitionError::from)
             })?,
             None => {
-                let info = log.append_as_leader(records, leader_epoch, origin, now_ms)?;
+                let info = log.append_admitted(records, leader_epoch, origin, admission, now_ms)?;
                 // A repeated batch adds nothing, and records appended after its first attempt may not be flushed yet.
                 if !info.needs_fsync && !info.duplicate {
                     log.set_high_watermark(log.log_end_offset());

@@ -96,7 +96,10 @@ fn producer_error(error: &ProducerStateError) -> ErrorCode {
             ErrorCode::OutOfOrderSequenceNumber
         }
         ProducerStateError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
-        ProducerStateError::ExpectedTransactional { .. } => ErrorCode::InvalidTxnState,
+        ProducerStateError::ExpectedTransactional { .. } | ProducerStateError::TransactionEnded { .. } => {
+            ErrorCode::InvalidTxnState
+        }
+        ProducerStateError::OvertakenByMarker { .. } => ErrorCode::ConcurrentTransactions,
         ProducerStateError::CoordinatorFenced { .. } => ErrorCode::TransactionCoordinatorFenced,
     }
 }

@@ -50,7 +50,7 @@ pub use table::{PartitionTable, Placement, TableChange};
 pub use throttles::{ReplicaSide, Throttles};
 pub use traffic::{Traffic, Volume};
 
-use refusals::Refusals;
+use refusals::{Refusals, Unconfirmed};
 use replica::Replica;
 use tenure::Tenure;
 
@@ -86,6 +86,7 @@ pub struct Partition {
     /// Set once the replica is no longer here: code that still holds this partition must not create a log for it.
     gone: AtomicBool,
     refusals: Refusals,
+    unconfirmed: Unconfirmed,
     traffic: Traffic,
 }
 
@@ -114,6 +115,7 @@ impl Partition {
             files: Mutex::new(Files { deleted: false, before }),
             gone: AtomicBool::new(false),
             refusals: Refusals::default(),
+            unconfirmed: Unconfirmed::default(),
             traffic: Traffic::default(),
             local,
         }

@@ -13,7 +13,9 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
+use parking_lot::Mutex;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::records::batch::BatchHeader;
 
 use super::PartitionError;
 
@@ -63,6 +65,29 @@ impl Refusals {
     /// The error for a batch whose predecessor may have been refused. It does not count as a refusal itself.
     pub(super) fn send_again() -> PartitionError {
         PartitionError::new(ErrorCode::NotLeaderOrFollower, "an earlier batch may have been refused: send both again")
+    }
+}
+
+/// The batches that a transaction coordinator has not confirmed lately, the first of each producer. They hold back their
+/// own producers alone, because one producer can be refused for a long time (Kafka's `lowestSequence`).
+#[derive(Debug, Default)]
+pub(super) struct Unconfirmed(Mutex<Vec<(BatchHeader, i64)>>);
+
+impl Unconfirmed {
+    pub(super) fn note(&self, batch: &BatchHeader, now_ms: i64) {
+        if !self.comes_too_early(batch, now_ms) {
+            self.0.lock().push((*batch, now_ms));
+        }
+    }
+
+    /// Whether an earlier batch of the same producer and epoch is to be sent again. If not, it is forgotten.
+    pub(super) fn comes_too_early(&self, batch: &BatchHeader, now_ms: i64) -> bool {
+        let mut refused = self.0.lock();
+        let is_other = |it: &BatchHeader| it.producer_id != batch.producer_id;
+        let is_earlier =
+            |it: &BatchHeader| it.producer_epoch == batch.producer_epoch && it.base_sequence < batch.base_sequence;
+        refused.retain(|(it, refused_ms)| now_ms - refused_ms < GRACE_MS && (is_other(it) || is_earlier(it)));
+        !refused.iter().all(|(it, _)| is_other(it))
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
+use tokio::sync::mpsc::UnboundedReceiver;
 use weir_controller::image::{ConfigResource, MetadataImage};
 use weir_controller::quorum::Controller;
 use weir_controller::record::ConfigResourceType;
@@ -13,11 +14,22 @@ use crate::clock::SystemClock;
 use crate::config::Settings;
 use crate::config::consumer_intervals::heartbeat_within_session;
 use crate::config::in_metadata::layers;
-use crate::coordinator::{CONSUMER_OFFSETS, Coordinators, InternalTopic, PartitionLog};
+use crate::coordinator::{CONSUMER_OFFSETS, Coordinators, InternalTopic, PartitionLog, TRANSACTION_STATE};
 use crate::group::{
     Assignor, ClusterView, ConsumerConfig, ConsumerTiming, GroupConfig, GroupCoordinator, MigrationPolicy,
 };
 use crate::partition::PartitionTable;
+use crate::transaction::shard::TransactionConfig;
+use crate::transaction::{Decided, Peers, TransactionCoordinator};
+
+/// The coordinators of a broker.
+pub(super) struct Started {
+    pub(super) groups: Arc<GroupCoordinator>,
+    pub(super) transactions: TransactionCoordinator,
+    /// The transactions that need markers.
+    pub(super) decisions: UnboundedReceiver<Decided>,
+    pub(super) coordinators: Arc<Coordinators>,
+}
 
 /// Makes all coordinators. They have no shards until the metadata makes this broker lead their partitions. `runtime`
 /// runs their waits for replicas.
@@ -26,16 +38,28 @@ pub(super) fn start(
     settings: &Settings,
     controller: &Arc<Controller>,
     partitions: &Arc<PartitionTable>,
+    peers: Peers,
     runtime: &Handle,
-) -> (Arc<GroupCoordinator>, Arc<Coordinators>) {
+) -> Started {
     let log = |topic: &'static InternalTopic| {
         Arc::new(PartitionLog::new(topic, controller.clone(), partitions.clone(), runtime.clone()))
     };
     let offsets = log(CONSUMER_OFFSETS);
     let cluster = Arc::new(Cluster { id, settings: settings.clone(), controller: controller.clone() });
     let groups = GroupCoordinator::in_cluster(group_config(settings), cluster, offsets.clone(), SystemClock::start());
-    let coordinators = Coordinators::new(vec![(groups.runtime().clone(), offsets)]);
-    (Arc::new(groups), Arc::new(coordinators))
+    let states = log(TRANSACTION_STATE);
+    let (transactions, decisions) = TransactionCoordinator::new(transaction_config(settings), states.clone(), peers);
+    let coordinators =
+        Coordinators::new(vec![(groups.runtime().clone(), offsets), (transactions.runtime().clone(), states)]);
+    Started { groups: Arc::new(groups), transactions, decisions, coordinators: Arc::new(coordinators) }
+}
+
+fn transaction_config(settings: &Settings) -> TransactionConfig {
+    TransactionConfig {
+        max_timeout_ms: settings.number("transaction.max.timeout.ms") as i32,
+        id_expiration_ms: settings.number("transactional.id.expiration.ms"),
+        expiration_interval_ms: settings.number("transaction.remove.expired.transaction.cleanup.interval.ms"),
+    }
 }
 
 fn group_config(settings: &Settings) -> GroupConfig {

@@ -42,6 +42,9 @@ pub const ELIGIBLE_LEADER_REPLICAS_FEATURE: &str = "eligible.leader.replicas.ver
 /// The feature whose level 1 allows groups of the consumer protocol (KIP-848), and their records.
 pub const GROUP_VERSION_FEATURE: &str = "group.version";
 
+/// The feature whose level 1 allows transactions and their records, and whose level 2 is the protocol of KIP-890.
+pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
+
 /// Position up to which the metadata log has been applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AppliedPosition {

@@ -17,7 +17,7 @@ use weir_protocol::records::{EndTransactionMarker, NO_TIMESTAMP, RecordIter, Tim
 
 use super::state::State;
 use super::validate::{Summary, check_append_size, validate};
-use super::{AppendError, AppendInfo, AppendOrigin, Log, recompress};
+use super::{Admission, AppendError, AppendInfo, AppendOrigin, Log, recompress};
 use crate::config::{CompressionType, LogConfig};
 use crate::producer_state::{
     BatchMetadata, EndTransaction, PendingProducers, ProducerBatch, ProducerStateError, Validation,
@@ -34,6 +34,13 @@ struct Extent {
     summary: Summary,
 }
 
+/// Where an append comes from, and on which grounds.
+#[derive(Clone, Copy)]
+struct Source<'a> {
+    origin: AppendOrigin,
+    admission: &'a Admission,
+}
+
 impl Log {
     /// Appends as the leader of the partition: checks the batches, assigns offsets and `leader_epoch` in place in
     /// `records`, and writes once. With [`AppendOrigin::RaftLeader`] the batches carry both, and must continue the log.
@@ -47,15 +54,28 @@ impl Log {
         origin: AppendOrigin,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
+        self.append_admitted(records, leader_epoch, origin, &Admission::Unchecked, now_ms)
+    }
+
+    /// [`Self::append_as_leader`] for the batches and the markers of transactions.
+    pub fn append_admitted(
+        &self,
+        records: &mut [u8],
+        leader_epoch: LeaderEpoch,
+        origin: AppendOrigin,
+        admission: &Admission,
+        now_ms: i64,
+    ) -> Result<AppendInfo, AppendError> {
         let config = self.config();
+        let source = Source { origin, admission };
         let summary = validate(records, &self.topic_partition, &config, origin, now_ms)?;
         match config.compression {
             CompressionType::Codec(codec) if summary.other_codec => {
                 let mut rewritten = recompress::recompress(records, codec, &config)?;
                 check_append_size(&rewritten, &config, origin)?;
-                self.append_judged(&mut rewritten, summary, leader_epoch, origin, &config, now_ms)
+                self.append_judged(&mut rewritten, summary, leader_epoch, source, &config, now_ms)
             }
-            _ => self.append_judged(records, summary, leader_epoch, origin, &config, now_ms),
+            _ => self.append_judged(records, summary, leader_epoch, source, &config, now_ms),
         }
     }
 
@@ -64,10 +84,11 @@ impl Log {
         records: &mut [u8],
         mut summary: Summary,
         leader_epoch: LeaderEpoch,
-        origin: AppendOrigin,
+        source: Source<'_>,
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
+        let origin = source.origin;
         let log_append_time = config.timestamp_type == TimestampType::LogAppendTime && origin == AppendOrigin::Client;
         if log_append_time {
             for_each_batch(records, |_, bytes| patch::set_log_append_time(bytes, now_ms))?;
@@ -91,7 +112,7 @@ impl Log {
             })?;
             Extent { first_offset, last_offset: Offset(next - 1), summary }
         };
-        let mut info = match self.write_numbered(&mut state, records, &extent, origin, config, now_ms)? {
+        let mut info = match self.write_numbered(&mut state, records, &extent, source, config, now_ms)? {
             Written::Appended => self.info(&state, &extent, records.len(), config),
             Written::Duplicate(earlier) => self.duplicate_info(&state, &earlier, config),
         };
@@ -119,7 +140,8 @@ impl Log {
             return Ok(self.info(&state, &none, 0, &config));
         }
         let extent = continuing_extent(records, &state, summary)?;
-        self.write_numbered(&mut state, records, &extent, AppendOrigin::Replication, &config, now_ms)?;
+        let source = Source { origin: AppendOrigin::Replication, admission: &Admission::Unchecked };
+        self.write_numbered(&mut state, records, &extent, source, &config, now_ms)?;
         Ok(self.info(&state, &extent, records.len(), &config))
     }
 
@@ -156,17 +178,17 @@ impl Log {
         state: &mut MutexGuard<'_, State>,
         records: &[u8],
         extent: &Extent,
-        origin: AppendOrigin,
+        source: Source<'_>,
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<Written, AppendError> {
         let mut pending = PendingProducers::default();
-        let mut judged = judge_producers(&mut pending, state, records, origin, now_ms);
+        let mut judged = judge_producers(&mut pending, state, records, source, now_ms);
         if let Err(AppendError::Producer(ProducerStateError::OutOfOrderSequence { .. })) = judged
             && self.recall_batches(state)
         {
             pending = PendingProducers::default();
-            judged = judge_producers(&mut pending, state, records, origin, now_ms);
+            judged = judge_producers(&mut pending, state, records, source, now_ms);
         }
         if let Some(earlier) = judged? {
             return Ok(Written::Duplicate(earlier));
@@ -260,6 +282,7 @@ impl Log {
         if pending.is_empty() {
             return Ok(());
         }
+        pending.markers().iter().for_each(|marker| state.verifications.overtake(marker));
         let completed = pending.completed().to_vec();
         state.producers.commit(pending);
         for transaction in completed {
@@ -382,7 +405,7 @@ fn judge_producers(
     pending: &mut PendingProducers,
     state: &State,
     records: &[u8],
-    origin: AppendOrigin,
+    Source { origin, admission }: Source<'_>,
     now_ms: i64,
 ) -> Result<Option<BatchMetadata>, AppendError> {
     let validation = match origin {
@@ -396,7 +419,8 @@ fn judge_producers(
             continue;
         }
         if header.is_control() {
-            let Some(marker) = end_transaction(&header, bytes)? else { continue };
+            let Some(mut marker) = end_transaction(&header, bytes)? else { continue };
+            marker.raises_epoch = matches!(admission, Admission::RaisingMarker);
             pending.end_transaction(&state.producers, &marker, validation)?;
             continue;
         }
@@ -410,6 +434,7 @@ fn judge_producers(
             return Ok(Some(earlier));
         }
         pending.append(&state.producers, &batch, validation)?;
+        admission.check(state, &batch)?;
     }
     Ok(None)
 }
@@ -448,6 +473,6 @@ pub(super) fn end_transaction(header: &BatchHeader, bytes: &[u8]) -> Result<Opti
         aborted: !marker.committed,
         offset: Offset(header.base_offset),
         timestamp: record.timestamp,
-        transaction_version: 0,
+        raises_epoch: false,
     }))
 }

@@ -20,6 +20,7 @@
 //! `cleaned` tells how far compaction came. `load` opens a log. `replay` rebuilds producers and epochs from the batches.
 //! `recall` finds earlier batches of producers that a snapshot does not hold.
 
+mod admission;
 mod append;
 mod append_info;
 mod cleaned;
@@ -52,6 +53,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
+pub use admission::{Admission, Verification};
 pub use append_info::{AppendInfo, AppendOrigin};
 pub(crate) use cleaned::{CleanedMark, Dirt, DirtySegment};
 pub use error::{

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use weir_protocol::ids::Offset;
 
+use super::admission::Verifications;
 use super::sealed_segments::SealedSegments;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::ProducerState;
@@ -27,6 +28,7 @@ pub(super) struct State {
     pub(super) unflushed_bytes: u64,
     /// Bytes appended since the newest producer snapshot. A recovery has to walk them.
     pub(super) bytes_since_snapshot: u64,
+    pub(super) verifications: Verifications,
     /// Counter of truncations. Results that were computed outside the lock before a truncation are invalid after it.
     pub(super) generation: u32,
     /// The log takes no more appends, and retention deletes nothing more.

@@ -18,7 +18,7 @@ use std::fs;
 use std::sync::Arc;
 
 use weir_protocol::compression::Codec;
-use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId, TopicId, TopicPartition};
+use weir_protocol::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
 use weir_protocol::records::batch::{BatchHeader, batches};
 use weir_protocol::records::{BatchBuilder, EndTransactionMarker, RecordIter, TimestampType, batch};
 
@@ -204,6 +204,87 @@ fn closing_completes_the_indexes_and_a_clean_start_reads_them() {
     assert_eq!((log.log_end_offset(), log.recovery_point()), (Offset(2), Offset(2)));
     assert!(log.append(sequenced(7, 0, 0, 2, false)).duplicate);
     assert_eq!(log.append(sequenced(7, 0, 2, 1, false)).first_offset, Offset(2));
+}
+
+/// Appends one record of producer 7's transaction; returns the producer's error.
+fn admit(log: &Log, epoch: i16, sequence: i32, admission: &Admission) -> Option<ProducerStateError> {
+    match log.append_admitted(&mut sequenced(7, epoch, sequence, 1, true), EPOCH, AppendOrigin::Client, admission, NOW)
+    {
+        Ok(_) => None,
+        Err(AppendError::Producer(error)) => Some(error),
+        Err(error) => panic!("{error}"),
+    }
+}
+
+#[test]
+fn a_batch_whose_transaction_has_ended_since_it_was_admitted_opens_no_other() {
+    let log = new_log(keep_all());
+    let admission = || log.admission(ProducerId(7), ProducerEpoch(0), false).unwrap();
+    let ended = |error| matches!(error, Some(ProducerStateError::TransactionEnded { .. }));
+    let overtaken = admission();
+    log.end_transaction(7, false);
+    assert!(ended(admit(&log, 0, 0, &overtaken)));
+    let verified = admission();
+    log.end_transaction(8, false);
+    assert_eq!(admit(&log, 0, 0, &verified), None, "the marker was another producer's");
+    let while_open = admission();
+    assert!(matches!(while_open, Admission::WhileOpen));
+    log.end_transaction(7, true);
+    assert!(ended(admit(&log, 0, 1, &while_open)) && ended(admit(&log, 0, 1, &verified)));
+    log.set_high_watermark(log.log_end_offset());
+    assert_eq!(log.last_stable_offset(), log.log_end_offset());
+}
+
+#[test]
+fn a_transaction_of_version_2_begins_at_0_and_is_not_ended_by_the_marker_before_it() {
+    let log = new_log(keep_all());
+    let mark = |epoch| {
+        let mut marker =
+            EndTransactionMarker { committed: true, coordinator_epoch: 0 }.to_batch(7, epoch, NOW).unwrap();
+        log.append_admitted(&mut marker, EPOCH, AppendOrigin::Coordinator, &Admission::RaisingMarker, NOW).is_ok()
+    };
+    let added = |epoch| log.admission(ProducerId(7), ProducerEpoch(epoch), true).unwrap();
+    let (overtaken, next) = (added(0), added(1));
+    assert!(matches!(admit(&log, 0, 5, &overtaken), Some(ProducerStateError::OutOfOrderSequence { .. })));
+    assert_eq!(admit(&log, 0, 0, &overtaken), None);
+    assert!(mark(1) && mark(1), "a repeated marker is accepted while no transaction is open");
+    assert!(matches!(admit(&log, 0, 1, &overtaken), Some(ProducerStateError::InvalidProducerEpoch { .. })));
+    assert_eq!(admit(&log, 1, 0, &next), None);
+    assert!(!mark(1) && mark(2));
+}
+
+#[test]
+fn a_transaction_that_begins_in_version_2_may_be_ended_in_version_1() {
+    let log = new_log(keep_all());
+    let added = log.admission(ProducerId(7), ProducerEpoch(0), true).unwrap();
+    log.end_transaction(7, false);
+    assert!(matches!(admit(&log, 0, 0, &added), Some(ProducerStateError::OvertakenByMarker { .. })));
+}
+
+#[test]
+fn a_reader_that_is_far_behind_gets_the_aborted_transactions_of_its_batches_in_order_and_not_all() {
+    let log = new_log(keep_all());
+    let rounds = super::transactions::ABORTS_PER_READ as i32 + 10;
+    for sequence in 0..rounds {
+        // The inner transaction's marker comes first.
+        log.append(sequenced(7, 0, sequence, 1, true));
+        log.append(sequenced(8, 0, sequence, 1, true));
+        log.end_transaction(8, false);
+        log.end_transaction(7, false);
+    }
+    log.set_high_watermark(log.log_end_offset());
+    let (mut from, mut reads) = (0, 0);
+    while from < log.log_end_offset().0 {
+        let (read, aborted) =
+            log.read_with_aborted(Offset(from), u32::MAX, ReadUpperBound(log.log_end_offset()), true).unwrap();
+        let bytes = read.slice.unwrap().to_bytes().unwrap();
+        let headers: Vec<_> = batches(&bytes).map(|found| found.unwrap().0).collect();
+        let listed: Vec<_> = aborted.iter().map(|it| it.first_offset.0).collect();
+        assert!(listed.is_sorted() && listed.len() <= super::transactions::ABORTS_PER_READ + 1);
+        assert!(headers.iter().all(|header| header.is_control() || listed.contains(&header.base_offset)));
+        (from, reads) = (headers.last().unwrap().next_offset(), reads + 1);
+    }
+    assert!(reads >= 3);
 }
 
 #[test]

@@ -14,6 +14,9 @@ use crate::producer_state::CompletedTransaction;
 use crate::segment::{SealedSegment, SegmentFile};
 use crate::transaction_index::{AbortedTransaction, TransactionIndex, TransactionIndexError};
 
+/// The number of aborted transactions after which a read ends, as soon as it can.
+pub(super) const ABORTS_PER_READ: usize = 1_000;
+
 /// An aborted transaction as a Fetch response names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AbortedTxn {
@@ -113,7 +116,7 @@ impl Log {
         self.lock_answering().map_or(0, |mut state| state.producers.remove_expired(now_ms, expiration_ms))
     }
 
-    /// The aborted transactions with records in `from..to`, in the order of their markers (KIP-98). Fails if the log
+    /// The aborted transactions with records in `from..to`, in the order of their first offsets (KIP-98). Fails if the log
     /// starts above `from`, because retention has deleted the transaction index with the records.
     pub fn aborted_transactions(&self, from: Offset, to: Offset) -> Result<Vec<AbortedTxn>, ReadError> {
         Ok(views(&self.indexed_aborts(from, to)?))
@@ -126,7 +129,7 @@ impl Log {
 
     /// Does [`Self::read_records`] and, if there are batches, [`Self::aborted_transactions`] up to the same bound. No
     /// replacement of segments comes between the two: it may remove aborted records, and with them the transactions
-    /// from the index.
+    /// from the index. The batches may end early, so that the list stays short for a reader that is far behind.
     pub fn read_with_aborted(
         &self,
         from: Offset,
@@ -136,12 +139,32 @@ impl Log {
     ) -> Result<(LogRead, Vec<AbortedTxn>), ReadError> {
         self.with_stable_segments(|log| {
             let read = log.try_read(from, max_bytes, upper.0, min_one, Wanted::Records)?;
-            let aborted = if read.slice.is_some() { log.find_aborted(from, upper.0)? } else { Vec::new() };
-            Ok((read, views(&aborted)))
+            if read.slice.is_none() {
+                return Ok((read, Vec::new()));
+            }
+            let (aborted, end) = log.find_some_aborted(from, upper.0, ABORTS_PER_READ)?;
+            if end == upper.0 {
+                return Ok((read, views(&aborted)));
+            }
+            match log.try_read(from, max_bytes, end, min_one, Wanted::Records)? {
+                shorter if shorter.slice.is_some() => Ok((LogRead { has_more: true, ..shorter }, views(&aborted))),
+                // Compaction has left no batch there.
+                _ => Ok((read, views(&log.find_aborted(from, upper.0)?))),
+            }
         })
     }
 
     fn find_aborted(&self, from: Offset, to: Offset) -> Result<Vec<AbortedTransaction>, ReadError> {
+        Ok(self.find_some_aborted(from, to, usize::MAX)?.0)
+    }
+
+    /// The aborted transactions with records in `from..end`, and that `end`: `to`, or less once `enough` are found.
+    fn find_some_aborted(
+        &self,
+        from: Offset,
+        to: Offset,
+        enough: usize,
+    ) -> Result<(Vec<AbortedTransaction>, Offset), ReadError> {
         let indexes = {
             let state = self.lock_to_read()?;
             let first = state.segment_index(from).min(state.sealed.len());
@@ -150,9 +173,17 @@ impl Log {
             let sealed = sealed.map(|sealed| TransactionIndex::sealed(path(sealed)));
             sealed.chain(state.active.transaction_index.as_deref().cloned()).collect::<Vec<_>>()
         };
-        let mut found = Vec::new();
+        let (mut found, mut end) = (Vec::new(), to);
+        let mut is_last = |entry: AbortedTransaction| {
+            found.extend((entry.first_offset < to).then_some(entry));
+            // No later entry begins below this one's last stable offset.
+            if found.len() >= enough && entry.last_stable_offset > from {
+                end = end.min(entry.last_stable_offset);
+            }
+            entry.last_stable_offset >= end
+        };
         for index in indexes {
-            if index.collect(from, to, &mut found).map_err(io_error)? {
+            if index.search(from, &mut is_last).map_err(io_error)? {
                 break;
             }
         }
@@ -161,7 +192,7 @@ impl Log {
         if from < log_start {
             return Err(ReadError::OffsetOutOfRange { offset: from, log_start, log_end });
         }
-        Ok(found)
+        Ok((found, end))
     }
 
     /// Adds an aborted transaction to the transaction index. Its marker is in the log already, so if the disk is full,
@@ -187,6 +218,10 @@ impl Log {
     }
 }
 
+/// Sorted by first offset: some clients hand out aborted records otherwise.
 fn views(found: &[AbortedTransaction]) -> Vec<AbortedTxn> {
-    found.iter().map(|txn| AbortedTxn { producer_id: txn.producer_id, first_offset: txn.first_offset }).collect()
+    let views = found.iter().map(|txn| AbortedTxn { producer_id: txn.producer_id, first_offset: txn.first_offset });
+    let mut views: Vec<_> = views.collect();
+    views.sort_by_key(|txn| txn.first_offset);
+    views
 }

@@ -59,8 +59,8 @@ pub struct EndTransaction {
     pub offset: Offset,
     /// The marker's timestamp, in milliseconds.
     pub timestamp: i64,
-    /// `transaction.version` of the request: from 2 on a marker's epoch must be above the producer's (KIP-890).
-    pub transaction_version: i16,
+    /// Whether the marker's epoch must be above that of the transaction's batches (KIP-890).
+    pub raises_epoch: bool,
 }
 
 /// A transaction that an append decided.
@@ -133,6 +133,22 @@ pub enum ProducerStateError {
         /// The offset that the batch would have had.
         offset: Offset,
     },
+    /// INVALID_TXN_STATE: the batch's transaction has ended since its coordinator confirmed it.
+    #[error("The transaction of producer {producer_id} has ended before its batch at offset {offset}")]
+    TransactionEnded {
+        /// The id of the batch's producer.
+        producer_id: ProducerId,
+        /// The offset that the batch would have had.
+        offset: Offset,
+    },
+    /// CONCURRENT_TRANSACTIONS: a marker has come that may end the batch's transaction or the one before.
+    #[error("A transaction of producer {producer_id} has ended before its batch at offset {offset}")]
+    OvertakenByMarker {
+        /// The id of the batch's producer.
+        producer_id: ProducerId,
+        /// The offset that the batch would have had.
+        offset: Offset,
+    },
     /// TRANSACTION_COORDINATOR_FENCED: a marker of a coordinator that has been replaced.
     #[error(
         "Invalid coordinator epoch for producerId {producer_id} at offset {offset}: {epoch} (zombie), {current} (current)"
@@ -157,6 +173,8 @@ pub struct PendingProducers {
     unknown: Vec<ProducerId>,
     pub(super) started: Vec<(ProducerId, Offset)>,
     completed: Vec<CompletedTransaction>,
+    /// The markers in the append, whether they decide anything or not.
+    markers: Vec<EndTransaction>,
 }
 
 impl PendingProducers {
@@ -168,6 +186,11 @@ impl PendingProducers {
     /// The transactions that the append decides, in offset order.
     pub fn completed(&self) -> &[CompletedTransaction] {
         &self.completed
+    }
+
+    /// The markers in the append.
+    pub(crate) fn markers(&self) -> &[EndTransaction] {
+        &self.markers
     }
 
     /// Checks a data batch against the state and this append's earlier batches, and takes it in.
@@ -232,6 +255,7 @@ impl PendingProducers {
             });
         }
         entry.end_transaction(marker.producer_epoch, marker.coordinator_epoch, marker.timestamp);
+        self.markers.push(*marker);
         Ok(())
     }
 
@@ -263,9 +287,8 @@ fn check_epoch(entry: &ProducerStateEntry, epoch: ProducerEpoch, offset: Offset)
 /// an earlier one.
 fn check_marker_epoch(entry: &ProducerStateEntry, marker: &EndTransaction) -> Result<(), ProducerStateError> {
     let current = entry.producer_epoch();
-    let stale = marker.transaction_version >= 2
-        && marker.producer_epoch == current
-        && entry.current_transaction_first_offset().is_some();
+    let stale =
+        marker.raises_epoch && marker.producer_epoch == current && entry.current_transaction_first_offset().is_some();
     if stale {
         return Err(ProducerStateError::InvalidProducerEpoch {
             producer_id: marker.producer_id,

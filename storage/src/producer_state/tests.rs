@@ -31,7 +31,7 @@ fn marker(id: i64, epoch: i16, coordinator_epoch: i32, offset: i64) -> EndTransa
         aborted: true,
         offset: Offset(offset),
         timestamp: 2_000,
-        transaction_version: 0,
+        raises_epoch: false,
     }
 }
 
@@ -257,7 +257,7 @@ fn a_replaced_coordinator_is_fenced() {
 #[test]
 fn from_version_two_a_marker_must_raise_the_epoch_unless_it_repeats_a_finished_one() {
     let mut state = state_after(&[transactional(1, 0, 0)]);
-    let version_2 = |epoch, offset| EndTransaction { transaction_version: 2, ..marker(1, epoch, 0, offset) };
+    let version_2 = |epoch, offset| EndTransaction { raises_epoch: true, ..marker(1, epoch, 0, offset) };
     assert!(matches!(end(&mut state, version_2(0, 1)), Err(ProducerStateError::InvalidProducerEpoch { .. })));
     assert!(end(&mut state, version_2(1, 1)).unwrap().is_some());
     assert!(end(&mut state, version_2(1, 2)).unwrap().is_none(), "the repeated marker is accepted and decides nothing");

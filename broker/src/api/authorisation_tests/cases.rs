@@ -59,6 +59,23 @@ pub(super) fn commit() -> Case {
     case(9..=9, offset_commit(OffsetCommitRequestTopic::default().with_name(topic())), &[], Shows(""))
 }
 
+/// Creates the topic of the transaction coordinator, and the transactional id.
+pub(super) fn start_producer() -> [Case; 2] {
+    let init = InitProducerIdRequest::default().with_transactional_id(Some(transactional_id()));
+    [case(4..=4, find(1), &[], Shows("")), case(5..=5, init.with_transaction_timeout_ms(900_000), &[], Shows(""))]
+}
+
+/// Opens a transaction in the topic.
+pub(super) fn open_transaction(producer: &InitProducerIdResponse) -> Case {
+    let added = add_partitions_to_txn_request::AddPartitionsToTxnTopic::default();
+    let request = AddPartitionsToTxnRequest::default()
+        .with_v3_and_below_transactional_id(transactional_id())
+        .with_v3_and_below_producer_id(producer.producer_id)
+        .with_v3_and_below_producer_epoch(producer.producer_epoch)
+        .with_v3_and_below_topics(vec![added.with_name(topic()).with_partitions(vec![0])]);
+    case(3..=3, request, &[], Shows(""))
+}
+
 fn create_topic(name: TopicName, validate_only: bool) -> CreateTopicsRequest {
     let topic = CreatableTopic::default().with_name(name).with_num_partitions(1).with_replication_factor(1);
     CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(10_000).with_validate_only(validate_only)
@@ -128,7 +145,7 @@ fn resource_name(kind: i8) -> StrBytes {
 }
 
 pub(super) fn all(id: Uuid) -> Vec<Case> {
-    [data(id), groups(id), topics(id), configs(), cluster()].into_iter().flatten().collect()
+    [data(id), groups(id), transactions(), topics(id), configs(), cluster()].into_iter().flatten().collect()
 }
 
 fn data(id: Uuid) -> Vec<Case> {
@@ -174,6 +191,45 @@ fn data(id: Uuid) -> Vec<Case> {
             &[(IdempotentWrite, Cluster), (Write, Topic)],
             CLUSTER_DENIED,
         ),
+    ]
+}
+
+fn transactions() -> Vec<Case> {
+    use ResourceType::TransactionalId as Id;
+    let partitions = || {
+        let added = add_partitions_to_txn_request::AddPartitionsToTxnTopic::default();
+        AddPartitionsToTxnRequest::default()
+            .with_v3_and_below_transactional_id(transactional_id())
+            .with_v3_and_below_topics(vec![added.with_name(topic()).with_partitions(vec![0])])
+    };
+    let offsets = || AddOffsetsToTxnRequest::default().with_transactional_id(transactional_id()).with_group_id(group());
+    let commit = || {
+        let committed = txn_offset_commit_request::TxnOffsetCommitRequestTopic::default().with_name(topic());
+        TxnOffsetCommitRequest::default()
+            .with_transactional_id(transactional_id())
+            .with_group_id(group())
+            .with_topics(vec![committed.with_partitions(vec![Default::default()])])
+    };
+    let marked = write_txn_markers_request::WritableTxnMarkerTopic::default().with_name(topic());
+    let marker = write_txn_markers_request::WritableTxnMarker::default();
+    let markers = WriteTxnMarkersRequest::default()
+        .with_markers(vec![marker.with_topics(vec![marked.with_partition_indexes(vec![0])])]);
+    let end = EndTxnRequest::default().with_transactional_id(transactional_id());
+    let describe = || DescribeTransactionsRequest::default().with_transactional_ids(vec![transactional_id()]);
+    vec![
+        case(0..=3, partitions(), &[(Write, Id)], TRANSACTIONAL_ID_DENIED),
+        case(0..=3, partitions(), &[(Write, Topic)], TOPIC_DENIED),
+        case(4..=5, AddPartitionsToTxnRequest::default(), &[(ClusterAction, Cluster)], CLUSTER_DENIED),
+        case(0..=4, offsets(), &[(Write, Id)], TRANSACTIONAL_ID_DENIED),
+        case(0..=4, offsets(), &[(Read, Group)], GROUP_DENIED),
+        case(0..=5, commit(), &[(Write, Id)], TRANSACTIONAL_ID_DENIED),
+        case(0..=5, commit(), &[(Read, Group)], GROUP_DENIED),
+        case(0..=5, commit(), &[(Read, Topic)], TOPIC_DENIED),
+        case(0..=5, end, &[(Write, Id)], TRANSACTIONAL_ID_DENIED),
+        case(1..=1, markers, &[(Alter, Cluster), (ClusterAction, Cluster)], CLUSTER_DENIED),
+        case(0..=0, describe(), &[(Describe, Id)], TRANSACTIONAL_ID_DENIED),
+        case(0..=0, describe(), &[(Describe, Topic)], Hides(TOPIC)),
+        case(0..=2, ListTransactionsRequest::default(), &[(Describe, Id)], Hides("payments")),
     ]
 }
 

@@ -122,10 +122,10 @@ fn partition_data(
                 .with_aborted_transactions(aborted);
             (data, read.slice.map(FileSlice::from))
         }
-        PartitionResult::Elsewhere { replica, high_watermark, log_start_offset } => {
+        PartitionResult::Elsewhere { replica, high_watermark, last_stable_offset, log_start_offset } => {
             let data = data
                 .with_high_watermark(high_watermark.get())
-                .with_last_stable_offset(high_watermark.get())
+                .with_last_stable_offset(last_stable_offset.get())
                 .with_log_start_offset(log_start_offset.get())
                 .with_preferred_read_replica(BrokerId(replica.get()));
             (data, None)

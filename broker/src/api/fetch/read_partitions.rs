@@ -45,7 +45,7 @@ pub(super) enum PartitionResult {
     /// A read, possibly without records.
     Read(Arc<Partition>, Read),
     /// Another replica is closer to the consumer.
-    Elsewhere { replica: BrokerId, high_watermark: Offset, log_start_offset: Offset },
+    Elsewhere { replica: BrokerId, high_watermark: Offset, last_stable_offset: Offset, log_start_offset: Offset },
     /// The follower's log diverges from this one.
     Diverging { end: EpochEnd, high_watermark: Offset, log_start_offset: Offset },
     /// The partition cannot be read.
@@ -242,7 +242,13 @@ fn read_partition(
             if let Some(replica) = partition.preferred_replica(rack, wanted.fetch_offset, image) {
                 partition.check_leadership(wanted.current_leader_epoch)?;
                 let (high_watermark, log_start_offset) = here();
-                return Ok(PartitionResult::Elsewhere { replica, high_watermark, log_start_offset });
+                let last_stable_offset = partition.opened_log().map_or(high_watermark, |log| log.last_stable_offset());
+                return Ok(PartitionResult::Elsewhere {
+                    replica,
+                    high_watermark,
+                    last_stable_offset,
+                    log_start_offset,
+                });
             }
         }
         Requester::Follower { .. } | Requester::Consumer { .. } => {}

@@ -16,5 +16,4 @@ pub(in crate::config) const SHARE: &str = "share groups are not built";
 pub(in crate::config) const SOCKETS: &str = "the operating system sizes these buffers";
 pub(in crate::config) const STREAMS: &str = "streams groups are not built";
 pub(in crate::config) const TIERED: &str = "tiered storage is not built";
-pub(in crate::config) const TRANSACTIONS: &str = "transactions are not built";
 pub(in crate::config) const ZONES: &str = "a consumer that names its zone is always sent to a replica in that zone";

@@ -4,10 +4,10 @@ use bytes::BytesMut;
 use thiserror::Error;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::records::{BatchBuilder, BuildError, NO_PRODUCER_EPOCH, NO_PRODUCER_ID};
+use weir_protocol::records::{BatchBuilder, BuildError};
 
-use crate::coordinator::LogRecord;
 use crate::coordinator::effects::RECORD_OVERHEAD_BYTES;
+use crate::coordinator::{LogRecord, Producer};
 
 /// The base sequence in the batches of Kafka's coordinators, although they are not idempotent producers.
 const BASE_SEQUENCE: i32 = 0;
@@ -40,20 +40,21 @@ pub(super) struct RecordBatch {
 }
 
 /// Fills batches up to `max_batch_bytes`, in the order of the records. If a single record needs more, all records are
-/// refused.
+/// refused. With a `producer`, the batches belong to its transaction.
 pub(super) fn encode<R: LogRecord>(
     records: &[R],
+    producer: Option<Producer>,
     max_batch_bytes: usize,
     timestamp_ms: i64,
 ) -> Result<Vec<RecordBatch>, EncodeError> {
     let mut batches = Vec::with_capacity(1);
-    let mut builder = builder();
+    let mut builder = builder(producer);
     for record in records {
         let key = record.encode_key().ok_or(EncodeError::UnknownType)?;
         let value = record.encode_value();
         let size_bytes = key.len() + value.as_ref().map_or(0, |value| value.len()) + RECORD_OVERHEAD_BYTES;
         if !builder.is_empty() && builder.uncompressed_size_bytes() + size_bytes > max_batch_bytes {
-            batches.push(close(std::mem::replace(&mut builder, self::builder()), max_batch_bytes)?);
+            batches.push(close(std::mem::replace(&mut builder, self::builder(producer)), max_batch_bytes)?);
         }
         builder.append(timestamp_ms, Some(&key), value.as_deref(), &[])?;
     }
@@ -63,8 +64,9 @@ pub(super) fn encode<R: LogRecord>(
     Ok(batches)
 }
 
-fn builder() -> BatchBuilder {
-    BatchBuilder::new(Codec::None).producer(NO_PRODUCER_ID, NO_PRODUCER_EPOCH, BASE_SEQUENCE)
+fn builder(producer: Option<Producer>) -> BatchBuilder {
+    let Producer { id, epoch } = producer.unwrap_or(Producer::NONE);
+    BatchBuilder::new(Codec::None).producer(id.get(), epoch.get(), BASE_SEQUENCE).transactional(producer.is_some())
 }
 
 fn close(builder: BatchBuilder, max_batch_bytes: usize) -> Result<RecordBatch, EncodeError> {
@@ -95,14 +97,14 @@ mod tests {
 
     #[test]
     fn records_are_read_back_in_order() {
-        let batches = encode(&records(3), 1_000_000, 7).expect("encodes");
+        let batches = encode(&records(3), None, 1_000_000, 7).expect("encodes");
         assert_eq!(batches.len(), 1);
         assert_eq!(read(&batches[0]), records(3));
     }
 
     #[test]
     fn a_full_batch_is_closed_before_it_grows_past_the_limit() {
-        let batches = encode(&records(100), 400, 7).expect("encodes");
+        let batches = encode(&records(100), None, 400, 7).expect("encodes");
         assert!(batches.len() > 5);
         assert!(batches.iter().all(|batch| batch.bytes.len() <= 400));
         assert!(batches.iter().all(|batch| batch.record_count == read(batch).len()));
@@ -111,21 +113,21 @@ mod tests {
 
     #[test]
     fn a_record_beyond_the_limit_is_refused_before_anything_is_written() {
-        let size = encode(&records(1), 1_000, 7).expect("encodes")[0].bytes.len();
-        assert_eq!(encode(&records(2), size, 7).expect("encodes").len(), 2);
-        let refused = encode(&records(2), size - 1, 7).err();
+        let size = encode(&records(1), None, 1_000, 7).expect("encodes")[0].bytes.len();
+        assert_eq!(encode(&records(2), None, size, 7).expect("encodes").len(), 2);
+        let refused = encode(&records(2), None, size - 1, 7).err();
         assert!(matches!(refused, Some(EncodeError::TooLarge { size_bytes, .. }) if size_bytes == size));
     }
 
     #[test]
     fn batches_name_no_producer_and_start_at_sequence_0_as_those_of_kafka() {
-        let batches = encode(&records(1), 1_000, 7).expect("encodes");
+        let batches = encode(&records(1), None, 1_000, 7).expect("encodes");
         let header = batch::BatchHeader::parse(&batches[0].bytes).expect("a batch");
         assert_eq!((header.producer_id, header.producer_epoch, header.base_sequence), (-1, -1, 0));
     }
 
     #[test]
     fn an_unknown_type_is_refused() {
-        assert!(matches!(encode(&[UNKNOWN], 100, 7), Err(EncodeError::UnknownType)));
+        assert!(matches!(encode(&[UNKNOWN], None, 100, 7), Err(EncodeError::UnknownType)));
     }
 }

@@ -39,7 +39,8 @@ pub use load::{LoadError, LoadSummary};
 
 use super::log::{client_error, ends_leadership};
 use super::partitioner::partition_for;
-use super::{CoordinatorLog, CoordinatorShard, Effects, Reply, Ticket};
+use super::transactional::Transactional;
+use super::{CoordinatorLog, CoordinatorShard, Effects, Marker, Reply, Ticket};
 use crate::clock::{Clock, Now};
 use loading::Loading;
 use release::Barrier;
@@ -55,6 +56,7 @@ const MAX_TIMEOUT_ROUNDS: usize = 64;
 pub struct CoordinatorRuntime<S: CoordinatorShard> {
     /// Returns an empty shard, which a load fills.
     new_shard: Box<dyn Fn() -> S + Send + Sync>,
+    observer: Option<Observer<S>>,
     log: Arc<dyn CoordinatorLog>,
     clock: Box<dyn Clock>,
     /// Time that an answer waits for its records to be replicated.
@@ -70,6 +72,9 @@ pub struct CoordinatorRuntime<S: CoordinatorShard> {
     /// Records that loads could not read.
     unreadable_records: AtomicU64,
 }
+
+/// See [`CoordinatorRuntime::with_observer`].
+type Observer<S> = Box<dyn Fn(&mut S, LeaderEpoch) + Send + Sync>;
 
 /// The result of one operation, and the condition that its answer waits for.
 pub(crate) struct Completed<R> {
@@ -91,6 +96,7 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
     ) -> Self {
         CoordinatorRuntime {
             new_shard: Box::new(new_shard),
+            observer: None,
             log,
             clock: Box::new(clock),
             replication_timeout,
@@ -101,6 +107,12 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
             wake: Notify::new(),
             unreadable_records: AtomicU64::new(0),
         }
+    }
+
+    /// Shows each shard to `observer` after its load, its operations and its timers, for work that they leave to the shell.
+    /// The shard is locked meanwhile.
+    pub(crate) fn with_observer(self, observer: impl Fn(&mut S, LeaderEpoch) + Send + Sync + 'static) -> Self {
+        CoordinatorRuntime { observer: Some(Box::new(observer)), ..self }
     }
 
     /// The partition that holds a key, such as a group's id.
@@ -141,6 +153,14 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         operation: impl FnOnce(&mut S, Now, &mut Effects<S>) -> R,
     ) -> Result<Completed<R>, ErrorCode> {
         self.run_parked(partition, None, operation)
+    }
+
+    /// Appends a transaction's marker, and applies it to the partition's shard. The reply comes when it is replicated.
+    pub(crate) fn end_transaction(&self, partition: PartitionIndex, marker: Marker) -> Reply<ErrorCode> {
+        match self.run(partition, |_, _, effects| effects.transactional = Some(Transactional::End(marker))) {
+            Ok(completed) => self.release(completed.barrier, ErrorCode::None, |_, code| code),
+            Err(code) => Reply::Ready(code),
+        }
     }
 
     /// Runs an operation that answers under its ticket, now or in a later operation. `convert` makes the client's
@@ -209,6 +229,9 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
             let mut effects = Effects::for_log(max_batch_bytes);
             shard.core.on_timeout(now, &mut effects);
             due = shard.perform(&*self.log, partition, now, effects, &mut outcome);
+        }
+        if let Some(observer) = &self.observer {
+            observer(&mut shard.core, shard.leader_epoch);
         }
         let barrier = Barrier { partition, leader_epoch: shard.leader_epoch, end: shard.log_end };
         let refusal = asked.and(due).err();

@@ -5,13 +5,15 @@ use parking_lot::MutexGuard;
 use tokio::sync::oneshot;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
+use weir_storage::log::Admission;
 
 use super::batches;
 use super::loading::Loading;
 use super::release::Delivery;
 use crate::clock::Now;
 use crate::coordinator::log::client_error;
-use crate::coordinator::{CoordinatorLog, CoordinatorShard, Effects, ParkedAnswer, Ticket};
+use crate::coordinator::transactional::Transactional;
+use crate::coordinator::{CoordinatorLog, CoordinatorShard, Effects, Marker, ParkedAnswer, Producer, Ticket};
 
 /// Each slot is behind its own mutex, which is held only briefly. It is tiny unless the partition is led here.
 pub(super) enum Slot<S: CoordinatorShard> {
@@ -99,7 +101,16 @@ impl<S: CoordinatorShard> ActiveShard<S> {
         outcome: &mut Outcome<S::Answer>,
     ) -> Result<(), ErrorCode> {
         let max_batch_bytes = effects.max_batch_bytes();
-        let Err(refused) = self.persist(log, partition, max_batch_bytes, now, effects.records) else {
+        let persisted = match effects.transactional {
+            None => self.persist(log, partition, max_batch_bytes, now, effects.records, None),
+            Some(Transactional::Records(producer, admission)) => {
+                self.persist(log, partition, max_batch_bytes, now, effects.records, Some((producer, admission)))
+            }
+            Some(Transactional::End(marker)) => {
+                self.persist_marker(log, partition, now, marker).map_err(|code| Refused { code, records: Vec::new() })
+            }
+        };
+        let Err(refused) = persisted else {
             outcome.when_replicated.extend(self.deliveries(effects.answers));
             return Ok(());
         };
@@ -118,11 +129,14 @@ impl<S: CoordinatorShard> ActiveShard<S> {
         max_batch_bytes: usize,
         now: Now,
         records: Vec<S::Record>,
+        transaction: Option<(Producer, Admission)>,
     ) -> Result<(), Refused<S::Record>> {
         if records.is_empty() {
             return Ok(());
         }
-        let batches = match batches::encode(&records, max_batch_bytes, now.wall_ms) {
+        let (producer, admission) = transaction.unzip();
+        let admission = admission.unwrap_or(Admission::Unchecked);
+        let batches = match batches::encode(&records, producer, max_batch_bytes, now.wall_ms) {
             Ok(batches) => batches,
             Err(error) => {
                 let topic = S::TOPIC.name;
@@ -132,16 +146,29 @@ impl<S: CoordinatorShard> ActiveShard<S> {
         };
         let mut records = records.into_iter();
         for batch in batches {
-            let mut offset = match log.append(partition, self.leader_epoch, batch.bytes) {
+            let mut offset = match log.append_admitted(partition, self.leader_epoch, batch.bytes, &admission) {
                 Ok(first) => first,
                 Err(code) => return Err(Refused { code, records: records.collect() }),
             };
             for record in records.by_ref().take(batch.record_count) {
-                self.core.replay(offset, None, record);
+                self.core.replay(offset, producer.map(|producer| producer.id), record);
                 offset = offset + 1;
             }
             self.log_end = offset;
         }
+        Ok(())
+    }
+
+    fn persist_marker(
+        &mut self,
+        log: &dyn CoordinatorLog,
+        partition: PartitionIndex,
+        now: Now,
+        marker: Marker,
+    ) -> Result<(), ErrorCode> {
+        let batch = marker.to_batch(now.wall_ms).map_err(|_| ErrorCode::UnknownServerError)?;
+        self.log_end = log.append_admitted(partition, self.leader_epoch, batch, &marker.admission())? + 1;
+        self.core.replay_end_transaction(marker.producer.id, marker.committed);
         Ok(())
     }
 

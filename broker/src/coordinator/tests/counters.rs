@@ -88,6 +88,7 @@ impl CoordinatorShard for Counters {
         replication_factor: "default.replication.factor",
         configs: &[],
         configs_from_broker: &[],
+        min_insync_replicas: None,
     };
 
     type Record = CounterRecord;

@@ -19,6 +19,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 pub(crate) use consumer::{heartbeat_error, undescribed_consumer_group};
+pub(crate) use offsets::refused_commit;
 
 use super::cluster_view::{ClusterView, NoCluster};
 use super::config::GroupConfig;

@@ -1,11 +1,15 @@
-//! OffsetCommit and OffsetDelete, from wire request to wire response.
+//! OffsetCommit, TxnOffsetCommit and OffsetDelete, from wire request to wire response.
 
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use weir_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse};
+use weir_storage::log::Admission;
 
 use super::{GroupCoordinator, MAX_GROUP_ID_BYTES, RequestContext, is_group_id};
-use crate::coordinator::Reply;
+use crate::clock::Now;
+use crate::coordinator::{Producer, Reply};
+use crate::group::shard::{Effects, GroupCoordinatorShard};
 
 impl GroupCoordinator {
     /// OffsetCommit v2–v10. The caller has removed (and answers for) topics that may not be read or do not exist, and
@@ -17,14 +21,41 @@ impl GroupCoordinator {
     ) -> Reply<OffsetCommitResponse> {
         // Offsets may be kept under the empty group id, for old clients.
         if request.group_id.len() > MAX_GROUP_ID_BYTES {
-            return Reply::Ready(all_refused(request, ErrorCode::InvalidGroupId));
+            return Reply::Ready(refused_commit(request, ErrorCode::InvalidGroupId));
         }
-        let partition = self.runtime.partition_of(request.group_id.as_str());
-        let version = context.api_version;
-        let completed =
-            self.runtime.run(partition, |shard, now, effects| shard.commit_offsets(now, version, request, effects));
-        match completed {
-            Err(code) => Reply::Ready(all_refused(request, code)),
+        self.commit(request, |shard, now, effects| shard.commit_offsets(now, context.api_version, request, effects))
+    }
+
+    /// The partition to which a transaction commits the group's offsets, if its shard runs here.
+    pub(crate) fn partition_for_transaction(&self, group_id: &str) -> Result<PartitionIndex, ErrorCode> {
+        if !is_group_id(group_id) {
+            return Err(ErrorCode::InvalidGroupId);
+        }
+        let partition = self.runtime.partition_of(group_id);
+        self.runtime.read(partition, |_| partition)
+    }
+
+    /// TxnOffsetCommit, as an OffsetCommit. The caller has done what [`Self::offset_commit`] needs, and the coordinator of
+    /// the transaction has confirmed [`Self::partition_for_transaction`].
+    pub(crate) fn commit_in_transaction(
+        &self,
+        request: &OffsetCommitRequest,
+        producer: Producer,
+        admission: Admission,
+    ) -> Reply<OffsetCommitResponse> {
+        self.commit(request, |shard, now, effects| {
+            effects.in_transaction(producer, admission);
+            shard.commit_offsets_in_transaction(now, request, effects)
+        })
+    }
+
+    fn commit(
+        &self,
+        request: &OffsetCommitRequest,
+        operation: impl FnOnce(&mut GroupCoordinatorShard, Now, &mut Effects) -> OffsetCommitResponse,
+    ) -> Reply<OffsetCommitResponse> {
+        match self.runtime.run(self.runtime.partition_of(request.group_id.as_str()), operation) {
+            Err(code) => Reply::Ready(refused_commit(request, code)),
             Ok(completed) => self.runtime.release(completed.barrier, completed.value, |mut response, code| {
                 for partition in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
                     partition.error_code = code.code();
@@ -55,7 +86,8 @@ impl GroupCoordinator {
     }
 }
 
-fn all_refused(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
+/// The answer that refuses every partition of a commit.
+pub(crate) fn refused_commit(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
     let refuse_partition =
         |index: i32| OffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code.code());
     let topics = request.topics.iter().map(|topic| {

@@ -1,4 +1,4 @@
-//! OffsetCommit v2–v10: stores the position of a group, or of a consumer without one.
+//! OffsetCommit v2–v10 and TxnOffsetCommit: stores the position of a group, or of a consumer without one.
 //!
 //! A commit with generation -1 comes from a consumer that assigns partitions to itself (or from an administrator). It
 //! is accepted while the group has no members. The caller has checked that the topics exist, and has filled in their
@@ -66,6 +66,40 @@ impl GroupCoordinatorShard {
         if group_error.is_none() {
             self.commit_keeps_session(now, request, effects);
         }
+        self.store_offsets(now, request, group_error, effects)
+    }
+
+    /// Handles a TxnOffsetCommit. Producers before KIP-447 name no member, and cannot be checked. A rebalance refuses no
+    /// commit: the partitions' next owners wait for the transaction's end.
+    pub fn commit_offsets_in_transaction(
+        &mut self,
+        now: Now,
+        request: &OffsetCommitRequest,
+        effects: &mut Effects,
+    ) -> OffsetCommitResponse {
+        let is_anonymous = request.generation_id_or_member_epoch < 0
+            && request.member_id.is_empty()
+            && request.group_instance_id.is_none();
+        let group_error = match self.validate_commit(i16::MAX, request) {
+            _ if is_anonymous => None,
+            Ok(()) | Err(CommitError::RebalanceInProgress) => None,
+            // Producers know neither of these codes.
+            Err(CommitError::NoGroup { .. } | CommitError::Consumer(ErrorCode::StaleMemberEpoch)) => {
+                Some(ErrorCode::IllegalGeneration)
+            }
+            Err(error) => Some(error.code()),
+        };
+        self.store_offsets(now, request, group_error, effects)
+    }
+
+    /// Emits a record for each partition that is not refused.
+    fn store_offsets(
+        &self,
+        now: Now,
+        request: &OffsetCommitRequest,
+        group_error: Option<ErrorCode>,
+        effects: &mut Effects,
+    ) -> OffsetCommitResponse {
         let group_id = GroupId::from(request.group_id.as_str());
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {

@@ -109,6 +109,8 @@ pub(crate) enum Scenario {
     ManyOffsets,
     /// Three nodes, of which a group's coordinator is killed.
     Coordinator,
+    /// 1,000 transactions/s over four partitions.
+    Transactions,
     /// Three nodes, replication 3: produce, 1,000 records/s one at a time, memory, idle CPU, 10,000 partitions.
     Cluster,
     /// Three nodes under load, one of them killed, frozen or restarted: the longest gap in acknowledged writes.

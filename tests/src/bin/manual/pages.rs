@@ -14,8 +14,15 @@ use weir_tests::process::output_of;
 use super::transcript::with_single_blanks;
 
 /// Pages whose commands are run.
-const PAGES: [&str; 6] =
-    ["README.md", "docs/commands.md", "docs/operations.md", "docs/migration.md", "docs/cluster.md", "docs/groups.md"];
+const PAGES: [&str; 7] = [
+    "README.md",
+    "docs/commands.md",
+    "docs/operations.md",
+    "docs/migration.md",
+    "docs/cluster.md",
+    "docs/groups.md",
+    "docs/transactions.md",
+];
 
 /// A command that a reader can copy.
 #[derive(Debug)]

@@ -16,6 +16,7 @@ mod restart;
 mod throughput;
 mod tls;
 mod topics;
+mod transactions;
 
 use std::io;
 use std::path::Path;
@@ -36,7 +37,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 22] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 23] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
@@ -54,6 +55,7 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 22] = [
     (Scenario::Rebalance, "a member leaves a large group, and another joins", groups::rebalance::measure, true),
     (Scenario::ManyOffsets, "a million committed offsets", groups::many_offsets::measure, true),
     (Scenario::Coordinator, "three nodes, a group's coordinator killed", groups::failover::measure, true),
+    (Scenario::Transactions, "1,000 transactions/s", transactions::measure, true),
     (Scenario::Cluster, "three nodes", cluster::measure, true),
     (Scenario::Failover, "three nodes, one of them struck", failover::measure, true),
     (Scenario::CatchUp, "three nodes, one of them far behind", catch_up::measure, false),

@@ -1,0 +1,69 @@
+//! WriteTxnMarkers (27): ends transactions in partitions that this broker leads. Coordinators send it, and so do
+//! administrators who abort a hanging transaction (KIP-664).
+
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::PartitionIndex;
+use weir_protocol::messages::write_txn_markers_request::WritableTxnMarker;
+use weir_protocol::messages::write_txn_markers_response::{
+    WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
+};
+use weir_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use weir_protocol::private_api::RAISING_MARKER_TAG;
+
+use super::call::Call;
+use crate::coordinator::{Marker, Producer, Reply};
+use crate::net::Dispatch;
+use crate::security::{Operation, Resource};
+use crate::transaction::append_marker;
+
+pub(super) fn handle(call: Call, mut request: WriteTxnMarkersRequest) -> Dispatch {
+    for topic in request.markers.iter_mut().flat_map(|written| &mut written.topics) {
+        topic.partition_indexes.sort_unstable();
+        topic.partition_indexes.dedup();
+    }
+    let authorised = call
+        .authorise(Operation::Alter, Resource::Cluster)
+        .or_else(|_| call.authorise(Operation::ClusterAction, Resource::Cluster));
+    let mut replies = Vec::new();
+    for written in &request.markers {
+        let marker = authorised.and_then(|()| marker(written));
+        for topic in &written.topics {
+            replies.extend(topic.partition_indexes.iter().map(|index| match marker {
+                Ok(marker) => append_marker(&call.node, marker, &topic.name, PartitionIndex(*index)),
+                Err(code) => Reply::Ready(code),
+            }));
+        }
+    }
+    call.later(async move |_| {
+        let mut codes = Vec::with_capacity(replies.len());
+        for reply in replies {
+            codes.push(reply.await);
+        }
+        let mut codes = codes.into_iter();
+        let results = request.markers.into_iter().map(|written| result(written, &mut codes));
+        WriteTxnMarkersResponse::default().with_markers(results.collect())
+    })
+}
+
+fn marker(written: &WritableTxnMarker) -> Result<Marker, ErrorCode> {
+    if written.producer_id.0 < 0 || written.producer_epoch < 0 {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    Ok(Marker {
+        producer: Producer::new(written.producer_id.0, written.producer_epoch),
+        committed: written.transaction_result,
+        coordinator_epoch: written.coordinator_epoch,
+        raises_epoch: written.unknown_tagged_fields.contains_key(&RAISING_MARKER_TAG),
+    })
+}
+
+/// The answer for one marker, with the next `codes` for its partitions.
+fn result(written: WritableTxnMarker, codes: &mut impl Iterator<Item = ErrorCode>) -> WritableTxnMarkerResult {
+    let topics = written.topics.into_iter().map(|topic| {
+        let partitions = topic.partition_indexes.into_iter().zip(&mut *codes).map(|(index, code)| {
+            WritableTxnMarkerPartitionResult::default().with_partition_index(index).with_error_code(code.code())
+        });
+        WritableTxnMarkerTopicResult::default().with_name(topic.name).with_partitions(partitions.collect())
+    });
+    WritableTxnMarkerResult::default().with_producer_id(written.producer_id).with_topics(topics.collect())
+}

@@ -1,0 +1,172 @@
+//! Brings the markers of each decided transaction to its partitions, and then completes it (Kafka's
+//! `TransactionMarkerChannelManager`).
+//!
+//! Each decision has a task, which tries until it succeeds or its shard has ended. No error stops it: a transaction
+//! without all its markers would block its producer and every reader of committed records.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{BrokerId, PartitionIndex};
+use weir_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use weir_protocol::messages::{ProducerId, TopicName, WriteTxnMarkersRequest};
+use weir_protocol::private_api::RAISING_MARKER_TAG;
+
+use super::coordinator::Decided;
+use super::markers::MARKER_TIMEOUT;
+use super::shard::Decision;
+use super::{Partitions, append_marker};
+use crate::broker::Broker;
+use crate::coordinator::Marker;
+
+/// Delay after the first failure; it doubles with each one. New metadata ends it.
+const FIRST_RETRY: Duration = Duration::from_millis(5);
+/// The longest delay between two tries.
+const LAST_RETRY: Duration = Duration::from_millis(250);
+/// Time between two warnings about a transaction that cannot be finished.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Finishes every decision that the coordinator makes or finds. Runs until it is dropped.
+pub(crate) async fn finish_transactions(broker: Arc<Broker>, mut decisions: mpsc::UnboundedReceiver<Decided>) {
+    while let Some((decision, leader_epoch)) = decisions.recv().await {
+        let Decision { producer, committed, raises_epoch, .. } = decision;
+        let marker = Marker { producer, committed, raises_epoch, coordinator_epoch: leader_epoch.get() };
+        tokio::spawn(finish(broker.clone(), decision, marker));
+    }
+}
+
+/// Returns `None` if the shard has ended first.
+async fn finish(broker: Arc<Broker>, decision: Decision, marker: Marker) -> Option<()> {
+    let mut retries = Retries { delay: FIRST_RETRY, warn_at: Instant::now() + WARNING_INTERVAL };
+    while let Err(code) = broker.transactions.confirm(&decision).await {
+        retries.pause(&broker, &decision, None, code).await?;
+    }
+    // Each leader has a try of its own, so that a slow one holds back no other partition.
+    let (mut tries, mut left) = (JoinSet::new(), decision.partitions.clone());
+    loop {
+        for (leader, partitions) in by_leader(&broker, &left) {
+            tries.spawn(deliver(broker.clone(), leader, marker, partitions));
+        }
+        let Some(tried) = tries.join_next().await else { break };
+        let tried: Tried = tried.ok()?;
+        left = tried.left;
+        if let Some(code) = tried.error {
+            let partition = left.iter().next().map(|(topic, index)| format!("{topic}-{index}"));
+            retries.pause(&broker, &decision, partition, code).await?;
+        }
+    }
+    while let Err(code) = broker.transactions.complete(&broker, &decision).await {
+        retries.pause(&broker, &decision, None, code).await?;
+    }
+    Some(())
+}
+
+struct Retries {
+    delay: Duration,
+    warn_at: Instant,
+}
+
+impl Retries {
+    /// Waits for the next try. Returns `None` if there is to be none.
+    async fn pause(
+        &mut self,
+        broker: &Broker,
+        decision: &Decision,
+        partition: Option<String>,
+        code: ErrorCode,
+    ) -> Option<()> {
+        if Instant::now() >= self.warn_at {
+            self.warn_at += WARNING_INTERVAL;
+            let id = decision.id.as_str();
+            tracing::warn!(id, partition, error = ?code, "a transaction cannot be finished yet; it is tried again");
+        }
+        let _ = tokio::time::timeout(self.delay, broker.other_metadata_than(&broker.image())).await;
+        self.delay = (self.delay * 2).min(LAST_RETRY);
+        broker.transactions.awaits(decision).then_some(())
+    }
+}
+
+async fn deliver(broker: Arc<Broker>, leader: BrokerId, marker: Marker, partitions: Partitions) -> Tried {
+    if leader != broker.id() {
+        return send(&broker, leader, marker, partitions).await;
+    }
+    let append = |(topic, index)| (topic, index, append_marker(&broker, marker, topic, index));
+    let (appended, mut tried) = (partitions.iter().map(append).collect::<Vec<_>>(), Tried::default());
+    for (topic, index, reply) in appended {
+        tried.note(topic, index, reply.await);
+    }
+    tried
+}
+
+/// Groups the partitions by their leaders. Those of deleted topics need no marker, and are left out.
+fn by_leader(broker: &Broker, partitions: &Partitions) -> BTreeMap<BrokerId, Partitions> {
+    let (image, mut by_leader) = (broker.image(), BTreeMap::<_, Partitions>::new());
+    for (topic, index) in partitions.iter() {
+        if let Some(partition) = image.partition_by_name(topic, index) {
+            by_leader.entry(partition.leader).or_default().insert(topic, index);
+        }
+    }
+    by_leader
+}
+
+/// The partitions that still lack their marker after a try, and one of the reasons.
+#[derive(Default)]
+struct Tried {
+    left: Partitions,
+    error: Option<ErrorCode>,
+}
+
+impl Tried {
+    fn note(&mut self, topic: &str, index: PartitionIndex, code: ErrorCode) {
+        // A partition that knows a later epoch of the producer has had this marker already.
+        if !matches!(code, ErrorCode::None | ErrorCode::InvalidProducerEpoch) {
+            self.left.insert(topic, index);
+            self.error = Some(code);
+        }
+    }
+}
+
+async fn send(broker: &Broker, leader: BrokerId, marker: Marker, partitions: Partitions) -> Tried {
+    let Some(led) = partitions.iter().next() else { return Tried::default() };
+    let request = request(marker, &partitions);
+    let response = match broker.transactions.peers.ask(broker, (leader, led), &request, MARKER_TIMEOUT).await {
+        Ok(response) => response,
+        Err(code) => return Tried { left: partitions, error: Some(code) },
+    };
+    let (mut tried, mut answered) = (Tried::default(), Partitions::default());
+    for topic in response.markers.iter().flat_map(|marker| &marker.topics) {
+        for result in &topic.partitions {
+            let index = PartitionIndex(result.partition_index);
+            answered.insert(&topic.name, index);
+            tried.note(&topic.name, index, ErrorCode::from_code(result.error_code));
+        }
+    }
+    for (topic, index) in partitions.without(&answered).iter() {
+        tried.note(topic, index, ErrorCode::UnknownServerError);
+    }
+    tried
+}
+
+fn request(marker: Marker, partitions: &Partitions) -> WriteTxnMarkersRequest {
+    let topics = partitions.topics().map(|(name, indexes)| {
+        WritableTxnMarkerTopic::default()
+            .with_name(TopicName(name.clone()))
+            .with_partition_indexes(indexes.iter().copied().collect())
+    });
+    let mut written = WritableTxnMarker::default()
+        .with_producer_id(ProducerId(marker.producer.id.get()))
+        .with_producer_epoch(marker.producer.epoch.get())
+        .with_transaction_result(marker.committed)
+        .with_coordinator_epoch(marker.coordinator_epoch)
+        .with_topics(topics.collect());
+    if marker.raises_epoch {
+        written.unknown_tagged_fields.insert(RAISING_MARKER_TAG, Bytes::new());
+    }
+    WriteTxnMarkersRequest::default().with_markers(vec![written])
+}

@@ -1,0 +1,276 @@
+//! Transactions over the wire, in the protocols of the oldest and the newest clients: what readers of committed records
+//! see, and what zombies and late requests are told.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
+use kafka_protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use kafka_protocol::messages::{
+    AddOffsetsToTxnRequest, FindCoordinatorRequest, GroupId, OffsetFetchRequest, ProduceRequest, TopicName,
+    TxnOffsetCommitRequest,
+};
+use kafka_protocol::protocol::StrBytes;
+use tempfile::TempDir;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::records::{RecordIter, batch};
+use weir_tests::paths;
+use weir_tests::transactional::{Protocol, Transactional};
+use weir_tests::weir::{Weir, WeirOptions};
+use weir_tests::wire::{self, NewTopic, Wire};
+
+const TOPIC: &str = "payments";
+const GROUP: &str = "billing";
+const ALL: [Protocol; 3] = [Protocol::OLDEST, Protocol::ONE, Protocol::TWO];
+const OK: ErrorCode = ErrorCode::None;
+/// A timeout that no test reaches.
+const LONG: Duration = Duration::from_secs(600);
+const PATIENCE: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(5);
+
+struct World {
+    weir: Weir,
+    wire: Wire,
+    dir: TempDir,
+}
+
+impl World {
+    fn start() -> World {
+        let dir = TempDir::new().expect("a directory");
+        let options = WeirOptions::new(dir.path()).expect("free ports");
+        let options = options.with_setting("transaction.state.log.num.partitions=2");
+        let mut world = World::with(options.with_setting("offsets.topic.num.partitions=2"), dir);
+        world.wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 2, configs: &[] }]).expect("created");
+        world
+    }
+
+    fn with(options: WeirOptions, dir: TempDir) -> World {
+        let weir = Weir::start(options).expect("the broker starts");
+        World { wire: Wire::connect(&weir.bootstrap()).expect("connected"), weir, dir }
+    }
+
+    fn crash(self) -> World {
+        World::with(self.weir.kill().expect("killed"), self.dir)
+    }
+
+    fn producer(&self, id: &str, protocol: Protocol, timeout: Duration) -> Transactional {
+        Transactional::start(&self.weir.bootstrap(), id, TOPIC, protocol, timeout).expect("a producer")
+    }
+
+    /// The values that a reader of committed records gets, and whether nothing else is in the log.
+    fn committed(&mut self, partition: i32) -> (Vec<String>, bool) {
+        let request = wire::fetch_request(TOPIC, partition, 0, 1 << 20).with_isolation_level(1);
+        let answer = self.wire.call(&request, 12).expect("fetched").responses.remove(0).partitions.remove(0);
+        let aborted = answer.aborted_transactions.unwrap_or_default();
+        let (records, mut values) = (answer.records.unwrap_or_default(), Vec::new());
+        let mut is_aborted = BTreeMap::new();
+        for found in batch::batches(&records) {
+            let (header, bytes) = found.expect("a batch");
+            let begins_abort = aborted
+                .iter()
+                .any(|it| (it.producer_id.0, it.first_offset) == (header.producer_id, header.base_offset));
+            let is_aborted = is_aborted.entry(header.producer_id).or_insert(false);
+            *is_aborted = !header.is_control() && (*is_aborted || begins_abort);
+            if !header.is_control() && !*is_aborted {
+                let read = RecordIter::new(records.slice_ref(bytes), 1 << 20).expect("records");
+                values.extend(read.map(|it| String::from_utf8_lossy(&it.unwrap().value.unwrap()).into_owned()));
+            }
+        }
+        (values, answer.error_code == 0 && answer.last_stable_offset == answer.high_watermark)
+    }
+
+    /// The committed values, once no transaction is open in the partition.
+    fn settled(&mut self, partition: i32) -> Vec<String> {
+        eventually(|| Some(self.committed(partition)).filter(|(_, is_settled)| *is_settled)).0
+    }
+
+    /// The group's stable offset in partition 0.
+    fn offset(&mut self) -> Result<i64, ErrorCode> {
+        let topic = OffsetFetchRequestTopic::default().with_name(topic()).with_partition_indexes(vec![0]);
+        let request = OffsetFetchRequest::default().with_group_id(group()).with_require_stable(true);
+        let request = request.with_topics(Some(vec![topic]));
+        let find = FindCoordinatorRequest::default().with_key(group().0);
+        let answer = eventually(|| {
+            self.wire.call(&find, 1).expect("answered");
+            Some(self.wire.call(&request, 7).expect("answered")).filter(|answer| answer.error_code == 0)
+        });
+        let partition = &answer.topics[0].partitions[0];
+        if partition.error_code == 0 {
+            Ok(partition.committed_offset)
+        } else {
+            Err(ErrorCode::from_code(partition.error_code))
+        }
+    }
+
+    /// Runs `weir transaction`; returns whether it succeeded, and all that it printed.
+    fn command(&self, arguments: &[&str]) -> (bool, String) {
+        let mut command = Command::new(paths::weir_binary());
+        command.arg("transaction").args(arguments).args(["--bootstrap", &self.weir.bootstrap()]);
+        let output = command.output().expect("it runs");
+        (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    }
+}
+
+fn eventually<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
+    let started = Instant::now();
+    loop {
+        if let Some(value) = attempt() {
+            return value;
+        }
+        assert!(started.elapsed() < PATIENCE, "it did not happen");
+        thread::sleep(POLL);
+    }
+}
+
+fn topic() -> TopicName {
+    TopicName(StrBytes::from_static_str(TOPIC))
+}
+
+fn group() -> GroupId {
+    GroupId(StrBytes::from_static_str(GROUP))
+}
+
+fn add_group(producer: &mut Transactional, protocol: Protocol) {
+    let Some(version) = protocol.add else { return };
+    let request = AddOffsetsToTxnRequest::default()
+        .with_transactional_id(producer.id.clone())
+        .with_producer_id(producer.producer_id)
+        .with_producer_epoch(producer.epoch)
+        .with_group_id(group());
+    eventually(|| (producer.wire.call(&request, version).expect("answered").error_code == 0).then_some(()));
+}
+
+fn commit_offset(producer: &mut Transactional, protocol: Protocol, offset: i64) -> ErrorCode {
+    let partition = TxnOffsetCommitRequestPartition::default().with_committed_offset(offset);
+    let request = TxnOffsetCommitRequest::default()
+        .with_transactional_id(producer.id.clone())
+        .with_producer_id(producer.producer_id)
+        .with_producer_epoch(producer.epoch)
+        .with_group_id(group())
+        .with_topics(vec![TxnOffsetCommitRequestTopic::default().with_name(topic()).with_partitions(vec![partition])]);
+    eventually(|| {
+        let answer = producer.wire.call(&request, protocol.commit).expect("answered");
+        Some(ErrorCode::from_code(answer.topics[0].partitions[0].error_code)).filter(|code| !code.is_retriable())
+    })
+}
+
+#[test]
+fn records_and_offsets_count_together_or_not_at_all() {
+    for protocol in ALL {
+        let mut world = World::start();
+        let mut producer = world.producer("app", protocol, LONG);
+        assert_eq!(world.offset(), Ok(-1));
+        for (value, offset, committed) in [("first", 1, true), ("dropped", 2, false), ("last", 3, true)] {
+            let before = (world.settled(0), eventually(|| world.offset().ok()));
+            producer.write(&[0, 1], value.as_bytes()).unwrap();
+            add_group(&mut producer, protocol);
+            assert_eq!(commit_offset(&mut producer, protocol, offset), OK);
+            assert_eq!((world.committed(0), world.offset()), ((before.0, false), Err(ErrorCode::UnstableOffsetCommit)));
+            assert_eq!(producer.end(committed).unwrap(), OK);
+            assert_eq!(eventually(|| world.offset().ok()), if committed { offset } else { before.1 });
+        }
+        let mut world = world.crash();
+        assert_eq!([world.settled(0), world.settled(1)], [["first", "last"]; 2], "{protocol:?}");
+        assert_eq!(eventually(|| world.offset().ok()), 3);
+    }
+}
+
+#[test]
+fn a_new_producer_aborts_what_the_old_one_left_and_the_old_one_is_refused_everywhere() {
+    for protocol in ALL {
+        let mut world = World::start();
+        let mut old = world.producer("app", protocol, LONG);
+        old.write(&[0], b"old").unwrap();
+        let mut new = world.producer("app", protocol, LONG);
+        let late = old.request(&[0, 1], b"zombie").unwrap();
+        assert_eq!(old.send(&late).unwrap(), [ErrorCode::InvalidProducerEpoch; 2]);
+        assert_eq!(world.offset(), Ok(-1));
+        assert_eq!(commit_offset(&mut old, protocol, 9), ErrorCode::InvalidProducerEpoch);
+        let fenced = if protocol.end < 2 { ErrorCode::InvalidProducerEpoch } else { ErrorCode::ProducerFenced };
+        assert_eq!(old.end(true).unwrap(), fenced);
+        new.write(&[0], b"new").unwrap();
+        assert_eq!(new.end(true).unwrap(), OK);
+        assert_eq!((world.settled(0), world.settled(1)), (vec!["new".to_owned()], Vec::new()));
+    }
+}
+
+#[test]
+fn a_batch_outside_its_transaction_holds_no_partition() {
+    use ErrorCode::{InvalidProducerEpoch, InvalidTxnState, TransactionAbortable};
+    let mut world = World::start();
+    for (protocol, refusal) in ALL.into_iter().zip([InvalidTxnState, TransactionAbortable, InvalidProducerEpoch]) {
+        let mut producer = world.producer(&format!("{protocol:?}"), protocol, LONG);
+        producer.write(&[0], b"aborted").unwrap();
+        if protocol.add.is_some() {
+            let not_added = producer.request(&[0, 1], b"aborted").unwrap();
+            assert_eq!(producer.send(&not_added).unwrap(), [OK, refusal]);
+        }
+        let late = producer.request(&[0], b"late").unwrap();
+        assert_eq!(producer.end(false).unwrap(), OK);
+        world.settled(0);
+        let refused = eventually(|| Some(producer.send(&late).unwrap()[0]).filter(|code| !code.is_retriable()));
+        assert_eq!(refused, refusal);
+        let nameless = late.with_transactional_id(None);
+        assert_eq!(producer.send(&nameless).unwrap(), [ErrorCode::TransactionalIdAuthorizationFailed]);
+        assert_eq!([world.committed(0), world.committed(1)], [(Vec::new(), true), (Vec::new(), true)]);
+    }
+}
+
+#[test]
+fn batches_that_are_sent_together_keep_their_order_behind_the_one_that_waits_for_the_coordinator() {
+    let mut world = World::start();
+    let mut producer = world.producer("app", Protocol::TWO, LONG);
+    let values: Vec<String> = (0..100).map(|number| number.to_string()).collect();
+    for transaction in values.chunks(5) {
+        let requests: Vec<_> =
+            transaction.iter().map(|value| producer.request(&[0], value.as_bytes()).unwrap()).collect();
+        for request in &requests {
+            producer.wire.send(request, 12).unwrap();
+        }
+        let mut code = |_| {
+            let (_, answer) = wire::decode::<ProduceRequest>(producer.wire.read_answer().unwrap(), 12).unwrap();
+            ErrorCode::from_code(answer.responses[0].partition_responses[0].error_code)
+        };
+        assert_eq!([(); 5].map(&mut code), [OK; 5]);
+        assert_eq!(producer.end(true).unwrap(), OK);
+    }
+    assert_eq!(world.settled(0), values);
+}
+
+#[test]
+fn after_a_crash_an_open_transaction_goes_on_or_is_aborted_at_its_timeout() {
+    let world = World::start();
+    let mut gone = world.producer("gone", Protocol::ONE, Duration::from_secs(2));
+    let mut patient = world.producer("patient", Protocol::TWO, LONG);
+    gone.write(&[0], b"abandoned").unwrap();
+    patient.write(&[0], b"kept").unwrap();
+    let mut world = world.crash();
+    patient.wire = Wire::connect(&world.weir.bootstrap()).unwrap();
+    patient.write(&[0, 1], b"more").unwrap();
+    assert_eq!(patient.end(true).unwrap(), OK);
+    assert_eq!(world.settled(0), ["kept", "more"]);
+}
+
+#[test]
+fn an_operator_sees_who_holds_a_partition_and_aborts_the_transaction() {
+    let mut world = World::start();
+    let mut producer = world.producer("stuck", Protocol::TWO, LONG);
+    world.producer("idle", Protocol::ONE, LONG);
+    producer.write(&[1], b"held").unwrap();
+    assert_eq!(world.weir.metric("weir_transactions_unfinished").unwrap(), 1.0);
+    let (_, listed) = world.command(&["list"]);
+    for part in ["stuck", "Ongoing", "at 127.0.0.1", "payments-1"] {
+        assert!(listed.contains(part) && !listed.contains("idle"), "{listed}");
+    }
+    assert!(world.command(&["list", "--all", "-o", "json"]).1.contains(r#""id": "idle""#));
+    for (id, reason) in [("idle", "has no open transaction"), ("unheard-of", "there is no transactional id")] {
+        let (succeeded, printed) = world.command(&["abort", id, "--yes"]);
+        assert!(!succeeded && printed.contains(reason), "{printed}");
+    }
+    assert!(world.command(&["abort", "stuck", "--yes"]).0);
+    assert_eq!((world.committed(1), producer.end(true).unwrap()), ((Vec::new(), true), ErrorCode::ProducerFenced));
+}
