@@ -21,6 +21,8 @@ pub mod ports;
 mod power;
 pub mod process;
 pub mod readiness;
+pub mod transactional;
+pub mod transactions;
 pub mod usage;
 pub mod verdict;
 pub mod verifiable;

@@ -61,10 +61,15 @@ pub struct Wire {
 impl Wire {
     /// Connects to `bootstrap`, one numeric `host:port`.
     pub fn connect(bootstrap: &str) -> io::Result<Wire> {
+        Wire::connect_within(bootstrap, PATIENCE)
+    }
+
+    /// The same as [`Self::connect`], with a limit on the time for connecting and for each answer.
+    pub fn connect_within(bootstrap: &str, patience: Duration) -> io::Result<Wire> {
         let address: SocketAddr = bootstrap.parse().map_err(io::Error::other)?;
-        let stream = TcpStream::connect(address)?;
+        let stream = TcpStream::connect_timeout(&address, patience)?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(patience))?;
         Ok(Wire { stream, correlation_id: 0 })
     }
 

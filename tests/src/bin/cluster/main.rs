@@ -1,10 +1,11 @@
 //! The cluster suite: three nodes in three zones, and one fault after the other under the load of an idempotent
 //! producer and a reader. Every acknowledged record must be there, once, in order, at its acknowledged offset, and the
-//! cluster must become whole again by itself. Where a JVM is installed, its verifiable clients run beside that load,
-//! and afterwards Apache Kafka's tool adds and removes a controller.
+//! cluster must become whole again by itself. Transactional writers and pipelines run beside that load, and their
+//! history must have no anomaly. Where a JVM is installed, its verifiable clients run too, and afterwards Apache
+//! Kafka's tool adds and removes a controller.
 //!
-//! `cluster [FAULTS] [SEED]`: FAULTS defaults to the number that CI runs. The seed decides which faults strike which
-//! nodes, and when.
+//! `cluster [FAULTS] [SEED] [RATE]`: FAULTS defaults to the number that CI runs. The seed decides which faults
+//! strike which nodes, and when. RATE is the idempotent producer's records a second: a long run needs a low one.
 
 mod fault;
 mod voters;
@@ -21,6 +22,7 @@ use tempfile::TempDir;
 
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{AnyError, Load};
+use weir_tests::transactions::{self, TransactionLoad};
 use weir_tests::verdict::Verdict;
 use weir_tests::verifiable::VerifiableClients;
 use weir_tests::verified_load::VerifiedLoad;
@@ -34,8 +36,8 @@ const PARTITIONS: i32 = 6;
 /// The topic of the JVM's clients.
 const VERIFIABLE: &str = "verifiable";
 const VERIFIABLE_PARTITIONS: i32 = 3;
-/// Time between two records, which go to each partition in turn.
-const PACE: Duration = Duration::from_micros(500);
+/// Records of the idempotent producer in a second, which go to each partition in turn.
+const RATE: u32 = 2_000;
 /// How long the load runs undisturbed before a fault, at most.
 const CALM_MAX_MS: u64 = 600;
 /// How long the cluster may take to be whole again after a fault, on a machine that others use too.
@@ -49,10 +51,11 @@ fn main() -> Result<ExitCode, AnyError> {
     let mut arguments = env::args().skip(1);
     let faults: usize = arguments.next().map_or(Ok(FAULTS), |text| text.parse())?;
     let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let pace = Duration::from_secs(1) / arguments.next().map_or(Ok(RATE), |text| text.parse())?.max(1);
     println!("cluster: {faults} faults, seed {seed}");
     let dir = TempDir::new()?;
     let mut verdict = Verdict::new("cluster");
-    let outcome = run(dir.path(), faults, seed, &mut verdict);
+    let outcome = run(dir.path(), faults, seed, pace, &mut verdict);
     if outcome.is_err() || verdict.is_broken() {
         println!("cluster: everything is kept in {}", dir.keep().display());
     }
@@ -60,7 +63,7 @@ fn main() -> Result<ExitCode, AnyError> {
     Ok(verdict.finish())
 }
 
-fn run(dir: &Path, faults: usize, seed: u64, verdict: &mut Verdict) -> Result<(), AnyError> {
+fn run(dir: &Path, faults: usize, seed: u64, pace: Duration, verdict: &mut Verdict) -> Result<(), AnyError> {
     let started = Instant::now();
     let mut cluster = Cluster::start(dir, NODES, &settings())?;
     println!("cluster: {NODES} nodes serve after {:?}", started.elapsed());
@@ -69,7 +72,8 @@ fn run(dir: &Path, faults: usize, seed: u64, verdict: &mut Verdict) -> Result<()
         println!("cluster: skipped: the JVM's clients and tools are not installed");
     }
     let verifiable = with_jvm.then(|| begin_verifiable(&cluster, &dir.join("jvm"))).transpose()?;
-    let running = begin(&cluster)?;
+    let transactions = TransactionLoad::begin(&cluster, seed, SETTLE)?;
+    let running = begin(&cluster, pace)?;
     let mut random = StdRng::seed_from_u64(seed);
     let mut left_broken = Vec::new();
     for number in 0..faults {
@@ -79,10 +83,12 @@ fn run(dir: &Path, faults: usize, seed: u64, verdict: &mut Verdict) -> Result<()
         left_broken.extend(told);
     }
     verdict.check("the cluster is whole again by itself after each fault", &left_broken);
+    transactions.wind_down();
     if let Some(verifiable) = verifiable {
         verifiable.end(verdict)?;
     }
     running.end(verdict)?;
+    transactions.end(faults, verdict)?;
     verdict.check("no node has anything to complain of", &cluster.complaints(&COMPLAINTS)?);
     drop(cluster);
     if with_jvm {
@@ -93,11 +99,11 @@ fn run(dir: &Path, faults: usize, seed: u64, verdict: &mut Verdict) -> Result<()
 
 fn settings() -> Vec<String> {
     let settings = ["default.replication.factor=3", "min.insync.replicas=2", "offsets.topic.num.partitions=4"];
-    settings.map(str::to_owned).to_vec()
+    settings.into_iter().chain(transactions::SETTINGS).map(str::to_owned).collect()
 }
 
-fn begin(cluster: &Cluster) -> Result<VerifiedLoad, AnyError> {
-    let load = load(cluster, TOPIC, PARTITIONS);
+fn begin(cluster: &Cluster, pace: Duration) -> Result<VerifiedLoad, AnyError> {
+    let load = Load { pace: Some(pace), ..load(cluster, TOPIC, PARTITIONS) };
     load.create_topic(i32::try_from(NODES)?, &[("segment.bytes", "4194304")])?;
     cluster.watch().wait_until_whole(TOPIC, RECOVERY)?;
     VerifiedLoad::begin(load)
@@ -116,7 +122,7 @@ fn load(cluster: &Cluster, topic: &str, partitions: i32) -> Load {
         partitions,
         // A node that does not answer must not fill the queue, which would hold up the records for others.
         producer: vec![("queue.buffering.max.messages", "1000000".into()), ("request.timeout.ms", "1000".into())],
-        pace: Some(PACE),
+        pace: None,
         settle: SETTLE,
     }
 }

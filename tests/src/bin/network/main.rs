@@ -2,10 +2,12 @@
 //! load of an idempotent producer, a reader and a consumer of a group. Every acknowledged record must be there, once,
 //! in order, at its acknowledged offset. The group must find its committed offsets, and the cluster must become whole
 //! again by itself, as every node sees it. Then the host of the group's coordinator is cut off for longer than a client
-//! would wait: the group must go on before that.
+//! would wait: the group must go on before that. Transactional writers and pipelines run throughout, and their history
+//! must have no anomaly.
 //!
-//! `network [FAULTS] [SEED]`: FAULTS defaults to one of each kind. The seed decides how long each lasts, and which node
-//! it strikes. Needs root for network namespaces; without it the suite prints the reason and ends with status 77.
+//! `network [FAULTS] [SEED] [RATE]`: FAULTS defaults to one of each kind. The seed decides how long each lasts, and
+//! which node it strikes. RATE is the idempotent producer's records a second: a long run needs a low one. Needs root
+//! for network namespaces; without it the suite prints the reason and ends with status 77.
 
 mod fault;
 
@@ -24,6 +26,7 @@ use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::group_load::{Group, GroupLoad};
 use weir_tests::load::{AnyError, Load};
 use weir_tests::network::Network;
+use weir_tests::transactions::{self, TransactionLoad};
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 
@@ -32,8 +35,8 @@ use fault::{Fault, Kind};
 const NODES: u8 = 3;
 const TOPIC: &str = "network";
 const PARTITIONS: i32 = 6;
-/// Time between two records, which go to each partition in turn.
-const PACE: Duration = Duration::from_micros(500);
+/// Records of the idempotent producer in a second, which go to each partition in turn.
+const RATE: u32 = 2_000;
 /// How long the load runs undisturbed before a fault, at most.
 const CALM_MAX_MS: u64 = 600;
 /// How long the cluster may take to be whole again after a fault, on a machine that others use too.
@@ -59,6 +62,7 @@ fn main() -> Result<ExitCode, AnyError> {
     let mut arguments = env::args().skip(1);
     let faults: usize = arguments.next().map_or(Ok(Kind::COUNT), |text| text.parse())?;
     let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let pace = Duration::from_secs(1) / arguments.next().map_or(Ok(RATE), |text| text.parse())?.max(1);
     let network = match Network::new(NODES) {
         Ok(network) => network,
         Err(error) => {
@@ -69,7 +73,7 @@ fn main() -> Result<ExitCode, AnyError> {
     println!("network: {faults} faults, seed {seed}");
     let dir = TempDir::new()?;
     let mut verdict = Verdict::new("network");
-    let outcome = run(&network, dir.path(), faults, seed, &mut verdict);
+    let outcome = run(&network, dir.path(), faults, seed, pace, &mut verdict);
     if outcome.is_err() || verdict.is_broken() {
         println!("network: everything is kept in {}", dir.keep().display());
     }
@@ -77,12 +81,21 @@ fn main() -> Result<ExitCode, AnyError> {
     Ok(verdict.finish())
 }
 
-fn run(network: &Network, dir: &Path, faults: usize, seed: u64, verdict: &mut Verdict) -> Result<(), AnyError> {
+fn run(
+    network: &Network,
+    dir: &Path,
+    faults: usize,
+    seed: u64,
+    pace: Duration,
+    verdict: &mut Verdict,
+) -> Result<(), AnyError> {
     let started = Instant::now();
     let roles = [Roles::Combined; NODES as usize];
-    let cluster = Cluster::of(NodeOptions::on(network.hosts(), dir, &roles, &SETTINGS.map(str::to_owned))?)?;
+    let settings: Vec<String> = SETTINGS.into_iter().chain(transactions::SETTINGS).map(str::to_owned).collect();
+    let cluster = Cluster::of(NodeOptions::on(network.hosts(), dir, &roles, &settings)?)?;
     println!("network: {NODES} nodes serve after {:?}", started.elapsed());
-    let running = Running::begin(&cluster)?;
+    let transactions = TransactionLoad::begin(&cluster, seed, SETTLE)?;
+    let running = Running::begin(&cluster, pace)?;
     let mut random = StdRng::seed_from_u64(seed);
     let (mut left_broken, mut stood_still) = (Vec::new(), Vec::new());
     for number in 0..faults {
@@ -105,9 +118,11 @@ fn run(network: &Network, dir: &Path, faults: usize, seed: u64, verdict: &mut Ve
     }
     verdict.check("the cluster is whole again by itself after each fault", &left_broken);
     verdict.check("a group goes on while the host of its coordinator is cut off", &stood_still);
+    transactions.wind_down();
     running.group.end(verdict)?;
     running.consumer_group.end(verdict)?;
     running.load.end(verdict)?;
+    transactions.end(faults + CUT_OFFS.len(), verdict)?;
     verdict.check("no node has anything to complain of", &cluster.complaints(&COMPLAINTS)?);
     Ok(())
 }
@@ -121,8 +136,8 @@ struct Running {
 }
 
 impl Running {
-    fn begin(cluster: &Cluster) -> Result<Running, AnyError> {
-        let load = begin(cluster)?;
+    fn begin(cluster: &Cluster, pace: Duration) -> Result<Running, AnyError> {
+        let load = begin(cluster, pace)?;
         let group = Group {
             bootstrap: cluster.bootstrap(),
             id: GROUP.to_owned(),
@@ -136,7 +151,7 @@ impl Running {
     }
 }
 
-fn begin(cluster: &Cluster) -> Result<VerifiedLoad, AnyError> {
+fn begin(cluster: &Cluster, pace: Duration) -> Result<VerifiedLoad, AnyError> {
     let load = Load {
         bootstrap: cluster.bootstrap(),
         topic: TOPIC.to_owned(),
@@ -147,7 +162,7 @@ fn begin(cluster: &Cluster) -> Result<VerifiedLoad, AnyError> {
             ("request.timeout.ms", "1000".into()),
             ("socket.timeout.ms", "1000".into()),
         ],
-        pace: Some(PACE),
+        pace: Some(pace),
         settle: SETTLE,
     };
     load.create_topic(i32::from(NODES), &[("segment.bytes", "4194304")])?;
