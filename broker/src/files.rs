@@ -32,13 +32,15 @@ pub(crate) fn work(tasks: &Receiver<FileTask>, coordinators: &Weak<Coordinators>
         let coordinators = &*coordinators;
         match task {
             FileTask::Open(partition) => {
+                // The controller may place the replica anew at any moment, so this is asked before and after.
+                let awaited = partition.awaited_directory();
                 if let Err(error) = partition.open() {
                     if partition.is_gone() {
                         // The replica was removed before its log was opened.
                         continue;
                     }
                     let name = partition.topic_partition();
-                    if let Some(directory) = partition.awaited_directory() {
+                    if let Some(directory) = awaited.or_else(|| partition.awaited_directory()) {
                         let directory = format_uuid(&directory);
                         tracing::warn!(partition = %name, %directory, "the replica's log directory is not here: the replica waits until that is back, or until it is placed anew");
                     } else {
