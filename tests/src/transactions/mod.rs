@@ -43,8 +43,8 @@ const JOBS: [Job; 6] = [
     Job { version: Version::ONE, output: Some("transactions-copy-1") },
     Job { version: Version::TWO, output: Some("transactions-copy-2") },
 ];
-/// Commits of each worker, and copies of each pipeline, for each fault: with fewer the run proves nothing.
-const MIN_PER_FAULT: usize = 1;
+/// The least number of commits, and of copied records, for each fault.
+const MIN_PER_FAULT: usize = 2;
 /// How long the markers of a transaction may take after its timeout, on a machine that others use too.
 const MARKER_PATIENCE: Duration = Duration::from_secs(10);
 /// How often it is checked whether a transaction is open.
@@ -182,13 +182,11 @@ fn counts(history: &History, diaries: &[Diary]) -> String {
     )
 }
 
-/// The workers and the pipelines that have done too little.
+/// The kinds of work of which too little was done. A single worker may spend a short run waiting for its timeouts.
 fn too_few(history: &History, faults: usize) -> Vec<String> {
-    let commits = history.transactions.iter().enumerate().map(|(number, transactions)| {
-        let committed = transactions.iter().filter(|it| it.outcome == Outcome::Committed);
-        (format!("commits of worker {number}"), committed.count())
-    });
-    let copies = outputs().map(|topic| (format!("records in {topic}"), records_in(history, topic)));
-    let few = commits.chain(copies).filter(|(_, count)| *count < MIN_PER_FAULT * faults);
+    let commits = history.transactions.iter().flatten().filter(|it| it.outcome == Outcome::Committed).count();
+    let copies = outputs().map(|topic| records_in(history, topic)).sum();
+    let few =
+        [("commits", commits), ("copies", copies)].into_iter().filter(|(_, count)| *count < MIN_PER_FAULT * faults);
     few.map(|(what, count)| format!("{count} {what} under {faults} faults")).collect()
 }

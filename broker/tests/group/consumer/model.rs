@@ -39,6 +39,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a test has a handful of members")]
 enum Member {
     New(Client),
     /// With the flag, its next request is a JoinGroup.

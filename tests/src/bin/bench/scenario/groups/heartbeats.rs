@@ -39,9 +39,12 @@ struct Protocol {
     /// The default of Kafka's clients, or of its brokers.
     interval_seconds: u64,
     /// Forms a group over a connection for each member, and returns the members' heartbeats.
-    form: fn(&mut [Wire; MEMBERS], &str) -> io::Result<Vec<Vec<u8>>>,
+    form: fn(&mut [Wire; MEMBERS], &str) -> io::Result<Heartbeats>,
     error_code: fn(Vec<u8>) -> io::Result<i16>,
 }
+
+/// The encoded request of each member.
+type Heartbeats = Vec<Vec<u8>>;
 
 const PROTOCOLS: [Protocol; 2] = [
     Protocol {
