@@ -90,8 +90,9 @@ final class ConsumeCases {
                 consumer.assign(List.of(ONE));
                 consumer.seek(ONE, 5000);
                 Outcome.of("java-out-of-range." + reset, () -> {
-                    Outcome.until("a new position", () -> consumer.position(ONE) != 5000, () -> consumer.poll(Duration.ofMillis(50)));
-                    return consumer.position(ONE) == 10 ? "10" : "somewhere before 10";
+                    int[] read = {0};
+                    Outcome.until("the end", () -> consumer.position(ONE) == 10, () -> read[0] += consumer.poll(Duration.ofMillis(50)).count());
+                    return read[0] + " records before the end";
                 });
             }
         }
