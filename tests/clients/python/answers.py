@@ -18,8 +18,9 @@ REQUESTS, RESPONSES = definitions()
 UUID = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 NO_ID = str(uuid.UUID(int=0))
 # Fields whose values differ from run to run or are worded differently by Weir, by field or by API and field.
-NORMAL = {"clusterId", "port", "documentation", "logDir", "totalBytes", "usableBytes", "producerId", "sessionId", "ApiVersions.finalizedFeaturesEpoch",
-          "DescribeQuorum.highWatermark", "DescribeQuorum.logEndOffset", "DescribeQuorum.lastFetchTimestamp", "DescribeQuorum.lastCaughtUpTimestamp"}
+NORMAL = {"clusterId", "port", "documentation", "logDir", "totalBytes", "usableBytes", "producerId", "sessionId", "transactionStartTimeMs",
+          "ApiVersions.finalizedFeaturesEpoch", "DescribeQuorum.highWatermark", "DescribeQuorum.logEndOffset", "DescribeQuorum.lastFetchTimestamp",
+          "DescribeQuorum.lastCaughtUpTimestamp"}
 # Fields that are compared elsewhere, API by API and feature by feature.
 LEFT_OUT = {"apiKeys", "supportedFeatures", "finalizedFeatures"}
 # The fields that tell the elements of an array apart.

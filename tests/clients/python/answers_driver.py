@@ -317,6 +317,42 @@ ask("DeleteGroups", "a group", groupsNames=[GROUP_NAME])
 ask("DeleteGroups", "refused", groupsNames=[f"{NAME}-unknown", f"{NAME}-v9", ""])
 ask("DeleteGroups", "none", groupsNames=[])
 
+# Transactions. The Java driver has those of version 2; these use version 1, in which the producer's epoch stays.
+
+TRANSACTION = f"{NAME}-transaction"
+make(TRANSACTION)
+ask("FindCoordinator", "of a transaction", since=1, key=TRANSACTION, keyType=1, coordinatorKeys=[TRANSACTION])
+ask("InitProducerId", "a timeout too long", transactionalId=TRANSACTION, transactionTimeoutMs=10**9)
+*_, owner = ask("InitProducerId", "transactional", transactionalId=TRANSACTION, transactionTimeoutMs=60_000).values()
+OWNER = {"transactionalId": TRANSACTION, "producerId": owner["producerId"], "producerEpoch": owner["producerEpoch"]}
+STRANGERS = {"an old epoch": {**OWNER, "producerEpoch": 0}, "another producer": {**OWNER, "producerId": 10**9}, "an unknown id": {**OWNER, "transactionalId": f"{NAME}-unknown"}}
+
+
+def add_partitions(case, producer, partitions=(0,)):
+    topics = [{"name": TRANSACTION, "partitions": list(partitions)}]
+    below_v4 = {f"v3AndBelow{name[0].upper()}{name[1:]}": value for name, value in {**producer, "topics": topics}.items()}
+    ask("AddPartitionsToTxn", case, transactions=[{**producer, "topics": topics}], **below_v4)
+
+
+def commit_in_transaction(case, producer):
+    ask("TxnOffsetCommit", case, groupId=TRANSACTION, topics=[{"name": TRANSACTION, "partitions": [{"partitionIndex": 0, "committedOffset": 5}]}], **producer)
+
+
+add_partitions("no such partition", OWNER, partitions=(0, 9))
+add_partitions("a partition", OWNER)
+ask("AddOffsetsToTxn", "a group", groupId=TRANSACTION, **OWNER)
+commit_in_transaction("an offset", OWNER)
+committed("pending", TRANSACTION, name=TRANSACTION, wanted=(0,), requireStable=True)
+for case, stranger in STRANGERS.items():
+    add_partitions(case, stranger)
+    ask("AddOffsetsToTxn", case, groupId=TRANSACTION, **stranger)
+    commit_in_transaction(case, stranger)
+    ask("EndTxn", case, committed=True, **stranger)
+ask("DescribeTransactions", "open and unknown", transactionalIds=[TRANSACTION, f"{NAME}-unknown", ""])
+ask("ListTransactions", "by state", stateFilters=["Ongoing", "NoSuchState"], producerIdFilters=[OWNER["producerId"]])
+ask("WriteTxnMarkers", "no such partition", markers=[{"producerId": OWNER["producerId"], "producerEpoch": OWNER["producerEpoch"], "topics": [
+    {"name": TRANSACTION, "partitionIndexes": [9]}]}])
+
 # Replicas and the quorum.
 
 ask("DescribeLogDirs", "a topic", topics=[{"topic": NAME, "partitions": [0, 1]}])
