@@ -4,6 +4,7 @@ public final class JavaClient {
     }
 
     public static void main(String[] arguments) throws Exception {
+        Thread timeouts = TransactionCases.startTimeouts();
         ProduceCases.run();
         ConsumeCases.run();
         GroupCases.run();
@@ -11,6 +12,8 @@ public final class JavaClient {
         AdminConfigCases.run();
         AdminGroupCases.run();
         AdminClusterCases.run();
+        TransactionCases.run();
+        timeouts.join();
         System.exit(0);
     }
 }

@@ -30,6 +30,7 @@ public final class JvmTools extends ToolCalls {
         Outcome.section("tools.offsets", JvmTools::offsets);
         Outcome.section("tools.log-dirs", JvmTools::logDirs);
         Outcome.section("tools.dump-log", JvmTools::dumpLog);
+        Outcome.section("tools.transactions", TransactionTools::run);
         Outcome.section("tools.cluster", JvmTools::cluster);
         Runtime.getRuntime().halt(0);
     }
@@ -233,7 +234,6 @@ public final class JvmTools extends ToolCalls {
         tool("kafka-cluster.endpoints", line -> line.replaceAll("\\b[0-9]{4,5}\\b", "PORT"), org.apache.kafka.tools.ClusterTool::main, "list-endpoints", "--bootstrap-server", BOOTSTRAP);
         tool("kafka-features", line -> line.replaceAll("Epoch: [0-9]+", "Epoch: N"), org.apache.kafka.tools.FeatureCommand::main, with("describe"));
         tool("kafka-leader-election", org.apache.kafka.tools.LeaderElectionCommand::main, with("--election-type", "preferred", "--topic", "tools-topic", "--partition", "0"));
-        tool("kafka-transactions", line -> line, org.apache.kafka.tools.TransactionsCommand::main, with("list"));
         versions();
     }
 

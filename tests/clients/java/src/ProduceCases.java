@@ -28,7 +28,6 @@ final class ProduceCases {
             Outcome.section("produce.times", () -> times(admin));
             Outcome.section("produce.refusals", () -> refusals(admin));
             Outcome.section("produce.auto-creation", ProduceCases::autoCreation);
-            Outcome.section("produce.transactions", () -> transactions(admin));
             Outcome.section("produce.tls", () -> tls(admin));
         }
     }
@@ -204,25 +203,6 @@ final class ProduceCases {
         try (var producer = Brokers.producer()) {
             Outcome.of("java-auto.first", () -> producer.send(new ProducerRecord<>("java-auto-created", Brokers.bytes("v"))).get().offset());
             Outcome.line("java-auto.partitions", producer.partitionsFor("java-auto-created").size());
-        }
-    }
-
-    private static void transactions(Admin admin) throws Exception {
-        Brokers.create(admin, "java-transactional", 1);
-        try (var producer = Brokers.producer("transactional.id", "java-transaction", "max.block.ms", "20000")) {
-            Outcome.of("java-transactions.init", () -> {
-                producer.initTransactions();
-                return "ok";
-            });
-            Outcome.of("java-transactions.begin", () -> {
-                producer.beginTransaction();
-                return "ok";
-            });
-            Outcome.of("java-transactions.commit", () -> {
-                producer.send(new ProducerRecord<>("java-transactional", Brokers.bytes("v")));
-                producer.commitTransaction();
-                return "ok";
-            });
         }
     }
 
