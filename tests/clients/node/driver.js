@@ -196,6 +196,20 @@ async function administration(admin) {
   await of("topics.deleted-unknown", () => admin.deleteTopics({ topics: ["kafkajs-no-such-topic"] }));
 }
 
+async function transactions() {
+  const topic = "kafkajs-in-transaction";
+  await withProducer({ transactionalId: topic, idempotent: true, maxInFlightRequests: 1 }, async (producer) => {
+    for (const [offset, end] of ["abort", "commit"].entries()) {
+      const transaction = await producer.transaction();
+      await transaction.send({ topic, messages: [{ value: end }] });
+      await transaction.sendOffsets({ consumerGroupId: topic, topics: [{ topic, partitions: [{ partition: 0, offset: String(offset) }] }] });
+      await transaction[end]();
+    }
+  });
+  // This client reads only committed records by default.
+  line("transactions", (await read(topic, 1)).map((message) => `${message.offset} ${message.value}`));
+}
+
 async function tls() {
   const secure = new Kafka({ clientId: "kafkajs", brokers: process.env.SSL_BOOTSTRAP.split(","), ssl: { ca: [fs.readFileSync(process.env.SSL_CA, "utf-8")] }, logLevel: logLevel.WARN, logCreator: log });
   await withProducer({}, (producer) => producer.send({ topic: "kafkajs-tls", messages: numbered(100) }), secure);
@@ -205,7 +219,7 @@ async function tls() {
 async function main() {
   const admin = kafka.admin();
   await admin.connect();
-  const single = ["none", "gzip", "snappy", "acks0", "acks1", "acks-1", "idempotent", "shapes", "tls"];
+  const single = ["none", "gzip", "snappy", "acks0", "acks1", "acks-1", "idempotent", "shapes", "in-transaction", "tls"];
   await of("topics", () => admin.createTopics({ waitForLeaders: true, topics: [{ topic: TOPIC, numPartitions: 4 }, ...single.map((name) => ({ topic: `kafkajs-${name}`, numPartitions: 1 }))] }));
   await of("section.codecs", codecs);
   await of("section.acknowledgements", acknowledgements);
@@ -215,6 +229,7 @@ async function main() {
   await of("section.groups", groups);
   await of("section.commits", commits);
   await of("section.administration", () => administration(admin));
+  await of("section.transactions", transactions);
   await of("section.tls", tls);
   await admin.disconnect();
 }

@@ -150,6 +150,19 @@ async def call(body, plain):
     return plain(await body())
 
 
+async def transactions():
+    name = "aiokafka-in-transaction"
+    client = await producer(transactional_id=name)
+    for offset, (value, end) in enumerate({b"aborted": client.abort_transaction, b"committed": client.commit_transaction}.items()):
+        await client.begin_transaction()
+        await client.send_and_wait(name, value=value)
+        await client.send_offsets_to_transaction({TopicPartition(name, 0): offset}, name)
+        await end()
+    await client.stop()
+    for level, count in {"read_committed": 1, "read_uncommitted": 2}.items():
+        line(f"transactions.{level}", [(r.offset, r.value) for r in await read(name, count, isolation_level=level, fetch_max_wait_ms=20)])
+
+
 async def tls():
     context = ssl.create_default_context(cafile=SSL_CA)
     secure = {"bootstrap_servers": SSL_BOOTSTRAP, "security_protocol": "SSL", "ssl_context": context}
@@ -169,10 +182,10 @@ async def main():
     admin = AIOKafkaAdminClient(bootstrap_servers=BOOTSTRAP)
     await admin.start()
     single = [f"aiokafka-{codec}-{idempotent}" for codec in ["None", "gzip", "snappy", "lz4", "zstd"] for idempotent in [False, True]]
-    single += ["aiokafka-shapes", "aiokafka-tls", "aiokafka-acks-0", "aiokafka-acks-1", "aiokafka-acks-all"]
+    single += ["aiokafka-shapes", "aiokafka-in-transaction", "aiokafka-tls", "aiokafka-acks-0", "aiokafka-acks-1", "aiokafka-acks-all"]
     await admin.create_topics([NewTopic(TOPIC, 3, REPLICATION)] + [NewTopic(name, 1, REPLICATION) for name in single])
     for name, step in {"codecs": codecs, "shapes": shapes, "acknowledgements": acknowledgements, "large": lambda: large(admin), "partitioning": partitioning,
-                       "positions": positions, "groups": groups, "administration": lambda: administration(admin), "tls": tls}.items():
+                       "positions": positions, "groups": groups, "administration": lambda: administration(admin), "transactions": transactions, "tls": tls}.items():
         print(f"section {name}", file=sys.stderr)
         await of(f"section.{name}", call(step, lambda result: result or "done"))
     await admin.close()

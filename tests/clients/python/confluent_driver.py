@@ -273,16 +273,37 @@ def administration(admin):
     of("topics.deleted-unknown", lambda: results(admin.delete_topics(["confluent-no-such"])), describe)
 
 
-def transactions():
-    client = producer(transactional_id="confluent-transaction")
+def transactions(admin):
+    """Transactions of version 1: the producer adds partitions and groups by requests of its own."""
+    name = "confluent-transactions"
+    results(admin.create_topics([NewTopic(name, 2, -1)]))
+    member = consumer(name, fetch_wait_max_ms=20)
+    member.subscribe([name])
+    until("an assignment", lambda: member.poll(0.02) or member.assignment())
 
-    def run():
-        client.init_transactions(20)
+    def started():
+        client = producer(transactional_id=name, retry_backoff_ms=20)
+        # Without the topic's metadata the first record waits for a scan that runs once a second.
+        client.list_topics(name, timeout=30)
+        client.init_transactions(30)
+        return client
+
+    def begin(client, value, offset):
         client.begin_transaction()
-        client.produce("confluent-one", b"transactional")
-        client.commit_transaction(20)
-        return "committed"
-    of("transactions", run, describe)
+        line(f"transactions.{value}.sent", send(client, name, [(None, value, None, 0), (None, value, None, 1)]))
+        client.send_offsets_to_transaction([TopicPartition(name, 0, offset)], member.consumer_group_metadata(), 30)
+    first = started()
+    begin(first, "aborted", 1)
+    first.abort_transaction(30)
+    begin(first, "fenced", 2)
+    second = started()
+    of("transactions.fenced.commit", lambda: first.commit_transaction(30), describe)
+    begin(second, "committed", 3)
+    second.commit_transaction(30)
+    for level, count in {"read_committed": 2, "read_uncommitted": 6}.items():
+        line(f"transactions.{level}", [(m.partition(), m.offset(), m.value()) for m in read(name, count, 2, isolation_level=level, fetch_wait_max_ms=20)])
+    line("transactions.offset", of_coordinator(lambda: member.committed([TopicPartition(name, 0)], timeout=30)[0].offset))
+    member.close()
 
 
 def tls():
@@ -296,8 +317,8 @@ def main():
     steps = {
         "topics": lambda: topics(admin), "codecs": codecs, "shapes": shapes, "large": large, "partitioning": partitioning, "acknowledgements": acknowledgements,
         "positions": positions, "range": lambda: groups("range"), "cooperative": lambda: groups("cooperative-sticky"), "roundrobin": lambda: groups("roundrobin"),
-        "auto": lambda: read_a_group("confluent-gzip-plain"), "administration": lambda: administration(admin), "transactions": transactions, "tls": tls,
-        "kip848": lambda: consumer_protocol(admin),
+        "auto": lambda: read_a_group("confluent-gzip-plain"), "administration": lambda: administration(admin), "tls": tls,
+        "transactions": lambda: transactions(admin), "kip848": lambda: consumer_protocol(admin),
     }
     for name, step in steps.items():
         of(f"section.{name}", lambda step=step: step() or "done", describe)

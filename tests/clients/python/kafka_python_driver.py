@@ -150,6 +150,19 @@ def administration(admin):
     of("topics.deleted-unknown", lambda: bool(admin.delete_topics(["kafka-python-no-such"])))
 
 
+def transactions():
+    name = "kafka-python-in-transaction"
+    client = producer(transactional_id=name)
+    client.init_transactions()
+    for value, end in {b"aborted": client.abort_transaction, b"committed": client.commit_transaction}.items():
+        client.begin_transaction()
+        client.send(name, value=value).get(30)
+        end()
+    client.close()
+    for level, count in {"read_committed": 1, "read_uncommitted": 2}.items():
+        line(f"transactions.{level}", [(r.offset, r.value) for r in read(name, count, isolation_level=level, fetch_max_wait_ms=20)])
+
+
 def tls():
     secure = {"bootstrap_servers": SSL_BOOTSTRAP, "security_protocol": "SSL", "ssl_cafile": SSL_CA}
     client = producer(**secure)
@@ -163,10 +176,10 @@ def tls():
 def main():
     admin = KafkaAdminClient(bootstrap_servers=BOOTSTRAP)
     admin.create_topics([NewTopic(name=TOPIC, num_partitions=3, replication_factor=-1)])
-    for name in ["None", "gzip", "snappy", "lz4", "zstd", "acks-0-False", "acks-1-False", "acks-all-False", "acks-all-True", "shapes", "tls"]:
+    for name in ["None", "gzip", "snappy", "lz4", "zstd", "acks-0-False", "acks-1-False", "acks-all-False", "acks-all-True", "shapes", "in-transaction", "tls"]:
         admin.create_topics([NewTopic(name=f"kafka-python-{name}", num_partitions=1, replication_factor=-1)])
     for name, step in {"codecs": codecs, "acknowledgements": acknowledgements, "shapes": shapes, "large": lambda: large(admin), "partitioning": partitioning,
-                       "positions": positions, "groups": groups, "administration": lambda: administration(admin), "tls": tls}.items():
+                       "positions": positions, "groups": groups, "administration": lambda: administration(admin), "transactions": transactions, "tls": tls}.items():
         of(f"section.{name}", lambda step=step: step() or "done")
     admin.close()
 

@@ -137,6 +137,38 @@ func idempotent() error {
 	return nil
 }
 
+func transactions() error {
+	name := self + "-in-transaction"
+	config := settings()
+	config.Producer.Idempotent = true
+	config.Producer.Transaction.ID = name
+	config.Net.MaxOpenRequests = 1
+	config.Consumer.IsolationLevel = sarama.ReadCommitted
+	config.Consumer.MaxWaitTime = 100 * time.Millisecond
+	producer, err := sarama.NewSyncProducer(plaintext(), config)
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	for _, end := range []func() error{producer.AbortTxn, producer.CommitTxn} {
+		if err := producer.BeginTxn(); err != nil {
+			return err
+		}
+		if err := producer.SendMessages(messages(1, name)); err != nil {
+			return err
+		}
+		if err := end(); err != nil {
+			return err
+		}
+	}
+	got, err := read(config, plaintext(), name, 1)
+	if err != nil {
+		return err
+	}
+	outcome.Line("transactions", "first committed record at %d", got[0].Offset)
+	return nil
+}
+
 func shapes() error {
 	headers := []sarama.RecordHeader{{Key: []byte("same"), Value: []byte("1")}, {Key: []byte("same"), Value: []byte("2")}, {Key: []byte("empty"), Value: []byte{}}}
 	at := time.UnixMilli(1_600_000_000_000)
@@ -402,6 +434,7 @@ func main() {
 	outcome.Section("codecs", codecs)
 	outcome.Section("versions", versions)
 	outcome.Section("idempotent", idempotent)
+	outcome.Section("transactions", transactions)
 	outcome.Section("shapes", shapes)
 	outcome.Section("large", func() error { return large(admin) })
 	outcome.Section("offsets", offsets)
