@@ -254,7 +254,7 @@ final class TransactionCases {
             .filter(listing -> listing.transactionalId().startsWith(name)).map(listing -> listing.transactionalId() + " " + listing.state()).toList())));
     }
 
-    /** Prints `ok`, or the error and its cause without producer ids and broker ids. */
+    /** Prints `ok`, or the error and its cause without producer ids, broker ids and coordinator epochs. */
     private static void attempt(String name, Outcome.Body body) {
         try {
             body.run();
@@ -262,7 +262,7 @@ final class TransactionCases {
         } catch (Exception error) {
             Throwable cause = error instanceof ExecutionException ? null : error.getCause();
             String text = Outcome.error(error) + (cause == null ? "" : " caused by " + cause.getClass().getSimpleName());
-            Outcome.line(name, text.replaceAll("(?i)(producer ?id[= ]|producer |broker )[0-9]+", "$1N"));
+            Outcome.line(name, text.replaceAll("(?i)(producer ?id[= ]|producer |broker |coordinatorEpoch=)[0-9]+", "$1N"));
         }
     }
 }
