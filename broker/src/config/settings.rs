@@ -510,7 +510,7 @@ mod tests {
                 "these configuration keys of Kafka's do not apply to Weir and are ignored: zookeeper.connect",
             ]
         );
-        assert_eq!(settings.set("transaction.max.timeout.ms"), Some("6"));
+        assert_eq!(settings.set("group.share.max.size"), Some("6"));
     }
 
     #[test]
