@@ -201,6 +201,7 @@ final class AdminConfigCases {
         changed(admin, "client-metrics", subscription, "interval.ms", "60000", OpType.SET, "60000 ");
         changed(admin, "client-metrics-list", subscription, "metrics", "org.apache.kafka.producer.,org.apache.kafka.consumer.", OpType.SET, "org.apache.kafka.producer.");
         Outcome.of("config.client-metrics.append", () -> alter(admin, subscription, "metrics", "org.apache.kafka.streams.", OpType.APPEND));
+        eventually(admin, subscription, "metrics", "org.apache.kafka.producer.,org.apache.kafka.consumer.,org.apache.kafka.streams.");
         Outcome.of("config.client-metrics.described", () -> describe(admin, subscription).stream().map(entry -> entry.name() + " " + plain(entry)).toList());
         Outcome.of("config.client-metrics.listed", () -> admin.listConfigResources(java.util.Set.of(Type.CLIENT_METRICS), new ListConfigResourcesOptions()).all().get());
         Outcome.of("config.client-metrics.refused.unknown", () -> alter(admin, subscription, "interval", "1", OpType.SET));
@@ -213,7 +214,15 @@ final class AdminConfigCases {
             for (String name : List.of("interval.ms", "metrics", "match")) {
                 alter(admin, subscription, name, null, OpType.DELETE);
             }
-            return admin.listConfigResources(java.util.Set.of(Type.CLIENT_METRICS), new ListConfigResourcesOptions()).all().get();
+            // Kafka's broker hears of a change after its controller has answered.
+            long deadline = System.currentTimeMillis() + 5000;
+            while (true) {
+                var listed = admin.listConfigResources(java.util.Set.of(Type.CLIENT_METRICS), new ListConfigResourcesOptions()).all().get();
+                if (listed.isEmpty() || System.currentTimeMillis() > deadline) {
+                    return listed;
+                }
+                Thread.sleep(10);
+            }
         });
     }
 }
