@@ -111,12 +111,7 @@ pub(crate) static FIGURES: &[Figure] = &[
     ),
     with_bar("rebalance.join", "  after one joins", "s", Bar::AtMost(11.1)),
     with_bar("rebalance.needless", "  partitions that the other members have lost by both", "", Bar::AtMost(0.0)),
-    with_bar(
-        "transactions.cpu",
-        "1,000 transactions/s over 4 partitions: CPU of each",
-        "µs",
-        Bar::TimesKafka(1.0 / 3.0),
-    ),
+    with_bar("transactions.cpu", "1,000 transactions/s over 4 partitions: CPU of each", "µs", Bar::TimesKafka(0.33)),
     with_bar("transactions.commit.p50", "  commit p50", "ms", Bar::TimesKafka(0.5)),
     with_bar("transactions.commit.p99", "  commit p99", "ms", Bar::TimesKafka(0.5)),
     without_bar("transactions.whole.p50", "  first batch to commit p50", "ms"),
