@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use weir_tests::cluster::Cluster;
-use weir_tests::load::AnyError;
+use weir_tests::load::{AnyError, Load};
 use weir_tests::verdict::Verdict;
-use weir_tests::wire::{NewTopic, Wire};
+use weir_tests::wire::Wire;
 
 use crate::group_version;
 use crate::nodes::{self, COMPLAINTS, PATIENCE, Version};
@@ -113,8 +113,10 @@ fn write_until_snapshots(cluster: &mut Cluster) -> io::Result<()> {
 }
 
 fn create_topic(cluster: &mut Cluster, name: &str) -> io::Result<()> {
-    let topic = NewTopic { name: name.to_owned(), partitions: 1, configs: &[] };
-    Wire::connect(&cluster.node(0).options().bootstrap())?.create_topics(&[topic])?;
+    let (bootstrap, topic) = (cluster.bootstrap(), name.to_owned());
+    let load = Load { bootstrap, topic, partitions: 1, producer: Vec::new(), pace: None, settle: PATIENCE };
+    // A replica on every node, so that the topic outlives a wiped one.
+    load.create_topic(cluster.len() as i32, &[]).map_err(|error| io::Error::other(error.to_string()))?;
     cluster.watch().wait_until_whole(name, PATIENCE)
 }
 
