@@ -27,15 +27,15 @@ const POLL: Duration = Duration::from_millis(10);
 /// The versions of the requests that a generation of clients sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Protocol {
-    /// Of InitProducerId.
+    /// The version of InitProducerId.
     pub init: i16,
-    /// Of AddPartitionsToTxn; `None` if leaders add their partitions.
+    /// The version of AddPartitionsToTxn; `None` if leaders add their partitions.
     pub add: Option<i16>,
-    /// Of Produce.
+    /// The version of Produce.
     pub produce: i16,
-    /// Of TxnOffsetCommit.
+    /// The version of TxnOffsetCommit.
     pub commit: i16,
-    /// Of EndTxn.
+    /// The version of EndTxn.
     pub end: i16,
 }
 

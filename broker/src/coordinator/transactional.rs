@@ -1,4 +1,4 @@
-//! What a coordinator writes for a producer's transaction: records that count once it commits, and its marker.
+//! A coordinator's writes for a producer's transaction: records that count once it commits, and its marker.
 
 use bytes::BytesMut;
 use weir_protocol::ids::{ProducerEpoch, ProducerId};

@@ -76,7 +76,7 @@ pub struct LogLoad {
     pub now_ms: i64,
 }
 
-/// What a start does with the files of deleted segments that the last process had not removed yet.
+/// The handling, at a start, of deleted segments whose files the last process had not removed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DeletedFiles {
     /// Removes them first, so that their room is free. That takes time in proportion to their size.

@@ -1,4 +1,4 @@
-//! What the clients of a transactional load did and saw, and what the cluster holds in the end.
+//! The history of a transactional load: the clients' writes and reads, and the cluster's records in the end.
 //!
 //! Plain data: the workers fill it, and `anomalies` judges it.
 

@@ -47,7 +47,7 @@ impl TransactionShard {
         Ok(())
     }
 
-    /// Those of `partitions` that are not in the producer's transaction.
+    /// Returns the partitions that the producer has not added to its transaction.
     pub fn verify(&self, (id, producer): (&str, Producer), partitions: &Partitions) -> Result<Partitions, Refusal> {
         let transaction = self.get(id).ok_or(ErrorCode::InvalidProducerIdMapping)?;
         check_producer(transaction, producer)?;
