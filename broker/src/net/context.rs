@@ -53,6 +53,8 @@ pub struct ConnectionContext {
     pub peer_address: SocketAddr,
     /// The certificate chain that a TLS client sent, leaf first; empty if it sent none.
     pub peer_certificates: Vec<CertificateDer<'static>>,
+    /// The name in that certificate, mapped by `ssl.principal.mapping.rules`; `None` if the client sent none.
+    pub(crate) certificate_name: Option<String>,
     /// The client's identity. Connections do not authenticate yet.
     pub(crate) principal: Principal,
     /// Set by the ApiVersions handler.
@@ -94,6 +96,7 @@ impl ConnectionContext {
             local_address: loopback,
             peer_address: loopback,
             peer_certificates: Vec::new(),
+            certificate_name: None,
             principal: Principal::ANONYMOUS,
             client_software: OnceCell::new(),
             can_use_address_again: OnceCell::new(),

@@ -214,6 +214,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         local_address,
         peer_address,
         peer_certificates: transport.peer_certificates(),
+        certificate_name: None,
         principal: Principal::ANONYMOUS,
         client_software: OnceCell::new(),
         can_use_address_again: OnceCell::new(),
