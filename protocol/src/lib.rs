@@ -1,5 +1,7 @@
 //! The Kafka wire protocol: frames, headers, versions, record batches, error codes.
 
+pub mod accounts;
+pub mod acl;
 pub mod admission;
 pub mod api;
 #[cfg(feature = "client")]
@@ -17,3 +19,4 @@ pub mod private_api;
 pub mod records;
 pub mod request;
 pub mod response;
+pub mod sasl;

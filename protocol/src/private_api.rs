@@ -1,4 +1,4 @@
-//! The APIs that Weir's nodes use among themselves, on controller listeners and nowhere else.
+//! The APIs that Weir's nodes use among themselves on controller listeners, and one for `weir` on the others.
 //!
 //! ```text
 //! request   int16 key   int16 version   int32 correlation id   nullable string client id   body
@@ -43,11 +43,13 @@ pub enum PrivateApi {
     TakeCall = 20_002,
     /// A question or change that concerns the metadata quorum, forwarded to the active controller.
     Quorum = 20_003,
+    /// A question of a client about users: see [`crate::accounts`].
+    Accounts = 20_004,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 4] = [Self::PeerCall, Self::Submit, Self::TakeCall, Self::Quorum];
+    pub const ALL: [Self; 5] = [Self::PeerCall, Self::Submit, Self::TakeCall, Self::Quorum, Self::Accounts];
 
     /// The API with this key.
     pub fn from_key(key: i16) -> Option<Self> {

@@ -116,6 +116,7 @@ impl ControllerListener {
                 let taken = Arc::clone(&self.session_calls).take(request);
                 Ok(Dispatch::Waiting(Box::pin(async move { reply(correlation_id, taken.await) })))
             }
+            PrivateApi::Accounts => Err("only brokers answer questions about users".to_owned()),
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
                 Ok(Dispatch::Waiting(Box::pin(async move { reply(correlation_id, outcome.await.encode()) })))

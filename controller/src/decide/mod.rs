@@ -9,6 +9,8 @@
 //!
 //! Invariant: the records of a decision apply without error to the image against which it was made.
 
+mod access_keys;
+mod acls;
 mod allocate_producer_ids;
 mod alter_configs;
 mod alter_partition;
@@ -22,6 +24,7 @@ mod config_changes;
 mod config_effects;
 mod create_partitions;
 mod create_topics;
+mod delegation_tokens;
 mod delete_topics;
 mod elect_leaderless;
 mod elect_leaders;
@@ -39,6 +42,8 @@ mod placement;
 mod preferred_leaders;
 mod register_broker;
 mod report_logs;
+mod scram_credentials;
+mod security_version;
 mod topic_name;
 mod unregister_broker;
 mod update_features;
@@ -54,6 +59,8 @@ use crate::image::MetadataImage;
 use crate::record::MetadataRecord;
 use election::ElectionContext;
 
+pub use access_keys::{AccessKeyRequest, AccessKeyResponse};
+pub use acls::{CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse};
 pub use allocate_producer_ids::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock,
 };
@@ -77,6 +84,7 @@ pub use config_changes::{AlterConfigsResponse, ResourceResult};
 pub use config_effects::MAX_CONFIG_EFFECTS;
 pub use create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsResult, NewPartitions};
 pub use create_topics::{CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, CreatedTopic, NewTopic};
+pub use delegation_tokens::{DelegationTokenRequest, DelegationTokenResponse, MAX_DELEGATION_TOKENS};
 pub use delete_topics::{DeleteTopicResult, DeleteTopicsRequest, DeleteTopicsResponse, DeletedTopic, TopicRef};
 pub use elect_leaderless::{ElectLeaderlessRequest, ElectLeaderlessResponse};
 pub use elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, ElectionType, PartitionElectionResult};
@@ -94,6 +102,11 @@ pub use preferred_leaders::returnable_leaderships;
 pub use register_broker::{LogState, RegisterBrokerRequest, RegisterBrokerResponse};
 pub(crate) use report_logs::missing_reports;
 pub use report_logs::{LogReport, MAX_REPORTED_EPOCHS, Report, ReportLogsRequest, ReportLogsResponse, awaits_reports};
+pub use scram_credentials::{
+    AlterScramCredentialsRequest, AlterScramCredentialsResponse, CredentialChange, StoreFirstCredentialsRequest,
+    StoreFirstCredentialsResponse,
+};
+pub use security_version::MAX_RECORDS_PER_REQUEST;
 pub use topic_name::{CLUSTER_METADATA_TOPIC, MAX_TOPIC_NAME_LENGTH, check_topic_name};
 pub use unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 pub use update_features::{
@@ -110,7 +123,7 @@ pub struct Context<'a> {
     pub next_offset: Offset,
     /// Random seed for the choice between equal brokers in placement; fresh for each request.
     pub seed: u64,
-    /// Returns an unused topic id: random, and neither zero nor one.
+    /// Returns an unused id for a topic or an ACL: random, and neither zero nor one.
     pub fresh_topic_id: &'a mut dyn FnMut() -> Uuid,
     /// The meaning of configs.
     pub catalog: &'a dyn ConfigCatalog,
@@ -267,6 +280,19 @@ requests! {
     NoteVote(NoteVoteRequest) -> NoteVoteResponse = note_vote::decide;
     /// Finalize feature levels.
     UpdateFeatures(UpdateFeaturesRequest) -> UpdateFeaturesResponse = update_features::decide;
+    /// Create ACLs.
+    CreateAcls(CreateAclsRequest) -> CreateAclsResponse = acls::create;
+    /// Delete ACLs.
+    DeleteAcls(DeleteAclsRequest) -> DeleteAclsResponse = acls::delete;
+    /// Set and delete users' SCRAM credentials.
+    AlterScramCredentials(AlterScramCredentialsRequest) -> AlterScramCredentialsResponse = scram_credentials::alter;
+    /// Store the credentials in a node's file, if no node has done so.
+    StoreFirstCredentials(StoreFirstCredentialsRequest) -> StoreFirstCredentialsResponse
+        = scram_credentials::store_first;
+    /// Create, renew or expire a delegation token.
+    DelegationToken(DelegationTokenRequest) -> DelegationTokenResponse = delegation_tokens::decide;
+    /// Store or delete an access key.
+    AccessKey(AccessKeyRequest) -> AccessKeyResponse = access_keys::decide;
 }
 
 impl ControllerRequest {

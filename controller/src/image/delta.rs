@@ -29,6 +29,8 @@ pub struct MetadataDelta {
     pub producer_ids_changed: bool,
     /// Whether the cluster id was set.
     pub cluster_id_changed: bool,
+    /// Whether an ACL, a credential, a token or an access key changed.
+    pub access_changed: bool,
 }
 
 /// The changes of one topic.
@@ -105,6 +107,7 @@ impl MetadataDelta {
             features_changed: before.features != after.features,
             producer_ids_changed: before.next_producer_id != after.next_producer_id,
             cluster_id_changed: before.cluster_id != after.cluster_id,
+            access_changed: before.acls != after.acls || before.accounts != after.accounts,
             ..Self::default()
         };
         for topic in before.topics.values().filter(|topic| !after.topics.contains_key(&topic.id)) {
@@ -157,6 +160,15 @@ impl MetadataDelta {
             MetadataRecord::FeatureLevel(_) => self.features_changed = true,
             MetadataRecord::ProducerIds(_) => self.producer_ids_changed = true,
             MetadataRecord::ClusterId(_) => self.cluster_id_changed = true,
+            MetadataRecord::AccessControlEntry(_)
+            | MetadataRecord::RemoveAccessControlEntry(_)
+            | MetadataRecord::UserScramCredential(_)
+            | MetadataRecord::RemoveUserScramCredential(_)
+            | MetadataRecord::FirstCredentials(_)
+            | MetadataRecord::DelegationToken(_)
+            | MetadataRecord::RemoveDelegationToken(_)
+            | MetadataRecord::AccessKey(_)
+            | MetadataRecord::RemoveAccessKey(_) => self.access_changed = true,
             MetadataRecord::NoOp(_)
             | MetadataRecord::Partition(_)
             | MetadataRecord::PartitionChange(_)

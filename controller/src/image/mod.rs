@@ -8,6 +8,8 @@
 //! Invariants: a topic's partitions are numbered from zero without gaps; a topic is found by id if and only if it is
 //! found by name; a topic's configs are deleted with it.
 
+mod accounts;
+mod acls;
 mod broker;
 mod configs;
 mod delta;
@@ -21,6 +23,8 @@ use std::sync::Arc;
 use imbl::{HashMap, OrdMap};
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
 
+pub use accounts::Accounts;
+pub use acls::{Acls, PatternAcls};
 pub use broker::BrokerRegistration;
 pub use configs::{ConfigResource, ResourceConfigs};
 pub use delta::{MetadataDelta, PartitionDelta, TopicChange, TopicDelta};
@@ -44,6 +48,9 @@ pub const GROUP_VERSION_FEATURE: &str = "group.version";
 
 /// The feature whose level 1 allows transactions and their records, and whose level 2 is the protocol of KIP-890.
 pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
+
+/// The feature whose level 1 allows the records of ACLs, accounts and quotas.
+pub const SECURITY_VERSION_FEATURE: &str = "weir.security.version";
 
 /// Position up to which the metadata log has been applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +77,8 @@ pub struct MetadataImage {
     colliding_names: OrdMap<Arc<str>, Arc<[Arc<str>]>>,
     configs: ConfigsImage,
     next_producer_id: ProducerId,
+    acls: Arc<Acls>,
+    accounts: Accounts,
 }
 
 impl MetadataImage {
@@ -189,6 +198,16 @@ impl MetadataImage {
         resource_type: crate::record::ConfigResourceType,
     ) -> impl Iterator<Item = (&Arc<str>, &Arc<ResourceConfigs>)> {
         self.configs.of(resource_type).into_iter().flat_map(|resources| resources.iter())
+    }
+
+    /// The ACLs. The pointer changes whenever they do, as long as a `Weak` of it exists.
+    pub fn acls(&self) -> &Arc<Acls> {
+        &self.acls
+    }
+
+    /// Users' credentials, delegation tokens and access keys.
+    pub fn accounts(&self) -> &Accounts {
+        &self.accounts
     }
 
     /// The first producer id that has not been handed out in a block.

@@ -122,12 +122,25 @@ pub enum ReplayError {
         /// Kafka's number of the type.
         resource_type: i8,
     },
+    /// The record adds an ACL that exists.
+    #[error("AccessControlEntryRecord {id} repeats an ACL or its id")]
+    DuplicateAcl {
+        /// The id in the record.
+        id: Uuid,
+    },
+    /// The record removes an ACL, a credential, a token or a key that does not exist.
+    #[error("{record} removes something that does not exist")]
+    NothingToRemove {
+        /// The record's name.
+        record: &'static str,
+    },
 }
 
 impl MetadataImage {
     /// Applies one record. After an error the image is as it was before the record.
     pub fn apply(&mut self, record: &MetadataRecord) -> Result<(), ReplayError> {
         let name = record.type_name();
+        let removed = |existed: bool| existed.then_some(()).ok_or(ReplayError::NothingToRemove { record: name });
         match record {
             MetadataRecord::RegisterBroker(record) => {
                 self.brokers.insert(record.broker, Arc::new(BrokerRegistration::from_record(record)));
@@ -160,6 +173,35 @@ impl MetadataImage {
                 }
             },
             MetadataRecord::NoOp(_) => Ok(()),
+            MetadataRecord::AccessControlEntry(record) => Arc::make_mut(&mut self.acls)
+                .insert(record)
+                .then_some(())
+                .ok_or(ReplayError::DuplicateAcl { id: record.id }),
+            MetadataRecord::RemoveAccessControlEntry(record) => {
+                removed(Arc::make_mut(&mut self.acls).remove(record.id))
+            }
+            MetadataRecord::UserScramCredential(record) => {
+                let credentials = self.accounts.credentials_mut(record.mechanism);
+                credentials.insert(record.name.clone(), Arc::new(record.credential.clone()));
+                Ok(())
+            }
+            MetadataRecord::RemoveUserScramCredential(record) => {
+                removed(self.accounts.credentials_mut(record.mechanism).remove(&record.name).is_some())
+            }
+            MetadataRecord::FirstCredentials(_) => {
+                self.accounts.has_first_credentials = true;
+                Ok(())
+            }
+            MetadataRecord::DelegationToken(record) => {
+                self.accounts.tokens.insert(record.id.clone(), Arc::new(record.clone()));
+                Ok(())
+            }
+            MetadataRecord::RemoveDelegationToken(record) => removed(self.accounts.tokens.remove(&record.id).is_some()),
+            MetadataRecord::AccessKey(record) => {
+                self.accounts.access_keys.insert(record.id.clone(), Arc::new(record.clone()));
+                Ok(())
+            }
+            MetadataRecord::RemoveAccessKey(record) => removed(self.accounts.access_keys.remove(&record.id).is_some()),
         }
     }
 

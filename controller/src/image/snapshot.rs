@@ -24,6 +24,8 @@ impl MetadataImage {
             .chain(self.topic_records())
             .chain(self.config_records())
             .chain(producer_ids)
+            .chain(self.acls.iter().map(|record| record.clone().into()))
+            .chain(self.accounts.to_records())
     }
 
     /// Puts `metadata.version` before all other features, as Kafka's snapshots do.

@@ -72,10 +72,8 @@ impl RecordBody for ConfigRecord {
     }
 
     fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let code = input.i8()?;
         let record = Self {
-            resource_type: ConfigResourceType::from_code(code)
-                .ok_or(DecodeError::InvalidValue { field: "resource_type", value: i64::from(code) })?,
+            resource_type: input.numbered("resource_type", ConfigResourceType::from_code)?,
             resource_name: input.string("ConfigRecord.resource_name")?,
             name: input.string("ConfigRecord.name")?,
             value: input.nullable_string()?,

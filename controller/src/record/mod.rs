@@ -2,22 +2,28 @@
 //!
 //! Owns the type [`MetadataRecord`] and its bytes. A record is framed as Kafka's `MetadataRecordSerde` frames it (frame
 //! version, type, version, body, all flexible), byte for byte, so that an imported Kafka metadata log and ours read alike.
-//! Records that Kafka does not have carry type numbers from [`WEIR_RECORD_TYPES_START`] on; `weir.metadata.version` gates
-//! which of them may be written. Never applies a record: that is the image's part.
+//! Records that Kafka does not have carry type numbers from [`WEIR_RECORD_TYPES_START`] on; features gate
+//! which records may be written. Never applies a record: that is the image's part.
 //!
 //! Invariant: decoding neither panics nor allocates more than a small multiple of the bytes that arrived. A type or
 //! version that this binary does not know is an error that names it, and the node that met it stops applying (KIP-631).
 
+mod access_key;
+mod acl;
 mod broker;
 mod change;
 mod cluster;
 mod config;
+mod delegation_token;
 mod feature;
 mod partition;
 mod producer_ids;
+mod scram;
 mod topic;
 mod wire;
 
+pub use access_key::{AccessKeyRecord, RemoveAccessKeyRecord};
+pub use acl::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
 pub use broker::{
     BrokerEndpoint, BrokerFeature, BrokerRegistrationChangeRecord, FenceBrokerRecord, RegisterBrokerRecord,
     UnfenceBrokerRecord, UnregisterBrokerRecord,
@@ -26,9 +32,11 @@ pub(crate) use change::for_each_framed;
 pub use change::{MAX_CHANGE_BYTES, MAX_CHANGE_RECORDS, decode_change, encode_change};
 pub use cluster::ClusterIdRecord;
 pub use config::{ConfigRecord, ConfigResourceType};
+pub use delegation_token::{DelegationTokenRecord, RemoveDelegationTokenRecord};
 pub use feature::FeatureLevelRecord;
 pub use partition::{LeaderRecoveryState, PartitionChangeRecord, PartitionRecord};
 pub use producer_ids::ProducerIdsRecord;
+pub use scram::{FirstCredentialsRecord, RemoveUserScramCredentialRecord, UserScramCredentialRecord};
 pub use topic::{RemoveTopicRecord, TopicRecord};
 
 use wire::{Reader, Writer};
@@ -72,6 +80,11 @@ macro_rules! metadata_records {
             /// The number of this record's type.
             pub fn record_type(&self) -> u16 {
                 match self { $(Self::$variant(_) => <$body as RecordBody>::TYPE,)* }
+            }
+
+            /// Kafka's name of this record's type, for error messages.
+            pub fn type_name(&self) -> &'static str {
+                match self { $(Self::$variant(_) => concat!(stringify!($variant), "Record"),)* }
             }
 
             /// The version in which this record is written.
@@ -136,29 +149,27 @@ metadata_records! {
     NoOp(NoOpRecord),
     /// The cluster's id; Weir's own, and the first record of a cluster.
     ClusterId(ClusterIdRecord),
+    /// An ACL exists from here on.
+    AccessControlEntry(AccessControlEntryRecord),
+    /// An ACL was deleted.
+    RemoveAccessControlEntry(RemoveAccessControlEntryRecord),
+    /// A user's SCRAM credential was set.
+    UserScramCredential(UserScramCredentialRecord),
+    /// A user's SCRAM credential was deleted.
+    RemoveUserScramCredential(RemoveUserScramCredentialRecord),
+    /// The first credentials of the nodes' files have been stored; Weir's own.
+    FirstCredentials(FirstCredentialsRecord),
+    /// A delegation token was created or renewed.
+    DelegationToken(DelegationTokenRecord),
+    /// A delegation token was removed.
+    RemoveDelegationToken(RemoveDelegationTokenRecord),
+    /// An access key was issued; Weir's own.
+    AccessKey(AccessKeyRecord),
+    /// An access key was deleted; Weir's own.
+    RemoveAccessKey(RemoveAccessKeyRecord),
 }
 
 impl MetadataRecord {
-    /// Kafka's name of this record's type, for error messages.
-    pub fn type_name(&self) -> &'static str {
-        match self {
-            Self::RegisterBroker(_) => "RegisterBrokerRecord",
-            Self::UnregisterBroker(_) => "UnregisterBrokerRecord",
-            Self::Topic(_) => "TopicRecord",
-            Self::Partition(_) => "PartitionRecord",
-            Self::Config(_) => "ConfigRecord",
-            Self::PartitionChange(_) => "PartitionChangeRecord",
-            Self::FenceBroker(_) => "FenceBrokerRecord",
-            Self::UnfenceBroker(_) => "UnfenceBrokerRecord",
-            Self::RemoveTopic(_) => "RemoveTopicRecord",
-            Self::FeatureLevel(_) => "FeatureLevelRecord",
-            Self::ProducerIds(_) => "ProducerIdsRecord",
-            Self::BrokerRegistrationChange(_) => "BrokerRegistrationChangeRecord",
-            Self::NoOp(_) => "NoOpRecord",
-            Self::ClusterId(_) => "ClusterIdRecord",
-        }
-    }
-
     /// This record's bytes, exactly as Kafka's `MetadataRecordSerde` writes them.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         let mut out = Writer::default();

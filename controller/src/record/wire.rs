@@ -97,6 +97,11 @@ impl Writer {
         }
     }
 
+    pub(super) fn byte_string(&mut self, value: &[u8]) {
+        self.compact_len(value.len());
+        self.raw(value);
+    }
+
     pub(super) fn array<T>(&mut self, items: &[T], mut write: impl FnMut(&mut Self, &T)) {
         self.compact_len(items.len());
         for item in items {
@@ -253,6 +258,21 @@ impl<'a> Reader<'a> {
 
     pub(super) fn string(&mut self, field: &'static str) -> Result<Arc<str>, DecodeError> {
         self.nullable_string()?.ok_or(DecodeError::UnexpectedNull { field })
+    }
+
+    pub(super) fn byte_string(&mut self, field: &'static str) -> Result<&'a [u8], DecodeError> {
+        let len = self.uvarint()?.checked_sub(1).ok_or(DecodeError::UnexpectedNull { field })?;
+        self.take(len as usize)
+    }
+
+    /// Reads the number of one of an enumeration's values.
+    pub(super) fn numbered<T>(
+        &mut self,
+        field: &'static str,
+        from_code: fn(i8) -> Option<T>,
+    ) -> Result<T, DecodeError> {
+        let code = self.i8()?;
+        from_code(code).ok_or(DecodeError::InvalidValue { field, value: i64::from(code) })
     }
 
     /// Reads an array whose items take at least `item_bytes` each, so that its length is checked before memory is

@@ -1,6 +1,6 @@
 //! The settings of a client, with Kafka's names and defaults where Kafka has them.
 
-use super::{Address, RetryListener, TlsConfig};
+use super::{Address, Login, RetryListener, TlsConfig};
 use std::time::Duration;
 
 /// How a client reaches a cluster.
@@ -12,7 +12,9 @@ pub struct ClientConfig {
     pub client_id: String,
     /// TLS for every connection; `None` means plaintext.
     pub tls: Option<TlsConfig>,
-    /// Longest time for a dial, including the TLS handshake.
+    /// SASL for every connection; `None` means no login.
+    pub login: Option<Login>,
+    /// Longest time for a dial, including the TLS handshake and the login.
     pub connect_timeout: Duration,
     /// `request.timeout.ms`: after this the connection is closed, since answers come in order.
     pub request_timeout: Duration,
@@ -42,6 +44,7 @@ impl ClientConfig {
             bootstrap,
             client_id: "weir".to_owned(),
             tls: None,
+            login: None,
             connect_timeout: Duration::from_secs(10),
             request_timeout: Duration::from_secs(30),
             max_in_flight: 32,

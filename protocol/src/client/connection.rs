@@ -11,7 +11,7 @@
 
 use super::config::ClientConfig;
 use super::versions::{BrokerVersions, api_of};
-use super::{Address, ClientError, TlsConfig};
+use super::{Address, ClientError, SerialConnection, TlsConfig};
 use crate::error_code::ErrorCode;
 use crate::frame;
 use crate::messages::{
@@ -29,7 +29,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Initial capacity of a response's buffer, which grows as bytes arrive.
 const FIRST_READ_BYTES: usize = 16 * 1024;
@@ -51,6 +51,8 @@ struct Shared {
     in_flight: Arc<Semaphore>,
     pipeline: Arc<Mutex<Pipeline>>,
     frames: mpsc::UnboundedSender<Outgoing>,
+    /// The time from which the connection must take no new request, if its session is limited.
+    usable_until: Option<Instant>,
     versions: OnceLock<BrokerVersions>,
     reader: JoinHandle<()>,
     writer: JoinHandle<()>,
@@ -130,11 +132,11 @@ impl Connection {
         Self::connect_with(address, &config).await
     }
 
-    /// Dials `address`. Speaks no Kafka yet: see [`Connection::negotiate`].
+    /// Dials `address` and logs in. The versions are not known yet: see [`Connection::negotiate`].
     pub async fn connect_with(address: Address, config: &ClientConfig) -> Result<Self, ClientError> {
-        let dial = dial(&address, config.tls.as_ref());
-        let (reader, writer) = match timeout(config.connect_timeout, dial).await {
-            Ok(dialled) => dialled?,
+        let opened = timeout(config.connect_timeout, SerialConnection::open(&address, config)).await;
+        let (reader, writer, usable_until) = match opened {
+            Ok(opened) => opened?.into_parts(),
             Err(_) => return Err(ClientError::ConnectTimeout { address, timeout: config.connect_timeout }),
         };
         let pipeline = Arc::new(Mutex::new(Pipeline::default()));
@@ -144,6 +146,7 @@ impl Connection {
             request_timeout: config.request_timeout,
             in_flight: Arc::new(Semaphore::new(config.max_in_flight.max(1))),
             frames,
+            usable_until,
             versions: OnceLock::new(),
             reader: tokio::spawn(read_answers(reader, pipeline.clone(), config.max_response_bytes)),
             writer: tokio::spawn(write_frames(writer, pipeline.clone(), queue)),
@@ -158,8 +161,12 @@ impl Connection {
         &self.shared.address
     }
 
-    /// Whether it has closed. A closed connection must be replaced by a new one.
+    /// Whether it must be replaced by a new one: it has closed, or the session of its login ends soon.
     pub fn is_closed(&self) -> bool {
+        self.has_closed() || self.shared.usable_until.is_some_and(|until| until <= Instant::now())
+    }
+
+    fn has_closed(&self) -> bool {
         lock(&self.shared.pipeline).closed.is_some()
     }
 
@@ -167,7 +174,7 @@ impl Connection {
     pub async fn until_closed(&self) {
         let on_close = Arc::clone(&lock(&self.shared.pipeline).on_close);
         let notified = on_close.notified();
-        if !self.is_closed() {
+        if !self.has_closed() {
             notified.await;
         }
     }
@@ -379,7 +386,8 @@ impl Pipeline {
     }
 }
 
-pub(super) async fn dial(address: &Address, tls: Option<&TlsConfig>) -> Result<(Reader, Writer), ClientError> {
+/// Opens a socket, with TLS if there are settings for it. Returns its two halves.
+pub async fn dial(address: &Address, tls: Option<&TlsConfig>) -> Result<(Reader, Writer), ClientError> {
     let refused = |source: io::Error| ClientError::Connect { address: address.clone(), source: Arc::new(source) };
     let socket = TcpStream::connect((address.host.as_str(), address.port)).await.map_err(refused)?;
     socket.set_nodelay(true).map_err(refused)?;

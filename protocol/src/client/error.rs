@@ -6,6 +6,7 @@ use crate::ids::{BrokerId, TopicPartition};
 use crate::messages::ApiKey;
 use crate::records::{BuildError, RecordError};
 use crate::response::decode::DecodeError;
+use crate::sasl::Mechanism;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,6 +58,16 @@ pub enum ClientError {
         address: Address,
         /// The error from rustls.
         source: Arc<io::Error>,
+    },
+    /// The login failed.
+    #[error("login at {address} with {mechanism} failed: {}", .reason.replace(char::is_control, " "))]
+    Login {
+        /// The broker.
+        address: Address,
+        /// The mechanism that was tried.
+        mechanism: Mechanism,
+        /// The broker's words, or the client's.
+        reason: String,
     },
     /// The connection closed before the answer came: the request may or may not have been done.
     #[error("{address} closed the connection before answering {api:?}: {reason}")]
@@ -187,8 +198,9 @@ impl ClientError {
             | Self::Disconnected { .. }
             | Self::Timeout { .. }
             | Self::NoLeader { .. }
-            | Self::UnknownBroker { .. }
-            | Self::NoBroker { .. } => true,
+            | Self::UnknownBroker { .. } => true,
+            // A wrong password stays wrong.
+            Self::NoBroker { attempts } => !attempts.iter().any(|(_, error)| matches!(**error, Self::Login { .. })),
             // A broker that restarts refuses connections. A wrong name or network stays wrong.
             Self::ToldAddress { source, .. } => {
                 matches!(&**source, Self::Connect { source, .. } if !is_unknown_host(source))

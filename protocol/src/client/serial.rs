@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Initial capacity of the buffer, which doubles as bytes arrive.
 const FIRST_READ_BYTES: usize = 16 * 1024;
@@ -43,26 +43,15 @@ pub struct SerialConnection {
     small_answers: u32,
     /// Bytes received so far of the answer that is awaited.
     arrived_bytes: Arc<AtomicUsize>,
+    /// The time from which the connection must take no new request, if its session is limited.
+    usable_until: Option<Instant>,
 }
 
 impl SerialConnection {
-    /// Dials `address` and asks the broker for its versions.
+    /// Dials `address`, logs in, and asks the broker for its versions.
     pub async fn connect(address: Address, config: &ClientConfig) -> Result<Self, ClientError> {
         let connect = async {
-            let (reader, writer) = dial(&address, config.tls.as_ref()).await?;
-            let mut connection = Self {
-                address: address.clone(),
-                client_id: StrBytes::from_string(config.client_id.clone()),
-                reader,
-                writer,
-                max_response_bytes: config.max_response_bytes,
-                versions: BrokerVersions::default(),
-                next_correlation_id: 0,
-                request: BytesMut::new(),
-                last: Bytes::new(),
-                small_answers: 0,
-                arrived_bytes: Arc::default(),
-            };
+            let mut connection = Self::open(&address, config).await?;
             connection.negotiate().await?;
             Ok(connection)
         };
@@ -70,6 +59,39 @@ impl SerialConnection {
             Ok(connected) => connected,
             Err(_) => Err(ClientError::ConnectTimeout { address, timeout: config.connect_timeout }),
         }
+    }
+
+    /// Dials `address` and logs in, without a time limit for the dial.
+    pub(super) async fn open(address: &Address, config: &ClientConfig) -> Result<Self, ClientError> {
+        let (reader, writer) = dial(address, config.tls.as_ref()).await?;
+        let mut connection = Self {
+            address: address.clone(),
+            client_id: StrBytes::from_string(config.client_id.clone()),
+            reader,
+            writer,
+            max_response_bytes: config.max_response_bytes,
+            versions: BrokerVersions::default(),
+            next_correlation_id: 0,
+            request: BytesMut::new(),
+            last: Bytes::new(),
+            small_answers: 0,
+            arrived_bytes: Arc::default(),
+            usable_until: None,
+        };
+        if let Some(login) = &config.login {
+            connection.usable_until = login.perform(&mut connection, config.connect_timeout).await?;
+        }
+        Ok(connection)
+    }
+
+    /// The two halves of the socket, and the time from which it must take no new request.
+    pub(super) fn into_parts(self) -> (Reader, Writer, Option<Instant>) {
+        (self.reader, self.writer, self.usable_until)
+    }
+
+    /// Whether the session of its login ends soon, so that a new connection must take its place.
+    pub fn is_session_ending(&self) -> bool {
+        self.usable_until.is_some_and(|until| until <= Instant::now())
     }
 
     /// The broker's address.

@@ -1,0 +1,100 @@
+//! Creates, renews and expires delegation tokens (Kafka's `DelegationTokenControlManager`).
+//!
+//! The node that the client asked supplies the time and the lifetimes, and keeps the key that signs tokens. No timer
+//! removes expired tokens: the creation of a token does.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use weir_protocol::error_code::ErrorCode;
+
+use super::security_version::{check_lengths, check_security_version};
+use super::{ApiError, Context, Decision};
+use crate::image::MetadataImage;
+use crate::record::{DelegationTokenRecord, MetadataRecord, RemoveDelegationTokenRecord};
+
+/// The most tokens of a cluster. Every user that has logged in may create tokens.
+pub const MAX_DELEGATION_TOKENS: usize = 10_000;
+
+/// The most bytes in the names of a token's renewers.
+const MAX_RENEWERS_BYTES: usize = 8 * 1024;
+
+/// A change of one token.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DelegationTokenRequest {
+    /// Stores a new token.
+    Create {
+        /// The token.
+        token: DelegationTokenRecord,
+        /// Tokens that expired before this time are removed.
+        sweep_before_ms: i64,
+    },
+    /// Moves the expiry of a token.
+    Extend {
+        /// The token's id.
+        id: Arc<str>,
+        /// The principal that asks.
+        principal: Arc<str>,
+        /// The present time.
+        now_ms: i64,
+        /// The token's remaining life, as far as its maximum allows; a negative one removes the token.
+        period_ms: i64,
+        /// Whether the client renews the token, rather than expires it. Kafka checks the two in different orders.
+        is_renewal: bool,
+    },
+}
+
+/// The token's time of expiry.
+pub type DelegationTokenResponse = Result<i64, ApiError>;
+
+pub(super) fn decide(
+    image: &MetadataImage,
+    request: &DelegationTokenRequest,
+    _context: &mut Context<'_>,
+) -> Decision<DelegationTokenResponse> {
+    let decided = check_security_version(image).and_then(|()| match request {
+        DelegationTokenRequest::Create { token, sweep_before_ms } => create(image, token, *sweep_before_ms),
+        DelegationTokenRequest::Extend { id, principal, now_ms, period_ms, is_renewal } => {
+            let token = image.accounts().token(id).ok_or(ErrorCode::DelegationTokenNotFound)?;
+            let (is_expired, may) =
+                (token.is_expired(*now_ms), token.owner == *principal || token.renewers.contains(principal));
+            match (may, is_expired) {
+                (_, true) if *is_renewal => Err(ErrorCode::DelegationTokenExpired.into()),
+                (false, _) => Err(ErrorCode::DelegationTokenOwnerMismatch.into()),
+                _ if *period_ms < 0 => Ok((vec![removal(token)], *now_ms)),
+                (_, true) => Err(ErrorCode::DelegationTokenExpired.into()),
+                _ => {
+                    let expiry_ms = token.max_ms.min(now_ms.saturating_add(*period_ms));
+                    Ok((vec![DelegationTokenRecord { expiry_ms, ..(**token).clone() }.into()], expiry_ms))
+                }
+            }
+        }
+    });
+    match decided {
+        Ok((records, expiry_ms)) => Decision { records, response: Ok(expiry_ms) },
+        Err(error) => Decision::unchanged(Err(error)),
+    }
+}
+
+fn create(
+    image: &MetadataImage,
+    token: &DelegationTokenRecord,
+    sweep_before_ms: i64,
+) -> Result<(Vec<MetadataRecord>, i64), ApiError> {
+    check_lengths([&*token.owner, &*token.requester, &*token.id])?;
+    if token.renewers.iter().map(|renewer| renewer.len()).sum::<usize>() > MAX_RENEWERS_BYTES {
+        return Err(ApiError::new(ErrorCode::InvalidRequest, "The names of the renewers are too long."));
+    }
+    let swept = image.accounts().tokens().filter(|token| token.is_expired(sweep_before_ms));
+    let mut records: Vec<_> = swept.map(|token| removal(token)).collect();
+    if image.accounts().tokens().len() - records.len() >= MAX_DELEGATION_TOKENS {
+        let message = format!("The cluster has {MAX_DELEGATION_TOKENS} delegation tokens. Expire some first.");
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
+    records.push(token.clone().into());
+    Ok((records, token.expiry_ms))
+}
+
+fn removal(token: &DelegationTokenRecord) -> MetadataRecord {
+    RemoveDelegationTokenRecord { id: token.id.clone() }.into()
+}
