@@ -151,7 +151,7 @@ impl Bench {
             }
         };
         let (name, host) = (Arc::from("BENCH"), "127.0.0.1".to_owned());
-        let listener = ListenerConfig { name, host, port: 0, security, is_protected: false };
+        let listener = ListenerConfig { name, host, port: 0, security, uses_sasl: false, is_protected: false };
         let bound = BoundNetwork::bind(NetworkConfig::default(), vec![listener]).unwrap();
         let address = bound.local_addresses()[0].1;
         let network = bound.start(Arc::new(Server(Arc::clone(self)))).unwrap();

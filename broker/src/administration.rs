@@ -22,7 +22,7 @@ use crate::config::in_metadata::{layers, topic_config};
 use crate::controller_client::ControllerClient;
 use crate::reconfigure::Reconfigurer;
 use crate::request_metrics::RequestMetrics;
-use crate::security::Authoriser;
+use crate::security::Security;
 
 /// A node, as administration APIs see it.
 pub struct Administration {
@@ -35,8 +35,7 @@ pub struct Administration {
     pub(crate) reconfigurer: Option<Arc<Reconfigurer>>,
     pub(crate) requests: RequestMetrics,
     pub(crate) client_addresses: ClientAddresses,
-    /// Decides what clients may do; without one, everything is allowed.
-    pub(crate) authoriser: Option<Arc<dyn Authoriser>>,
+    pub(crate) security: Arc<Security>,
 }
 
 impl AsRef<Administration> for Administration {

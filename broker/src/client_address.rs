@@ -22,7 +22,7 @@ use std::net::IpAddr;
 use weir_controller::record::BrokerEndpoint;
 
 use crate::config::BrokerConfig;
-use crate::net::{ConnectionContext, SecurityProtocol};
+use crate::net::ConnectionContext;
 
 /// Decides on the address that each client is told.
 #[derive(Debug, Default)]
@@ -71,15 +71,15 @@ impl ClientAddresses {
         let can_use_again = *connection.can_use_address_again.get_or_init(|| {
             !self.has_published_ports || is_neighbour(client, used.ip().to_canonical(), Networks::of_this_machine)
         });
-        match (can_use_again, connection.security_protocol) {
+        match (can_use_again, connection.security_protocol.uses_tls()) {
             (false, _) if has_domain(&registered.host) => registered.clone(),
             (false, _) => BrokerEndpoint { host: "localhost".into(), ..registered.clone() },
-            (true, SecurityProtocol::Plaintext) => {
+            (true, false) => {
                 let host = used.ip().to_canonical().to_string().into();
                 BrokerEndpoint { host, port: used.port(), ..registered.clone() }
             }
             // A certificate names hosts, seldom addresses.
-            (true, SecurityProtocol::Ssl) => registered.clone(),
+            (true, true) => registered.clone(),
         }
     }
 }

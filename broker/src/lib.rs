@@ -1,8 +1,10 @@
 //! The server: listeners, one file per API, partitions, coordinators, metrics.
 
+mod access;
 pub mod administration;
 pub mod alarm;
 pub mod api;
+mod audit_topic;
 pub mod broker;
 mod client_address;
 pub mod clock;
@@ -14,6 +16,7 @@ mod departures;
 pub mod features;
 pub mod fetch_session;
 mod files;
+mod gate;
 pub mod group;
 pub mod http;
 #[cfg(test)]
@@ -35,6 +38,7 @@ pub mod replication;
 mod request_metrics;
 mod runtime_thread;
 mod security;
+mod security_settings;
 pub mod server;
 pub mod start;
 mod survey;

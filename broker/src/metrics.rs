@@ -7,6 +7,7 @@
 mod cleaning;
 mod detail;
 mod process;
+mod security;
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -102,6 +103,7 @@ impl Collector for Gathered {
         self.broker(&mut encoder)?;
         self.replication(&mut encoder)?;
         requests(&mut encoder, &self.exposition.broker.administration.requests)?;
+        security::encode(&mut encoder, &self.exposition.broker.administration)?;
         self.network(&mut encoder)?;
         self.storage(&mut encoder)?;
         let Broker { partitions, logs, .. } = &*self.exposition.broker;
@@ -296,6 +298,7 @@ impl std::fmt::Debug for GatheredOfController {
 impl Collector for GatheredOfController {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
         build(&mut encoder)?;
+        security::encode(&mut encoder, &self.0)?;
         gauge(&mut encoder, "topics", "Topics of the cluster.", self.0.image().topic_count())?;
         controller(&mut encoder, &self.0.controller)?;
         requests(&mut encoder, &self.0.requests)

@@ -10,6 +10,7 @@ mod controller_node;
 mod coordinators;
 mod metadata_dir;
 mod node;
+mod security;
 mod sole_voter;
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,8 @@ use weir_storage::manager::{Assignment, CleanerConfig, LogManager, LogManagerCon
 
 use crate::administration::Administration;
 use crate::api::{Apis, ControllerApis};
+use crate::gate::Gate;
+use crate::security_settings::{self, Dialled};
 use crate::broker::{Broker, Randomness};
 use crate::client_address::ClientAddresses;
 use crate::config::connection_limits::connection_limits;
@@ -45,7 +48,7 @@ use crate::http::{self, HttpServer};
 use crate::lifecycle::{self, Lifecycle};
 use crate::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
 use crate::metrics::Exposition;
-use crate::net::{self, BoundNetwork, ListenerSecurity, Network, NetworkConfig, SecurityProtocol, TlsServerConfig};
+use crate::net::{self, BoundNetwork, ListenerSecurity, Network, NetworkConfig, TlsServerConfig};
 use crate::partition::{LocalBroker, PartitionTable, Throttles};
 use crate::producer_ids::ProducerIds;
 use crate::publisher::Publisher;
@@ -62,6 +65,7 @@ use crate::transaction::{Peers, finish_transactions};
 
 use controller::RunningController;
 pub use node::Node;
+use security::{login_max_bytes, start_audit_topic, start_security};
 pub use sole_voter::{RecoverQuorumError, recover_quorum};
 
 /// The most fetch sessions of followers. Each follower keeps `num.replica.fetchers` of them for each of its log
@@ -71,9 +75,9 @@ const MAX_FOLLOWER_SESSIONS: usize = 4000;
 /// A running broker.
 pub struct Server {
     broker: Arc<Broker>,
-    network: Network<Apis>,
+    network: Network<Gate<Apis>>,
     /// Network of the controller listeners, on a node with other controllers.
-    controller_network: Option<Network<ControllerListener>>,
+    controller_network: Option<Network<Gate<ControllerListener>>>,
     addresses: Vec<(Arc<str>, SocketAddr)>,
     /// Registered for the client listeners. A node with other controllers may learn of its own registration later.
     endpoints: Vec<BrokerEndpoint>,
@@ -87,15 +91,19 @@ pub struct Server {
     markers: RuntimeThread,
     /// Looks at disks and asks other brokers, for metrics.
     survey: RuntimeThread,
+    /// Writes audit events to their topic, if they have one.
+    audit: Option<RuntimeThread>,
     files: JoinHandle<()>,
 }
 
 impl Server {
     /// Starts a broker. Returns once it is registered and answers.
     fn start(config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
-        let mut secured = Secured::new();
+        let (security, audit_events) = security_settings::security(&config)?;
+        let (security, mut secured) = (Arc::new(security), Secured::new());
         let network = bind(&config, &mut secured)?;
         let controllers = controller::bind(&config, &mut secured)?;
+        security_settings::check_controller_principal(&config, &security)?;
         let mut addresses = network.local_addresses();
         let broker_listeners = addresses.len();
         addresses.extend(controllers.iter().flat_map(|controllers| controllers.local_addresses()));
@@ -119,13 +127,15 @@ impl Server {
         let side = RuntimeThread::spawn("weir-side").map_err(StartError::Thread)?;
         let survey = RuntimeThread::spawn("weir-survey").map_err(StartError::Thread)?;
         let RunningController { controller, network: controller_network, links } =
-            controller::start(&config, metadata_logs.as_ref().unwrap_or(&logs), controllers, interrupt)?;
+            controller::start(&config, &security, metadata_logs.as_ref().unwrap_or(&logs), controllers, interrupt)?;
         metadata_logs.iter().chain([&*logs]).try_for_each(|logs| logs.record_cluster_id(controller.cluster_id()))?;
+        security_settings::check_broker_principal(&config, &security, &controller.image())?;
         let replica_settings = replica_settings(&config)?;
+        let client = |purpose| replica_settings.client(format!("broker-{}-{purpose}", config.node_id));
         let dialled = dialled(&config, links.as_deref(), &replica_settings);
         let controller_client = Arc::new(ControllerClient::new(controller.clone(), links));
         let local = local_broker(&config, &replica_settings, &logs);
-        let leaders = Leaders::new(config.node_id, replica_settings.listener.clone(), replica_settings.tls.clone());
+        let leaders = Leaders::new(replica_settings.listener.clone(), client("lag"));
         let partitions = Arc::new(PartitionTable::new(local));
         let arrivals = partitions.local().committed().clone();
         let image = image_source(&controller);
@@ -136,7 +146,7 @@ impl Server {
             &replica_settings,
             survey.handle().clone(),
         ));
-        let peers = Peers::new(config.node_id, replica_settings.listener.clone(), replica_settings.tls.clone());
+        let [peers, audit_peers] = ["transactions", "audit"].map(|it| Peers::new(replica_settings.listener.clone(), client(it)));
         let coordinators::Started { groups, transactions, decisions, coordinators } =
             coordinators::start(config.node_id, &config.settings, &controller, &partitions, peers, side.handle());
         let (files, tasks) = mpsc::channel();
@@ -189,8 +199,9 @@ impl Server {
             reconfigurer: Some(reconfigurer),
             requests: RequestMetrics::default(),
             client_addresses: ClientAddresses::new(&config),
-            authoriser: config.authoriser.clone(),
+            security: security.clone(),
         });
+        start_security(&administration);
         let surveyor = Surveyor::new(administration.clone(), logs.clone(), groups.clone(), partitions.clone(), leaders);
         let broker = Arc::new(Broker {
             administration,
@@ -220,12 +231,13 @@ impl Server {
         broker.coordinators.spawn_timers(timers.handle());
         let markers = RuntimeThread::spawn("weir-markers").map_err(StartError::Thread)?;
         markers.handle().spawn(finish_transactions(broker.clone(), decisions));
+        let audit = start_audit_topic(&broker, audit_peers, audit_events).map_err(StartError::Thread)?;
         let files = spawn_files_thread(broker.clone(), tasks)?;
         if let Some(controllers) = &controller_network {
-            controllers.handler().set_apis(Arc::new(ControllerApis::new(broker.administration.clone())));
+            controllers.handler().inner.set_apis(Arc::new(ControllerApis::new(broker.administration.clone())));
         }
         broker.coordinators.expect_loads(&broker.partitions);
-        let network = network.start(Arc::new(Apis::new(broker.clone()))).map_err(StartError::Thread)?;
+        let network = network.start(Arc::new(Gate { inner: Apis::new(broker.clone()), security })).map_err(StartError::Thread)?;
         broker.lifecycle.set_ready(&network.supervisor());
         Ok(Self {
             broker,
@@ -239,6 +251,7 @@ impl Server {
             timers,
             markers,
             survey,
+            audit,
             files,
         })
     }
@@ -267,6 +280,8 @@ impl Server {
     /// Stops the broker: hands leaderships over, answers waiting requests, ends the controller, flushes every log and
     /// marks the directories clean.
     fn shutdown(self) {
+        // Events that are still queued for the topic are lost; the file gets all.
+        drop(self.audit);
         self.broker.lifecycle.stop();
         self.broker.coordinators.shutdown();
         self.network.shutdown();
@@ -281,6 +296,7 @@ impl Server {
         if let Some(network) = self.controller_network {
             network.shutdown();
         }
+        self.broker.administration.security.audit.flush();
         self.broker.replicas.stop();
         self.broker.moves.stop();
         self.broker.logs.close(true, self.broker.lifecycle.epoch());
@@ -314,6 +330,7 @@ fn bind(config: &BrokerConfig, secured: &mut Secured) -> Result<BoundNetwork, St
             0 => u64::MAX,
             bytes => u64::try_from(bytes).unwrap_or(NetworkConfig::DEFAULT_QUEUED_MAX_REQUEST_BYTES),
         },
+        login_max_bytes: login_max_bytes(config),
         ..NetworkConfig::default()
     };
     let listeners = net_listeners(config, &config.listeners, secured)?;
@@ -328,9 +345,9 @@ fn net_listeners(
 ) -> Result<Vec<net::ListenerConfig>, StartError> {
     let layers = Layers::of_settings(&config.settings);
     let listener = |listener: &ListenerConfig| {
-        let security = match listener.protocol {
-            SecurityProtocol::Plaintext => ListenerSecurity::Plaintext,
-            SecurityProtocol::Ssl => {
+        let security = match listener.protocol.uses_tls() {
+            false => ListenerSecurity::Plaintext,
+            true => {
                 let tls = Arc::new(tls_settings::tls_config(layers, listener)?);
                 secured.push((listener.clone(), tls.clone()));
                 ListenerSecurity::Tls(tls)
@@ -339,7 +356,7 @@ fn net_listeners(
         let name = listener.name.as_str().into();
         // Clients that have a listener of their own cannot shut other brokers out.
         let is_protected = listeners.len() > 1 && listener.name == config.inter_broker_listener;
-        Ok(net::ListenerConfig { name, host: listener.host.clone(), port: listener.port, security, is_protected })
+        Ok(net::ListenerConfig { name, host: listener.host.clone(), port: listener.port, security, uses_sasl: listener.protocol.uses_sasl(), is_protected })
     };
     listeners.iter().map(listener).collect()
 }
@@ -373,13 +390,13 @@ fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc
 fn replica_settings(config: &BrokerConfig) -> Result<ReplicaSettings, StartError> {
     let settings = &config.settings;
     let name = &config.inter_broker_listener;
-    let is_encrypted = |listener: &ListenerConfig| listener.name == *name && listener.protocol == SecurityProtocol::Ssl;
+    let is_encrypted = |listener: &ListenerConfig| listener.name == *name && listener.protocol.uses_tls();
     // A node that is a cluster by itself dials no other node, and needs no trust store.
     let tls = match config.quorum.is_some() && config.listeners.iter().any(is_encrypted) {
         true => Some(tls_settings::dialling(Layers::of_settings(settings), name)?),
         false => None,
     };
-    Ok(ReplicaSettings::new(settings, name.clone(), tls))
+    Ok(ReplicaSettings::new(settings, name.clone(), tls, security_settings::own_login(config, Dialled::Brokers)?))
 }
 
 /// The TLS settings for dialling other nodes, by the name of their listener.

@@ -6,7 +6,7 @@ mod cases;
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
-use std::net::{IpAddr, TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,13 +14,14 @@ use std::time::{Duration, Instant};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
 use uuid::Uuid;
+use weir_controller::image::Acls;
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{Request, RequestKind, ResponseKind};
 use weir_protocol::newer_versions;
 
 use super::table::{ListenerKind, TABLE};
 use crate::config::{BrokerConfig, Settings};
-use crate::security::{Authoriser, Operation, Principal, Resource, ResourceType};
+use crate::security::{Asker, Authoriser, Operation, Resource, ResourceType};
 use crate::server::Node;
 use crate::start::StartInterrupt;
 
@@ -70,8 +71,8 @@ fn case<R: Request + Into<RequestKind>>(
 struct Denies(Mutex<Denied>);
 
 impl Authoriser for Denies {
-    fn allows(&self, principal: &Principal, _: IpAddr, operation: Operation, resource: Resource<'_>) -> bool {
-        principal.to_string() != "User:ANONYMOUS" || !self.0.lock().contains(&(operation, resource.resource_type()))
+    fn allows(&self, _: Option<&Arc<Acls>>, asker: Asker<'_>, operation: Operation, resource: Resource<'_>) -> bool {
+        asker.principal.name() == "node" || !self.0.lock().contains(&(operation, resource.resource_type()))
     }
 }
 

@@ -12,6 +12,7 @@ use weir_protocol::request::RequestHeader;
 use weir_protocol::response::{self, ResponseError};
 
 use super::table::{self, ListenerKind};
+use crate::access::Access;
 use crate::administration::Administration;
 use crate::broker::Broker;
 use crate::clock::now_ms;
@@ -67,27 +68,46 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// The client's identity.
     pub(super) fn principal(&self) -> &Principal {
-        &self.connection.principal
+        self.connection.session.principal()
     }
 
     /// Checks that the client may perform `operation` on `resource`. The error is Kafka's code for the answer.
     ///
-    /// The API's row lists every operation that is asked for here. On a node without an authoriser, this costs a branch.
+    /// The API's row lists every operation that is asked for here.
     pub(super) fn authorise(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
+        self.assert_listed(operation, resource);
+        self.access().authorise(|| Some(self.image()), operation, resource)
+    }
+
+    /// [`Call::authorise`] where a denial refuses nothing: it leaves an item out of a list, or another right will do.
+    /// Such a denial is not recorded.
+    pub(super) fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.assert_listed(operation, resource);
+        let is_allowed = self.allows(operation, resource);
+        if is_allowed {
+            self.access().note(operation, resource, true);
+        }
+        is_allowed
+    }
+
+    /// Whether the client may perform `operation` on `resource`, without a record. Handlers use [`Call::authorise`].
+    pub(super) fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.access().allows(|| Some(self.image()), operation, resource)
+    }
+
+    /// This request, as the authoriser and the audit log see it.
+    pub(super) fn access(&self) -> Access<'_> {
+        let (security, client_id) = (&(*self.node).as_ref().security, self.header.client_id.as_deref());
+        Access { security, connection: &self.connection, api: &self.header.api_key, client_id }
+    }
+
+    fn assert_listed(&self, operation: Operation, resource: Resource<'_>) {
         debug_assert!(
             table::find(self.header.api_key)
                 .is_some_and(|api| api.authorised().any(|it| it == (operation, resource.resource_type()))),
             "the row of {:?} does not list {operation:?} on {resource:?}",
             self.header.api_key
         );
-        if self.allows(operation, resource) { Ok(()) } else { Err(resource.resource_type().refusal()) }
-    }
-
-    /// Whether the client may perform `operation` on `resource`. Handlers use [`Call::authorise`].
-    pub(super) fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
-        let authoriser = &(*self.node).as_ref().authoriser;
-        let host = || self.connection.peer_address.ip();
-        authoriser.as_ref().is_none_or(|it| it.allows(self.principal(), host(), operation, resource))
     }
 }
 

@@ -16,7 +16,7 @@ use super::call::Call;
 use super::groups::{add_rebalance_cause, send, take_denied, with_context};
 use crate::group::{PatternSearch, heartbeat_error, undescribed_consumer_group};
 use crate::net::Dispatch;
-use crate::security::{Operation, Resource};
+use crate::security::{Asker, Operation, Resource};
 
 /// Most searches that run at once: their pool of threads also serves fetches from the disk.
 const MAX_RUNNING_SEARCHES: usize = 2;
@@ -44,10 +44,12 @@ pub(super) fn heartbeat(call: Call, request: ConsumerGroupHeartbeatRequest) -> D
 
 /// Searches the topics of a group's regular expressions on another thread, with the rights of the client.
 fn start(call: &Call, search: PatternSearch) {
-    let (groups, authoriser) = (call.node.groups.clone(), call.node.administration.authoriser.clone());
+    let (groups, authoriser) = (call.node.groups.clone(), call.node.administration.security.authoriser.clone());
+    let acls = call.image().acls().clone();
     let (principal, host) = (call.principal().clone(), call.connection.peer_address.ip());
     let may_see = move |topic: &str| {
-        authoriser.as_ref().is_none_or(|it| it.allows(&principal, host, Operation::Describe, Resource::Topic(topic)))
+        let asker = Asker { principal: &principal, host, decisions: None };
+        authoriser.as_ref().is_none_or(|it| it.allows(Some(&acls), asker, Operation::Describe, Resource::Topic(topic)))
     };
     tokio::spawn(async move {
         let _place = SEARCH_PLACES.acquire().await;

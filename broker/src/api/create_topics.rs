@@ -20,10 +20,10 @@ use crate::security::{Operation, Resource};
 const FIRST_VERSION_WITH_DETAILS: i16 = 5;
 
 pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsRequest) -> Dispatch {
-    let may_create = |resource: Resource<'_>| call.authorise(Operation::Create, resource).is_ok();
-    let denied: Vec<_> = match may_create(Resource::Cluster) {
+    let may_create = |topic: &str| call.authorise(Operation::Create, Resource::Topic(topic)).is_ok();
+    let denied: Vec<_> = match call.may(Operation::Create, Resource::Cluster) {
         true => Vec::new(),
-        false => request.topics.extract_if(.., |topic| !may_create(Resource::Topic(&topic.name))).collect(),
+        false => request.topics.extract_if(.., |topic| !may_create(&topic.name)).collect(),
     };
     let names: Vec<_> = request.topics.iter().map(|topic| owned(&topic.name.0)).collect();
     let decide =

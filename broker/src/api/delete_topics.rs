@@ -29,7 +29,7 @@ pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -
         }
     };
     let mut denied = Vec::new();
-    if call.authorise(Operation::Delete, Resource::Cluster).is_err() {
+    if !call.may(Operation::Delete, Resource::Cluster) {
         let image = call.image();
         topics.retain(|topic| {
             let refusal = refusal(&call, &image, topic);

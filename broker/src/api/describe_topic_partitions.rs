@@ -28,7 +28,10 @@ pub(super) fn handle(call: Call, request: DescribeTopicPartitionsRequest) -> Dis
         None => (String::new(), 0),
     };
     names.retain(|name| *name >= first_name);
-    let denied = names.extract_if(.., |name| call.authorise(Operation::Describe, Resource::Topic(name)).is_err());
+    let denied = names.extract_if(.., |name| match request.topics.is_empty() {
+        true => !call.may(Operation::Describe, Resource::Topic(name)),
+        false => call.authorise(Operation::Describe, Resource::Topic(name)).is_err(),
+    });
     // A client that asks for all topics does not learn of those that it may not describe.
     let denied: Vec<_> = denied.filter(|_| !request.topics.is_empty()).collect();
     // The most partitions on one page, whatever the client asks for.

@@ -36,7 +36,7 @@ fn described(
     with_client: bool,
 ) -> describe_transactions_response::TransactionState {
     let topics = transaction.partitions.topics();
-    let topics = topics.filter(|(name, _)| call.authorise(Operation::Describe, Resource::Topic(name)).is_ok());
+    let topics = topics.filter(|(name, _)| call.may(Operation::Describe, Resource::Topic(name)));
     let topics = topics.map(|(name, indexes)| {
         TopicData::default().with_topic(TopicName(name.clone())).with_partitions(indexes.iter().copied().collect())
     });
@@ -86,7 +86,7 @@ fn listed(
     // No shard is locked any more.
     listed.retain(|state| {
         pattern.as_ref().is_none_or(|pattern| pattern.matches(&state.transactional_id))
-            && call.authorise(Operation::Describe, Resource::TransactionalId(&state.transactional_id)).is_ok()
+            && call.may(Operation::Describe, Resource::TransactionalId(&state.transactional_id))
     });
     Ok(listed)
 }

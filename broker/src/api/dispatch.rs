@@ -4,15 +4,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Instant;
 
+use weir_controller::image::MetadataImage;
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{RequestKind, StrBytes};
 use weir_protocol::request::{self, RequestError, RequestHeader};
-use weir_protocol::response;
+use weir_protocol::{private_api, response};
 
+use super::accounts;
 use super::call::Call;
 use super::table::{self, ApiHandler, ListenerKind};
 use crate::administration::Administration;
 use crate::broker::Broker;
+use crate::gate::Gated;
 use crate::net::{ConnectionContext, Dispatch, Frame, Handler};
 use crate::request_metrics::RequestMetrics;
 
@@ -29,9 +32,18 @@ impl Apis {
     }
 }
 
+impl Gated for Apis {
+    fn image(&self) -> Option<Arc<MetadataImage>> {
+        Some(self.broker.image())
+    }
+}
+
 impl Handler for Apis {
     fn dispatch(&self, connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
         let (arrived, administration) = (Instant::now(), &self.broker.administration);
+        if private_api::is_private(frame.as_slice()) {
+            return accounts::handle(administration.clone(), connection.clone(), frame.share());
+        }
         let (handler, header, request) = match open(connection, &mut frame, &administration.requests, Some) {
             Ok(opened) => opened,
             Err(refused) => return refused,

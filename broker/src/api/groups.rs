@@ -77,7 +77,7 @@ pub(super) fn add_rebalance_cause(call: &Call, group_id: &str, fields: &mut BTre
 }
 
 pub(super) fn list_groups(call: Call, request: ListGroupsRequest) -> Dispatch {
-    let may_describe = |resource: Resource<'_>| call.authorise(Operation::Describe, resource).is_ok();
+    let may_describe = |resource: Resource<'_>| call.may(Operation::Describe, resource);
     let mut response = call.node.groups.list_groups(&request);
     if !may_describe(Resource::Cluster) {
         response.groups.retain(|group| may_describe(Resource::Group(&group.group_id)));

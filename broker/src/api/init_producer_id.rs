@@ -20,9 +20,8 @@ pub(super) fn handle(call: Call, request: InitProducerIdRequest) -> Dispatch {
     let authorised = match &request.transactional_id {
         Some(id) => call.authorise(Operation::Write, Resource::TransactionalId(id)),
         // A client that may write to some topic may do so idempotently.
-        None => call
-            .authorise(Operation::IdempotentWrite, Resource::Cluster)
-            .or_else(|code| call.authorise(Operation::Write, Resource::AnyTopic).map_err(|_| code)),
+        None if call.may(Operation::IdempotentWrite, Resource::Cluster) => Ok(()),
+        None => call.authorise(Operation::Write, Resource::AnyTopic).map_err(|_| Resource::Cluster.refusal()),
     };
     if let Err(code) = authorised {
         return call.ready(&failed(code));

@@ -141,8 +141,7 @@ fn may_describe(call: &Call, topic: &str) -> bool {
 /// a topic that is asked for by id is looked up with the answer.
 fn authorised(call: &Call, image: &MetadataImage, asked: Asked, creates: bool) -> Asked {
     let may_create = |topic: &str| {
-        let anywhere = call.authorise(Operation::Create, Resource::Cluster);
-        anywhere.or_else(|_| call.authorise(Operation::Create, Resource::Topic(topic))).is_ok()
+        call.may(Operation::Create, Resource::Cluster) || call.authorise(Operation::Create, Resource::Topic(topic)).is_ok()
     };
     let is_missing = |topic: &str| image.topic_by_name(topic).is_none();
     match asked {
@@ -182,7 +181,7 @@ fn answer(
     let with_operations = request.include_topic_authorized_operations;
     let topics = match asked {
         None => {
-            let topics = image.topics().filter(|topic| may_describe(call, &topic.name));
+            let topics = image.topics().filter(|topic| call.may(Operation::Describe, Resource::Topic(&topic.name)));
             topics.map(|topic| known_topic(call, image, topic, with_operations)).collect()
         }
         Some(asked) => asked.into_iter().map(|asked| one_topic(call, image, asked, with_operations)).collect(),

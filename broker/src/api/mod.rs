@@ -7,6 +7,8 @@
 //! `table` has a row for each API. One without a row is not advertised, and a request for it closes the connection, as
 //! in Kafka. A handler asks [`Call`] whether the client may do what it asks for, at the point where Kafka asks.
 
+mod accounts;
+mod acls;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
@@ -17,6 +19,7 @@ mod call;
 mod consumer_groups;
 mod create_partitions;
 mod create_topics;
+mod delegation_tokens;
 mod delete_records;
 mod delete_topics;
 mod describe_cluster;
@@ -47,6 +50,8 @@ mod produce;
 mod produce_in_transaction;
 mod produced_batch;
 mod raft_voters;
+mod sasl;
+mod scram_credentials;
 mod table;
 mod topics;
 mod transactions;

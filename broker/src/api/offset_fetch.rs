@@ -38,7 +38,7 @@ pub(super) fn handle(call: Call, mut request: OffsetFetchRequest) -> Dispatch {
         // The coordinator answers the groups in the order of the request.
         for (group, refused) in response.groups.iter_mut().zip(refused) {
             if group.error_code == ErrorCode::None.code() {
-                group.topics.retain(|topic| may_describe_topic(call, &topic.name));
+                group.topics.retain(|topic| call.may(Operation::Describe, Resource::Topic(&topic.name)));
                 if by_id {
                     name_ids(&image, group);
                 }

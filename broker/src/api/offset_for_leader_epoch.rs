@@ -15,7 +15,7 @@ pub(super) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -> Dispat
     let image = call.image();
     let is_follower = request.replica_id.0 >= 0;
     // Followers ask, and consumers that check whether the log was truncated (KIP-320).
-    let is_broker = call.authorise(Operation::ClusterAction, Resource::Cluster).is_ok();
+    let is_broker = call.may(Operation::ClusterAction, Resource::Cluster);
     let topics = request.topics.into_iter().map(|topic| {
         let authorised = match is_broker {
             true => Ok(()),

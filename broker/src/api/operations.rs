@@ -12,14 +12,14 @@ impl<N: AsRef<Administration>> Call<N> {
     pub(super) fn authorised_operations(&self, resource: Resource<'_>) -> i32 {
         let operations = resource.resource_type().operations().iter();
         let allowed = operations.filter(|operation| self.allows(**operation, resource));
-        allowed.fold(0, |bits, operation| bits | (1 << *operation as u8))
+        allowed.fold(0, |bits, operation| bits | (1 << operation.code()))
     }
 
     /// The operations that the client may perform on the cluster; none if it may not describe the cluster.
     pub(super) fn authorised_cluster_operations(&self) -> i32 {
-        match self.authorise(Operation::Describe, Resource::Cluster) {
-            Ok(()) => self.authorised_operations(Resource::Cluster),
-            Err(_) => 0,
+        match self.may(Operation::Describe, Resource::Cluster) {
+            true => self.authorised_operations(Resource::Cluster),
+            false => 0,
         }
     }
 }

@@ -21,9 +21,10 @@ pub(super) fn handle(call: Call, mut request: WriteTxnMarkersRequest) -> Dispatc
         topic.partition_indexes.sort_unstable();
         topic.partition_indexes.dedup();
     }
-    let authorised = call
-        .authorise(Operation::Alter, Resource::Cluster)
-        .or_else(|_| call.authorise(Operation::ClusterAction, Resource::Cluster));
+    let authorised = match call.may(Operation::ClusterAction, Resource::Cluster) {
+        true => Ok(()),
+        false => call.authorise(Operation::Alter, Resource::Cluster),
+    };
     let mut replies = Vec::new();
     for written in &request.markers {
         let marker = authorised.and_then(|()| marker(written));

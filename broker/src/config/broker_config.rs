@@ -47,7 +47,7 @@ pub struct BrokerConfig {
     pub connections_max_idle: Option<Duration>,
     /// The settings of the log cleaner, until they are changed at run time.
     pub cleaner: CleanerConfig,
-    /// Decides what clients may do. No setting names one yet: everything is allowed.
+    /// Takes the place of the authoriser that the settings name.
     pub(crate) authoriser: Option<Arc<dyn Authoriser>>,
     /// Everything else, by key.
     pub settings: Settings,

@@ -10,7 +10,7 @@ use super::broker_keys::{STORE_KEYS, broker_key};
 use super::cleaner::cleaner_config;
 use super::client_metrics_keys::{self, client_metrics_key};
 use super::connection_limits::{MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
-use super::definition::{Definition, Update};
+use super::definition::{Effect, Definition, Update};
 use super::effective::Layers;
 use super::group_keys::{self, group_key};
 use super::settings::{Settings, listener_key, nearest};
@@ -166,6 +166,10 @@ fn validate_broker(
             Update::PerBroker if resource.name.is_empty() => {
                 let message = "Cannot update these configs at default cluster level, broker id must be specified";
                 return Err(invalid_request(format!("{message}: [{name}]")));
+            }
+            // Only a start reads them, and a JAAS line would leave its passwords in the metadata.
+            Update::PerBroker if definition.name.starts_with("sasl.") && definition.effect == Effect::Acts => {
+                return Err(invalid_request(format!("Cannot update these configs of a listener that runs: [{name}]")));
             }
             Update::PerBroker | Update::ClusterWide => {}
         }

@@ -187,19 +187,18 @@ pub(super) fn security_protocol(
         let (listener, protocol) = pair.split_once(':')?;
         listener.trim().eq_ignore_ascii_case(name).then(|| protocol.trim().to_ascii_uppercase())
     });
-    if mapped.is_none() && is_controllers && settings.set(KEY).is_none() && !matches!(name, "SSL" | "SASL_SSL") {
+    if mapped.is_none() && is_controllers && settings.set(KEY).is_none() && !matches!(name, "SSL" | "SASL_SSL" | "SASL_PLAINTEXT") {
         return Ok(SecurityProtocol::Plaintext);
     }
     match mapped.as_deref().unwrap_or(name) {
         "PLAINTEXT" => Ok(SecurityProtocol::Plaintext),
         "SSL" => Ok(SecurityProtocol::Ssl),
-        protocol @ ("SASL_PLAINTEXT" | "SASL_SSL") => {
-            Err(wrong(settings, KEY, format!("{name} asks for {protocol}; this version speaks PLAINTEXT and SSL")))
-        }
+        "SASL_PLAINTEXT" => Ok(SecurityProtocol::SaslPlaintext),
+        "SASL_SSL" => Ok(SecurityProtocol::SaslSsl),
         _ => Err(wrong(
             settings,
             KEY,
-            format!("No security protocol is defined for listener {name}; add {name}:PLAINTEXT or {name}:SSL"),
+            format!("No security protocol is defined for listener {name}; add {name}:PLAINTEXT or {name}:SSL, or one with SASL_ before it"),
         )),
     }
 }

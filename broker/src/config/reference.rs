@@ -29,7 +29,6 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("socket.listen.backlog.size", "50", "a value below 1024 counts as 1024, so that a burst of clients is accepted"),
     ("ssl.keystore.type", "JKS", "only PEM is supported"),
     ("ssl.truststore.type", "JKS", "only PEM is supported"),
-    ("listener.security.protocol.map", "all four protocols", "SASL is not built"),
     ("socket.receive.buffer.bytes", "102400", "the operating system tunes the buffer"),
     ("socket.send.buffer.bytes", "102400", "the operating system tunes the buffer"),
 ];

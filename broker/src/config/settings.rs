@@ -323,10 +323,12 @@ pub(super) fn definition_of(key: &str) -> Option<&'static Definition> {
 /// The definition behind `listener.name.<listener>.<key>` (KIP-103).
 pub fn listener_key(key: &str) -> Option<&'static Definition> {
     let (_, key) = key.strip_prefix("listener.name.")?.split_once('.')?;
+    let is_of_sasl = |key: &Definition| key.name.starts_with("sasl.") || key.name == "connections.max.reauth.ms";
     // A mechanism may stand between, as in `listener.name.external.plain.sasl.jaas.config`.
-    let of_mechanism = || broker_key(key.split_once('.')?.1).filter(|key| key.name.starts_with("sasl."));
+    let of_mechanism = || broker_key(key.split_once('.')?.1).filter(|key| is_of_sasl(key));
     let definition = broker_key(key).or_else(of_mechanism)?;
-    (definition.name.starts_with("ssl.") || definition.effect != Effect::Acts).then_some(definition)
+    let is_of_node = ["sasl.mechanism.", "sasl.scram.", "sasl.server.max."].iter().any(|it| definition.name.starts_with(it));
+    (definition.name.starts_with("ssl.") || (is_of_sasl(definition) && !is_of_node) || definition.effect != Effect::Acts).then_some(definition)
 }
 
 /// Keys and values of a file, and a warning if some of its lines are no settings.

@@ -66,6 +66,8 @@ fn endpoint(listener: &ListenerConfig, bound: SocketAddr) -> BrokerEndpoint {
         security_protocol: match listener.protocol {
             SecurityProtocol::Plaintext => 0,
             SecurityProtocol::Ssl => 1,
+            SecurityProtocol::SaslPlaintext => 2,
+            SecurityProtocol::SaslSsl => 3,
         },
     }
 }

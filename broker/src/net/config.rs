@@ -26,6 +26,8 @@ pub struct ListenerConfig {
     pub port: u16,
     /// The transport security.
     pub security: ListenerSecurity,
+    /// Whether its clients log in with SASL.
+    pub uses_sasl: bool,
     /// Whether its connections are exempt from `max.connections` and `max.connection.creation.rate`: true for the
     /// listener that brokers use among themselves, if clients have another.
     pub is_protected: bool,
@@ -58,6 +60,12 @@ pub struct NetworkConfig {
     pub memory_stall_timeout: Duration,
     /// Timeout of a TLS handshake.
     pub tls_handshake_timeout: Duration,
+    /// Time from the start of a connection until its SASL login must have succeeded.
+    pub login_timeout: Duration,
+    /// `sasl.server.max.receive.size`: the largest frame before that.
+    pub login_max_bytes: usize,
+    /// The most connections of one listener that have not logged in.
+    pub max_pending_logins: usize,
 }
 
 impl NetworkConfig {
@@ -79,6 +87,9 @@ impl Default for NetworkConfig {
             queued_max_request_bytes: NetworkConfig::DEFAULT_QUEUED_MAX_REQUEST_BYTES,
             memory_stall_timeout: Duration::from_secs(10),
             tls_handshake_timeout: Duration::from_secs(10),
+            login_timeout: Duration::from_secs(30),
+            login_max_bytes: 524_288,
+            max_pending_logins: 10_000,
         }
     }
 }

@@ -31,6 +31,7 @@ use super::handler::Handler;
 use super::metrics;
 use super::network_thread::ThreadShared;
 use super::outbox::Outbox;
+use super::pending_login::PendingLogin;
 use super::transport::{Received, Transport};
 
 /// The most dispatched and unanswered requests of one connection.
@@ -73,6 +74,8 @@ pub(super) enum CloseReason {
     WriteStalled(Duration),
     #[error("no memory for its request for {0:?} (queued.max.request.bytes)")]
     MemoryStalled(Duration),
+    #[error("the client did not log in within {0:?}")]
+    NoLogin(Duration),
     #[error("{0}")]
     Io(#[from] io::Error),
     #[error("the broker stops")]
@@ -93,6 +96,8 @@ enum Receiving {
 pub(super) struct Connection<H: Handler> {
     transport: Transport,
     reader: FrameReader,
+    /// Exists until the client has logged in.
+    login: Option<PendingLogin>,
     answers: Answers,
     outbox: Outbox,
     handler: Arc<H>,
@@ -115,6 +120,7 @@ impl<H: Handler> Connection<H> {
     pub(super) fn new(
         transport: Transport,
         reader: FrameReader,
+        login: Option<PendingLogin>,
         handler: Arc<H>,
         context: Rc<ConnectionContext>,
         thread: Rc<ThreadShared>,
@@ -126,6 +132,7 @@ impl<H: Handler> Connection<H> {
         Connection {
             transport,
             reader,
+            login,
             answers: Answers::default(),
             outbox: Outbox::default(),
             handler,
@@ -256,6 +263,9 @@ impl<H: Handler> Connection<H> {
 
     fn poll_answers(&mut self, context: &mut Context<'_>) {
         self.answers.poll(context, &mut self.outbox);
+        if self.login.take_if(|_| !self.context.session.awaits_login()).is_some() {
+            self.reader.set_limits(self.thread.config.socket_request_max_bytes, self.thread.reservation());
+        }
         self.count_in_flight(self.answers.len());
     }
 
@@ -330,6 +340,14 @@ impl<H: Handler> Connection<H> {
     }
 
     fn next_deadline(&self, now: Instant) -> (Instant, CloseReason) {
+        let of_traffic = self.traffic_deadline(now);
+        match &self.login {
+            Some(login) if login.deadline < of_traffic.0 => (login.deadline, CloseReason::NoLogin(self.thread.config.login_timeout)),
+            _ => of_traffic,
+        }
+    }
+
+    fn traffic_deadline(&self, now: Instant) -> (Instant, CloseReason) {
         let config = &self.thread.config;
         if let Some(since) = self.starved_since {
             let limit = config.memory_stall_timeout;

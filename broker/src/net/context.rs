@@ -8,7 +8,7 @@ use std::sync::Arc;
 use rustls::pki_types::CertificateDer;
 
 use crate::alarm::Alarm;
-use crate::security::Principal;
+use crate::security::Session;
 
 /// Kafka's `SecurityProtocol`, as `listener.security.protocol.map` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -17,6 +17,10 @@ pub enum SecurityProtocol {
     Plaintext,
     /// TLS.
     Ssl,
+    /// Plain TCP, and a login with SASL.
+    SaslPlaintext,
+    /// TLS, and a login with SASL.
+    SaslSsl,
 }
 
 impl SecurityProtocol {
@@ -25,7 +29,19 @@ impl SecurityProtocol {
         match self {
             SecurityProtocol::Plaintext => "PLAINTEXT",
             SecurityProtocol::Ssl => "SSL",
+            SecurityProtocol::SaslPlaintext => "SASL_PLAINTEXT",
+            SecurityProtocol::SaslSsl => "SASL_SSL",
         }
+    }
+
+    /// Whether connections are encrypted.
+    pub fn uses_tls(self) -> bool {
+        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+    }
+
+    /// Whether clients log in with SASL.
+    pub fn uses_sasl(self) -> bool {
+        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
     }
 }
 
@@ -55,8 +71,8 @@ pub struct ConnectionContext {
     pub peer_certificates: Vec<CertificateDer<'static>>,
     /// The name in that certificate, mapped by `ssl.principal.mapping.rules`; `None` if the client sent none.
     pub(crate) certificate_name: Option<String>,
-    /// The client's identity. Connections do not authenticate yet.
-    pub(crate) principal: Principal,
+    /// The client's identity, and the state of its login.
+    pub(crate) session: Session,
     /// Set by the ApiVersions handler.
     pub client_software: OnceCell<ClientSoftware>,
     /// Whether the client can connect again to `local_address`, once that has been asked.
@@ -97,7 +113,7 @@ impl ConnectionContext {
             peer_address: loopback,
             peer_certificates: Vec::new(),
             certificate_name: None,
-            principal: Principal::ANONYMOUS,
+            session: Session::without_login(None),
             client_software: OnceCell::new(),
             can_use_address_again: OnceCell::new(),
             has_asked_for_metadata: Cell::new(false),

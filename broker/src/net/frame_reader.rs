@@ -73,6 +73,12 @@ impl FrameReader {
         }
     }
 
+    /// Replaces the limits that the reader was made with.
+    pub(super) fn set_limits(&mut self, max_frame_bytes: usize, memory: Reservation) {
+        (self.max_frame_bytes, self.memory) = (max_frame_bytes, memory);
+        self.memory.resize(self.body.capacity());
+    }
+
     /// The next complete frame.
     pub(super) fn next(&mut self) -> Option<Frame> {
         let frame = self.complete.pop_front();

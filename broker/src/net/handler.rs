@@ -44,6 +44,9 @@ impl fmt::Debug for Dispatch {
 
 /// The request side of the broker, shared by every network thread.
 pub trait Handler: Send + Sync + 'static {
+    /// Called before the first request of a connection, after its TLS handshake.
+    fn connected(&self, _connection: &ConnectionContext) {}
+
     /// Runs the ordered stage of one request: called in arrival order for each connection, on the connection's thread.
     ///
     /// `frame` is the request without its four length bytes. This must not block, and may run for as long as an append

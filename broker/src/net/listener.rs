@@ -10,6 +10,7 @@ use socket2::{Domain, Protocol, Socket, TcpKeepalive, Type};
 use super::config::{ListenerConfig, ListenerSecurity, NetworkConfig};
 use super::context::SecurityProtocol;
 use super::metrics::ListenerMetrics;
+use super::pending_login::PendingLogins;
 use super::port_holder;
 
 /// The least backlog of connections that wait to be accepted. Beyond it the kernel drops attempts, which are repeated a
@@ -63,6 +64,8 @@ pub(super) struct Listener {
     pub(super) name: Arc<str>,
     pub(super) local_address: SocketAddr,
     pub(super) security: ListenerSecurity,
+    /// `None` without SASL.
+    pub(super) pending_logins: Option<Arc<PendingLogins>>,
     pub(super) is_protected: bool,
     pub(super) socket: TcpListener,
     pub(super) metrics: Arc<ListenerMetrics>,
@@ -70,7 +73,7 @@ pub(super) struct Listener {
 
 impl Listener {
     pub(super) fn bind(listener: ListenerConfig, config: &NetworkConfig) -> Result<Listener, BindError> {
-        let ListenerConfig { name, host, port, security, is_protected } = listener;
+        let ListenerConfig { name, host, port, security, uses_sasl, is_protected } = listener;
         let address = resolve(&host, port).map_err(|source| BindError::NoAddress {
             listener: Arc::clone(&name),
             host,
@@ -87,13 +90,16 @@ impl Listener {
         })?;
         let local_address = socket.local_addr().unwrap_or(address);
         let metrics = Arc::new(ListenerMetrics::new(Arc::clone(&name)));
-        Ok(Listener { name, local_address, security, is_protected, socket, metrics })
+        let pending_logins = uses_sasl.then(PendingLogins::new);
+        Ok(Listener { name, local_address, security, pending_logins, is_protected, socket, metrics })
     }
 
     pub(super) fn security_protocol(&self) -> SecurityProtocol {
-        match self.security {
-            ListenerSecurity::Plaintext => SecurityProtocol::Plaintext,
-            ListenerSecurity::Tls(_) => SecurityProtocol::Ssl,
+        match (&self.security, &self.pending_logins) {
+            (ListenerSecurity::Plaintext, None) => SecurityProtocol::Plaintext,
+            (ListenerSecurity::Tls(_), None) => SecurityProtocol::Ssl,
+            (ListenerSecurity::Plaintext, Some(_)) => SecurityProtocol::SaslPlaintext,
+            (ListenerSecurity::Tls(_), Some(_)) => SecurityProtocol::SaslSsl,
         }
     }
 }

@@ -34,6 +34,7 @@ mod network_thread;
 mod open_files;
 mod open_sockets;
 mod outbox;
+mod pending_login;
 mod placement;
 mod port_holder;
 mod response;

@@ -32,7 +32,7 @@ use super::metrics::NetworkThreadMetrics;
 use super::open_sockets::OpenSocket;
 use super::thread_load::ThreadLoad;
 use super::transport::{HandshakeError, PlaintextTransport, TlsTransport, Transport};
-use crate::security::Principal;
+use crate::security::Session;
 
 /// The most accepted connections that a thread has not yet taken over.
 pub(super) const MAX_HANDED_OVER: usize = 256;
@@ -64,6 +64,13 @@ pub(super) struct ThreadShared {
     connections: RefCell<Slab<Arc<ConnectionUse>>>,
     /// Notified when a connection has ended.
     left: Notify,
+}
+
+impl ThreadShared {
+    /// A connection's part of the memory for requests.
+    pub(super) fn reservation(&self) -> Reservation {
+        Reservation::new(Arc::clone(&self.memory))
+    }
 }
 
 /// A connection's entry in its thread's list: added when its task begins, removed when this is dropped.
@@ -183,8 +190,18 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
     let usage = Arc::clone(slot.usage());
     usage.begins(poll_fn(|context| Poll::Ready(context.waker().clone())).await);
     let _membership = Membership::enter(Rc::clone(&thread), Arc::clone(&listener), Arc::clone(&usage));
-    let mut reader =
-        FrameReader::new(thread.config.socket_request_max_bytes, Reservation::new(Arc::clone(&thread.memory)));
+    let (login, mut reader) = match listener.pending_logins.as_ref().map(|pending| pending.admit(&thread.config)) {
+        None => (None, FrameReader::new(thread.config.socket_request_max_bytes, thread.reservation())),
+        Some(Some(login)) => {
+            let reader = login.reader(&thread.config);
+            (Some(login), reader)
+        }
+        Some(None) => {
+            tracing::info!(listener = &*listener.name, peer = %peer_address, "closed: too many connections have not logged in");
+            // The entry of the socket must not outlive it.
+            return drop(socket);
+        }
+    };
     let local_address = stream.local_addr().unwrap_or(listener.local_address);
     // `from_std` closes the socket if it fails, so its entry must be dropped before.
     let sockets = Arc::clone(socket.sockets());
@@ -207,6 +224,8 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
             return;
         }
     };
+    let certificate_name: Option<String> = None;
+    let session = if login.is_some() { Session::awaiting_login() } else { Session::without_login(certificate_name.as_deref()) };
     let context = Rc::new(ConnectionContext {
         id,
         listener: Arc::clone(&listener.name),
@@ -214,15 +233,16 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         local_address,
         peer_address,
         peer_certificates: transport.peer_certificates(),
-        certificate_name: None,
-        principal: Principal::ANONYMOUS,
+        certificate_name,
+        session,
         client_software: OnceCell::new(),
         can_use_address_again: OnceCell::new(),
         has_asked_for_metadata: Cell::new(false),
         alarm: RefCell::default(),
         is_held: Cell::new(false),
     });
-    let reason = Box::pin(Connection::new(transport, reader, handler, Rc::clone(&context), thread, usage).run()).await;
+    handler.connected(&context);
+    let reason = Box::pin(Connection::new(transport, reader, login, handler, Rc::clone(&context), thread, usage).run()).await;
     log_closed(&context, &reason);
 }
 
@@ -274,6 +294,7 @@ fn log_closed(context: &ConnectionContext, reason: &CloseReason) {
         CloseReason::Frame(..)
         | CloseReason::WriteStalled(_)
         | CloseReason::MemoryStalled(_)
+        | CloseReason::NoLogin(_)
         | CloseReason::MakesWay => {
             tracing::info!(listener, %peer, %reason, "closed");
         }

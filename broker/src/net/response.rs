@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use weir_protocol::fetch_response::{self, RecordsLength};
+use weir_protocol::private_api;
 
 /// A range of a log file that is sent as it is on disk. It is storage's slice, whose start the network moves forward as
 /// it sends.
@@ -98,6 +99,14 @@ impl Response {
     /// No response, and the connection closes after the answers before it, as in Kafka after a failed `acks=0` produce.
     pub fn close() -> Response {
         Response { then_close: true, ..Response::default() }
+    }
+
+    /// The answer to a request of a private API.
+    pub(crate) fn private(correlation_id: i32, body: Bytes) -> Response {
+        match private_api::answer_head(correlation_id, body.len()) {
+            Some(head) => [Chunk::Bytes(head), Chunk::Bytes(body)].into_iter().collect(),
+            None => Response::close(),
+        }
     }
 
     /// Closes the connection once this response has been sent (after a failed authentication).

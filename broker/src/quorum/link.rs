@@ -112,7 +112,8 @@ impl Shared {
         if let Err(PeerError::Rejected(reason)) = &outcome
             && pause == FIRST_PAUSE
         {
-            // Logged once for each series of failed dials: only this side knows what is wrong with a certificate.
+            // Logged once for each series of failed dials: only this side knows what is wrong with a certificate
+            // or a password.
             tracing::warn!(address = %self.address, reason, "cannot connect to another node");
         }
         outcome
@@ -123,6 +124,7 @@ fn why(error: &ClientError) -> PeerError {
     match error {
         ClientError::Connect { source, .. } if source.kind() == io::ErrorKind::ConnectionRefused => PeerError::Refused,
         ClientError::Tls { source, .. } => PeerError::Rejected(format!("TLS handshake failed: {source}")),
+        ClientError::Login { .. } => PeerError::Rejected(error.to_string()),
         ClientError::ConnectTimeout { .. } => PeerError::TimedOut,
         other => PeerError::Unreachable(other.to_string()),
     }

@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 use weir_controller::forward::MAX_FORWARDED_BYTES;
 use weir_controller::quorum::{ControllerEndpoint, MAX_PEER_RPC_BYTES, PeerError};
-use weir_protocol::client::{Address, ClientConfig, PrivateCallError, TlsConfig};
+use weir_protocol::client::{Address, ClientConfig, Login, PrivateCallError, TlsConfig};
 use weir_protocol::private_api::PrivateApi;
 
 use super::link::{LONGEST_PAUSE, Link};
@@ -49,9 +49,9 @@ pub(crate) struct PeerLinks {
 }
 
 impl PeerLinks {
-    pub(crate) fn new(tls: Option<TlsConfig>) -> Self {
+    pub(crate) fn new(tls: Option<TlsConfig>, login: Option<Login>) -> Self {
         let mut config = ClientConfig::new(Vec::new());
-        config.tls = tls;
+        (config.tls, config.login) = (tls, login);
         config.connect_timeout = CONNECT_TIMEOUT;
         config.max_in_flight = MAX_IN_FLIGHT;
         config.max_response_bytes = MAX_PEER_RPC_BYTES.max(MAX_FORWARDED_BYTES);

@@ -3,33 +3,38 @@
 //!
 //! Members are answered as soon as the quorum's log is open, long before this node leads or follows, because it can
 //! become neither without answering them. Forwarded changes are taken once the controller is ready, and administration
-//! requests (KIP-919) once the node is. Any other request closes the connection. The listener has authenticated the
-//! sender; the content of its requests is still validated.
+//! requests (KIP-919) once the node is. Any other request closes the connection. The calls of nodes need
+//! ClusterAction, and their content is still validated.
 
 use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
-use bytes::{Buf, Bytes};
+use bytes::Buf;
 use parking_lot::Mutex;
 use uuid::Uuid;
 use weir_controller::decide::ControllerRequest;
 use weir_controller::forward::{
     ForwardRefusal, ForwardedOutcome, ForwardedQuorumRequest, ForwardedRequest, QuorumOutcome,
 };
+use weir_controller::image::MetadataImage;
 use weir_controller::quorum::{Controller, PeerRpcKind, PeerService};
 use weir_protocol::ids::{BrokerId, Offset};
 use weir_protocol::private_api::{self, PrivateApi, PrivateRequest};
 
 use super::session_calls::{SessionCalls, TakeCall};
+use crate::access::Access;
 use crate::clock::now_ms;
-use crate::net::{Chunk, ConnectionContext, Dispatch, Frame, Handler, Response};
+use crate::gate::Gated;
+use crate::security::{Operation, Resource, Security};
+use crate::net::{ConnectionContext, Dispatch, Frame, Handler, Response};
 
 /// Version of all private APIs.
 const VERSION: i16 = 0;
 
 /// Handles the requests on controller listeners.
 pub(crate) struct ControllerListener {
+    security: Arc<Security>,
     service: PeerService,
     session_calls: Arc<SessionCalls>,
     /// Set once the controller is ready.
@@ -68,8 +73,9 @@ impl Sessions {
 }
 
 impl ControllerListener {
-    pub(crate) fn new(service: PeerService, session_calls: Arc<SessionCalls>) -> Self {
+    pub(crate) fn new(security: Arc<Security>, service: PeerService, session_calls: Arc<SessionCalls>) -> Self {
         Self {
+            security,
             service,
             session_calls,
             controller: OnceLock::new(),
@@ -90,7 +96,11 @@ impl ControllerListener {
         let _ = self.apis.set(apis);
     }
 
-    fn answer(&self, connection: u64, request: PrivateRequest) -> Result<Dispatch, String> {
+    fn answer(&self, connection: &ConnectionContext, request: PrivateRequest) -> Result<Dispatch, String> {
+        let access = Access { security: &self.security, connection, api: &request.api, client_id: None };
+        if access.authorise(|| self.image(), Operation::ClusterAction, Resource::Cluster).is_err() {
+            return Err(format!("{} is not a node of this cluster: if it is, add it to super.users", connection.session.principal()));
+        }
         if request.version != VERSION {
             return Err(format!("version {} of {:?} is not spoken here", request.version, request.api));
         }
@@ -105,21 +115,21 @@ impl ControllerListener {
                 let kind = PeerRpcKind::from_number(number);
                 let kind = kind.ok_or_else(|| format!("a call of the quorum is of unknown kind {number}"))?;
                 let answer = self.service.answer(kind, body);
-                Ok(Dispatch::Waiting(Box::pin(async move { reply(correlation_id, answer.await) })))
+                Ok(Dispatch::Waiting(Box::pin(async move { Response::private(correlation_id, answer.await) })))
             }
             PrivateApi::Submit => {
-                let outcome = self.submit(connection, &request.body);
-                Ok(Dispatch::Waiting(Box::pin(async move { reply(correlation_id, outcome.await.encode()) })))
+                let outcome = self.submit(connection.id, &request.body);
+                Ok(Dispatch::Waiting(Box::pin(async move { Response::private(correlation_id, outcome.await.encode()) })))
             }
             PrivateApi::TakeCall => {
                 let request = TakeCall::decode(request.body).ok_or("a member takes no call that way")?;
                 let taken = Arc::clone(&self.session_calls).take(request);
-                Ok(Dispatch::Waiting(Box::pin(async move { reply(correlation_id, taken.await) })))
+                Ok(Dispatch::Waiting(Box::pin(async move { Response::private(correlation_id, taken.await) })))
             }
             PrivateApi::Accounts => Err("only brokers answer questions about users".to_owned()),
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
-                Ok(Dispatch::Waiting(Box::pin(async move { reply(correlation_id, outcome.await.encode()) })))
+                Ok(Dispatch::Waiting(Box::pin(async move { Response::private(correlation_id, outcome.await.encode()) })))
             }
         }
     }
@@ -181,12 +191,18 @@ impl ControllerListener {
     }
 }
 
+impl Gated for ControllerListener {
+    fn image(&self) -> Option<Arc<MetadataImage>> {
+        self.controller.get().map(|controller| controller.image())
+    }
+}
+
 impl Handler for ControllerListener {
     fn dispatch(&self, connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
         let answered = match (private_api::is_private(frame.as_slice()), self.apis.get()) {
             (true, _) => private_api::decode(frame.share())
                 .map_err(|error| error.to_string())
-                .and_then(|request| self.answer(connection.id, request)),
+                .and_then(|request| self.answer(connection, request)),
             (false, Some(apis)) => return apis.dispatch(connection, frame),
             (false, None) => Err("this node is not ready for administration requests".to_owned()),
         };
@@ -201,12 +217,5 @@ impl Handler for ControllerListener {
         if let (Some((broker, incarnation)), Some(controller)) = (heard, self.controller.get()) {
             controller.broker_session_closed(broker, incarnation);
         }
-    }
-}
-
-fn reply(correlation_id: i32, body: Bytes) -> Response {
-    match private_api::answer_head(correlation_id, body.len()) {
-        Some(head) => [Chunk::Bytes(head), Chunk::Bytes(body)].into_iter().collect(),
-        None => Response::close(),
     }
 }

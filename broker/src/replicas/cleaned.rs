@@ -43,9 +43,7 @@ impl OtherReplicas {
         settings: &ReplicaSettings,
         runtime: Handle,
     ) -> Self {
-        let mut client = ClientConfig::new(Vec::new());
-        client.client_id = format!("broker-{}-cleaner", partitions.local().id());
-        client.tls = settings.tls.clone();
+        let mut client = settings.client(format!("broker-{}-cleaner", partitions.local().id()));
         client.connect_timeout = ANSWER_TIMEOUT;
         Self { partitions: Arc::downgrade(partitions), image, listener: settings.listener.clone(), client, runtime }
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use ahash::AHashMap;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use weir_protocol::client::{Address, ClientConfig, ClientError, SerialConnection};
+use weir_protocol::client::{Address, ClientError, SerialConnection};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicId};
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
@@ -144,7 +144,7 @@ impl Fetcher {
         &mut self,
         positions: Vec<(PartitionKey, NextFetch)>,
     ) -> Result<Option<Result<FetchResponse, ClientError>>, Stopped> {
-        let mut connection = match self.connection.take() {
+        let mut connection = match self.connection.take().filter(|connection| !connection.is_session_ending()) {
             Some(connection) => connection,
             None => match self.connect().await? {
                 Some(Ok(connection)) => connection,
@@ -195,9 +195,7 @@ impl Fetcher {
             let address = Address::new(format!("broker {} without listener {}", self.leader, settings.listener), 0);
             return Ok(Some(Err(ClientError::ConnectTimeout { address, timeout: Duration::ZERO })));
         };
-        let mut config = ClientConfig::new(Vec::new());
-        config.client_id = format!("broker-{}-fetcher", self.shared.local.id());
-        config.tls = settings.tls.clone();
+        let mut config = settings.client(format!("broker-{}-fetcher", self.shared.local.id()));
         config.connect_timeout = CONNECT_TIMEOUT;
         config.max_response_bytes = MAX_ANSWER_BYTES;
         let address = Address::new(&*endpoint.host, endpoint.port);

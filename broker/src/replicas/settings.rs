@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use weir_protocol::client::TlsConfig;
+use weir_protocol::client::{ClientConfig, Login, TlsConfig};
 
 use crate::config::Settings;
 
@@ -13,6 +13,8 @@ pub(crate) struct ReplicaSettings {
     pub(crate) listener: String,
     /// TLS settings of connections to that listener.
     pub(crate) tls: Option<TlsConfig>,
+    /// The login for that listener, if it has SASL.
+    pub(crate) login: Option<Login>,
     /// `num.replica.fetchers`.
     pub(crate) fetchers: usize,
     /// `replica.fetch.max.bytes`.
@@ -33,12 +35,13 @@ pub(crate) struct ReplicaSettings {
 
 impl ReplicaSettings {
     /// Reads the values from `settings`; other brokers are reached on their `listener`.
-    pub(crate) fn new(settings: &Settings, listener: String, tls: Option<TlsConfig>) -> Self {
+    pub(crate) fn new(settings: &Settings, listener: String, tls: Option<TlsConfig>, login: Option<Login>) -> Self {
         let number = |key| settings.number(key);
         let duration = |key| Duration::from_millis(number(key).max(0) as u64);
         Self {
             listener,
             tls,
+            login,
             fetchers: number("num.replica.fetchers").max(1) as usize,
             max_partition_bytes: number("replica.fetch.max.bytes") as i32,
             max_response_bytes: number("replica.fetch.response.max.bytes") as i32,
@@ -48,5 +51,10 @@ impl ReplicaSettings {
             socket_timeout: duration("replica.socket.timeout.ms"),
             max_lag_ms: number("replica.lag.time.max.ms"),
         }
+    }
+
+    /// The settings of a client that dials other brokers.
+    pub(crate) fn client(&self, client_id: String) -> ClientConfig {
+        ClientConfig { client_id, tls: self.tls.clone(), login: self.login.clone(), ..ClientConfig::new(Vec::new()) }
     }
 }

@@ -2,11 +2,25 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::sync::Arc;
 
+use weir_controller::image::Acls;
+
+use super::decisions::Decisions;
 use super::{Operation, Principal, Resource};
+
+/// The client that asks for an operation.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Asker<'a> {
+    pub(crate) principal: &'a Principal,
+    /// The address that its connection comes from.
+    pub(crate) host: IpAddr,
+    /// Earlier decisions for the same connection, if new ones are worth keeping.
+    pub(crate) decisions: Option<&'a Decisions>,
+}
 
 /// Decides which operations clients may perform. Called on network threads for every request, so it must not block.
 pub(crate) trait Authoriser: fmt::Debug + Send + Sync {
-    /// Whether `principal`, whose connection comes from `host`, may perform `operation` on `resource`.
-    fn allows(&self, principal: &Principal, host: IpAddr, operation: Operation, resource: Resource<'_>) -> bool;
+    /// Whether `asker` may perform `operation` on `resource`. `acls` is `None` while the node has not read the metadata.
+    fn allows(&self, acls: Option<&Arc<Acls>>, asker: Asker<'_>, operation: Operation, resource: Resource<'_>) -> bool;
 }

@@ -3,20 +3,34 @@
 use std::borrow::Cow;
 use std::fmt;
 
+const USER_PREFIX: &str = "User:";
+
 /// An authenticated user, or `User:ANONYMOUS` on a listener that does not authenticate: Kafka's `KafkaPrincipal`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Principal {
-    name: Cow<'static, str>,
-}
+pub(crate) struct Principal(Cow<'static, str>);
 
 impl Principal {
     /// A client that has not authenticated.
-    pub(crate) const ANONYMOUS: Self = Self { name: Cow::Borrowed("ANONYMOUS") };
+    pub(crate) const ANONYMOUS: &'static Self = &Self(Cow::Borrowed("User:ANONYMOUS"));
+
+    /// The user of this name.
+    pub(crate) fn user(name: &str) -> Self {
+        Self(Cow::Owned(format!("{USER_PREFIX}{name}")))
+    }
+
+    /// The user's name, without `User:`.
+    pub(crate) fn name(&self) -> &str {
+        &self.0[USER_PREFIX.len()..]
+    }
+
+    /// The form that ACLs and `super.users` use.
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
 }
 
-/// The form that ACLs and `super.users` use.
 impl fmt::Display for Principal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "User:{}", self.name)
+        f.write_str(&self.0)
     }
 }

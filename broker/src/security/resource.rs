@@ -1,11 +1,12 @@
 //! The resources that clients perform operations on.
 
+use weir_protocol::acl::CLUSTER_NAME;
 use weir_protocol::error_code::ErrorCode;
 
-use super::Operation;
+use super::ResourceType;
 
 /// A resource that a client names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Resource<'a> {
     /// A topic, by its name.
     Topic(&'a str),
@@ -17,48 +18,46 @@ pub(crate) enum Resource<'a> {
     Cluster,
     /// The producer with this transactional id.
     TransactionalId(&'a str),
+    /// A delegation token, by its id.
+    DelegationToken(&'a str),
+    /// The owner of delegation tokens, as `User:name`.
+    User(&'a str),
 }
 
-impl Resource<'_> {
+impl<'a> Resource<'a> {
     /// The type of the resource.
     pub(crate) fn resource_type(self) -> ResourceType {
         match self {
-            Resource::Topic(_) | Resource::AnyTopic => ResourceType::Topic,
-            Resource::Group(_) => ResourceType::Group,
-            Resource::Cluster => ResourceType::Cluster,
-            Resource::TransactionalId(_) => ResourceType::TransactionalId,
+            Self::Topic(_) | Self::AnyTopic => ResourceType::Topic,
+            Self::Group(_) => ResourceType::Group,
+            Self::Cluster => ResourceType::Cluster,
+            Self::TransactionalId(_) => ResourceType::TransactionalId,
+            Self::DelegationToken(_) => ResourceType::DelegationToken,
+            Self::User(_) => ResourceType::User,
         }
     }
-}
 
-/// Kafka's `ResourceType`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ResourceType {
-    Topic,
-    Group,
-    Cluster,
-    TransactionalId,
-}
-
-impl ResourceType {
-    /// Every operation that can be allowed on such a resource (`AclEntry.supportedOperations`).
-    pub(crate) const fn operations(self) -> &'static [Operation] {
-        use Operation::*;
+    /// The name that ACLs are compared with; `None` for [`Resource::AnyTopic`].
+    pub(crate) fn name(self) -> Option<&'a str> {
         match self {
-            Self::Topic => &[Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs],
-            Self::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
-            Self::Cluster => &[Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite],
-            Self::TransactionalId => &[Write, Describe],
+            Self::AnyTopic => None,
+            Self::Cluster => Some(CLUSTER_NAME),
+            Self::Topic(name)
+            | Self::Group(name)
+            | Self::TransactionalId(name)
+            | Self::DelegationToken(name)
+            | Self::User(name) => Some(name),
         }
     }
 
     /// The error of a client that may not perform its operation (`AclEntry.authorizationError`).
-    pub(crate) const fn refusal(self) -> ErrorCode {
-        match self {
-            Self::Topic => ErrorCode::TopicAuthorizationFailed,
-            Self::Group => ErrorCode::GroupAuthorizationFailed,
-            Self::Cluster => ErrorCode::ClusterAuthorizationFailed,
-            Self::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+    pub(crate) fn refusal(self) -> ErrorCode {
+        match self.resource_type() {
+            ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
+            ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
+            ResourceType::Cluster => ErrorCode::ClusterAuthorizationFailed,
+            ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+            ResourceType::DelegationToken | ResourceType::User => ErrorCode::DelegationTokenAuthorizationFailed,
         }
     }
 }

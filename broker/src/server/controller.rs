@@ -18,14 +18,17 @@ use weir_controller::quorum::{
 };
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
-use super::{Secured, net_listeners};
+use super::{Secured, login_max_bytes, net_listeners};
 use crate::config::catalog::Catalog;
 use crate::config::effective::Layers;
 use crate::config::{BrokerConfig, QuorumConfig, Settings};
 use crate::coordinator::INTERNAL_TOPICS;
 use crate::features::FEATURES;
-use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig, SecurityProtocol};
+use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig};
 use crate::quorum::{ControllerListener, PeerLinks, SessionCalls, Sessions, TcpPeerTransport, liveness_config};
+use crate::gate::Gate;
+use crate::security::Security;
+use crate::security_settings::{Dialled, own_login};
 use crate::start::{StartError, StartInterrupt, host_name};
 use crate::tls_settings;
 
@@ -46,7 +49,7 @@ const HEADER_BYTES: usize = 64 * 1024;
 pub(super) struct RunningController {
     pub(super) controller: Arc<Controller>,
     /// The controller listeners, on a node with other controllers.
-    pub(super) network: Option<Network<ControllerListener>>,
+    pub(super) network: Option<Network<Gate<ControllerListener>>>,
     pub(super) links: Option<Arc<PeerLinks>>,
 }
 
@@ -61,6 +64,7 @@ pub(super) fn bind(config: &BrokerConfig, secured: &mut Secured) -> Result<Optio
         socket_receive_buffer_bytes: None,
         socket_request_max_bytes: MAX_PEER_RPC_BYTES.max(MAX_FORWARDED_BYTES) + HEADER_BYTES,
         queued_max_request_bytes: MAX_QUEUED_BYTES,
+        login_max_bytes: login_max_bytes(config),
         ..NetworkConfig::default()
     };
     let listeners = net_listeners(config, &quorum.listeners, secured)?;
@@ -70,6 +74,7 @@ pub(super) fn bind(config: &BrokerConfig, secured: &mut Secured) -> Result<Optio
 /// Starts the controller. Returns once it leads or follows a leader, and its image is complete.
 pub(super) fn start(
     config: &BrokerConfig,
+    security: &Arc<Security>,
     logs: &LogManager,
     bound: Option<BoundNetwork>,
     interrupt: &StartInterrupt,
@@ -78,7 +83,7 @@ pub(super) fn start(
         let controller = Controller::start(controller_config(config, logs))?;
         return Ok(RunningController { controller: Arc::new(controller), network: None, links: None });
     };
-    let links = Arc::new(PeerLinks::new(tls(config, quorum)?));
+    let links = Arc::new(PeerLinks::new(tls(config, quorum)?, own_login(config, Dialled::Controllers)?));
     let session_calls = Arc::new(SessionCalls::default());
     let ports = bound.iter().flat_map(|bound| bound.local_addresses());
     let ports: Vec<u16> = ports.map(|(_, address)| address.port()).collect();
@@ -102,7 +107,8 @@ pub(super) fn start(
     let (mut network, mut sessions) = (None, None);
     match bound {
         Some(bound) => {
-            let listener = Arc::new(ControllerListener::new(service, session_calls));
+            let inner = ControllerListener::new(security.clone(), service, session_calls);
+            let listener = Arc::new(Gate { inner, security: security.clone() });
             network = Some(bound.start(listener).map_err(StartError::Thread)?);
         }
         None => {
@@ -123,7 +129,7 @@ pub(super) fn start(
         }
     };
     if let Some(network) = &network {
-        network.handler().set_controller(Arc::clone(&controller));
+        network.handler().inner.set_controller(Arc::clone(&controller));
     }
     if let Some(sessions) = sessions {
         let configured = configured_endpoints(&quorum.voters);
@@ -211,9 +217,9 @@ fn leader_rebalance_interval(settings: &Settings) -> Option<Duration> {
 
 /// TLS settings for dialling other controllers' listeners.
 fn tls(config: &BrokerConfig, quorum: &QuorumConfig) -> Result<Option<weir_protocol::client::TlsConfig>, StartError> {
-    match quorum.protocol {
-        SecurityProtocol::Plaintext => Ok(None),
-        SecurityProtocol::Ssl => {
+    match quorum.protocol.uses_tls() {
+        false => Ok(None),
+        true => {
             Ok(Some(tls_settings::dialling(Layers::of_settings(&config.settings), &quorum.listener_name)?))
         }
     }

@@ -11,12 +11,14 @@ use weir_protocol::ids::BrokerEpoch;
 use weir_storage::manager::{LogManager, LogManagerConfig};
 
 use super::controller::{self, RunningController};
-use super::{Secured, log_manager_config};
+use super::{Secured, log_manager_config, start_security};
 use crate::administration::Administration;
 use crate::api::ControllerApis;
 use crate::client_address::ClientAddresses;
 use crate::config::BrokerConfig;
 use crate::controller_client::ControllerClient;
+use crate::gate::Gate;
+use crate::security_settings;
 use crate::http::{self, HttpServer, Monitored, Text};
 use crate::metrics::render_controller;
 use crate::net::Network;
@@ -27,7 +29,7 @@ use crate::start::{StartError, StartInterrupt, data_dirs};
 /// A running controller without a broker.
 pub struct ControllerNode {
     administration: Arc<Administration>,
-    network: Option<Network<ControllerListener>>,
+    network: Option<Network<Gate<ControllerListener>>>,
     logs: Arc<LogManager>,
     addresses: Vec<(Arc<str>, SocketAddr)>,
     http: HttpServer,
@@ -36,14 +38,16 @@ pub struct ControllerNode {
 impl ControllerNode {
     /// Starts the node. Returns once its controller leads or follows.
     pub(super) fn start(config: &BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
+        let security = Arc::new(security_settings::security(config)?.0);
         let bound = controller::bind(config, &mut Secured::new())?;
+        security_settings::check_controller_principal(config, &security)?;
         let addresses = bound.iter().flat_map(|bound| bound.local_addresses()).collect();
         let http_listener = http::bind(config)?;
         data_dirs::look_at(config)?;
         let logs = LogManagerConfig { dirs: config.directories(), ..log_manager_config(config) };
         let logs = Arc::new(LogManager::open(logs)?);
         let http = HttpServer::start(http_listener).map_err(StartError::Thread)?;
-        let RunningController { controller, network, links } = controller::start(config, &logs, bound, interrupt)?;
+        let RunningController { controller, network, links } = controller::start(config, &security, &logs, bound, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
         let administration = Arc::new(Administration {
             id: config.node_id,
@@ -53,10 +57,11 @@ impl ControllerNode {
             reconfigurer: None,
             requests: RequestMetrics::default(),
             client_addresses: ClientAddresses::default(),
-            authoriser: config.authoriser.clone(),
+            security,
         });
+        start_security(&administration);
         if let Some(network) = &network {
-            network.handler().set_apis(Arc::new(ControllerApis::new(administration.clone())));
+            network.handler().inner.set_apis(Arc::new(ControllerApis::new(administration.clone())));
         }
         http.has_started(Arc::new(Monitor(administration.clone())));
         Ok(Self { administration, network, logs, addresses, http })
@@ -80,6 +85,7 @@ impl ControllerNode {
         // An active controller hands over before it stops, and must stay reachable for that.
         self.administration.controller.shutdown();
         self.network.into_iter().for_each(Network::shutdown);
+        self.administration.security.audit.flush();
         self.logs.close(true, BrokerEpoch::NONE);
     }
 }

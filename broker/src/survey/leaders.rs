@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_controller::image::MetadataImage;
-use weir_protocol::client::{Address, ClientConfig, ClientError, SerialConnection, TlsConfig};
-use weir_protocol::ids::{BrokerId, Offset};
+use weir_protocol::client::{Address, ClientConfig, ClientError, SerialConnection};
+use weir_protocol::ids::{Offset};
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{BrokerId as WireBrokerId, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName};
 
@@ -33,10 +33,7 @@ pub(crate) struct Leaders {
 }
 
 impl Leaders {
-    pub(crate) fn new(asking: BrokerId, listener: String, tls: Option<TlsConfig>) -> Self {
-        let mut client = ClientConfig::new(Vec::new());
-        client.client_id = format!("broker-{asking}-lag");
-        client.tls = tls;
+    pub(crate) fn new(listener: String, mut client: ClientConfig) -> Self {
         client.connect_timeout = ANSWER_TIMEOUT;
         Self { listener, client }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use ahash::AHashMap;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
-use weir_protocol::client::{Address, ClientConfig, ClientError, SerialConnection, TlsConfig};
+use weir_protocol::client::{Address, ClientConfig, ClientError, SerialConnection};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 use weir_protocol::messages::Request;
@@ -36,17 +36,14 @@ struct Pool {
 }
 
 impl Peers {
-    pub(crate) fn new(asking: BrokerId, listener: String, tls: Option<TlsConfig>) -> Self {
-        let mut client = ClientConfig::new(Vec::new());
-        client.client_id = format!("broker-{asking}-transactions");
-        client.tls = tls;
+    pub(crate) fn new(listener: String, mut client: ClientConfig) -> Self {
         client.connect_timeout = CONNECT_TIMEOUT;
         Self { listener, client, pools: Mutex::default() }
     }
 
     /// Sends `request` to `leader`. Gives up after `within`, or as soon as it no longer leads `partition`: a broker that
     /// is frozen closes no connection.
-    pub(super) async fn ask<R: Request>(
+    pub(crate) async fn ask<R: Request>(
         &self,
         broker: &Broker,
         (leader, partition): (BrokerId, (&str, PartitionIndex)),
@@ -61,7 +58,7 @@ impl Peers {
         tokio::select! {
             biased;
             answer = self.exchange(leader, address, request, within) => answer.map_err(|error| {
-                tracing::debug!(%leader, %error, "a broker did not answer a request about a transaction");
+                tracing::debug!(%leader, %error, "a broker did not answer another broker");
                 ErrorCode::NetworkException
             }),
             () = until_replaced(broker, leader, partition) => Err(ErrorCode::NetworkException),
@@ -86,7 +83,7 @@ impl Peers {
             Ok(answer)
         };
         let idle = pool.idle.lock().pop();
-        if let Some(connection) = idle.filter(|connection| *connection.address() == address) {
+        if let Some(connection) = idle.filter(|connection| *connection.address() == address && !connection.is_session_ending()) {
             match call(connection).await {
                 Ok(answer) => return Ok(answer),
                 // The broker has restarted or closed it. The other connections have been idle for longer.

@@ -238,7 +238,14 @@ pub fn is_closed(client: &mut TcpStream) -> bool {
 
 /// A listener on a free port.
 pub fn listener(name: &str, security: ListenerSecurity) -> ListenerConfig {
-    ListenerConfig { name: Arc::from(name), host: "127.0.0.1".to_owned(), port: 0, security, is_protected: false }
+    ListenerConfig {
+        name: Arc::from(name),
+        host: "127.0.0.1".to_owned(),
+        port: 0,
+        security,
+        uses_sasl: false,
+        is_protected: false,
+    }
 }
 
 /// A running network with a toy handler; stops when dropped.

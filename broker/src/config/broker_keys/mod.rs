@@ -9,6 +9,7 @@ mod log;
 mod network;
 mod row;
 mod sasl;
+mod security;
 mod share;
 mod tiered;
 mod tls;
@@ -20,17 +21,18 @@ use std::sync::LazyLock;
 use weir_controller::decide::{HELD_FEATURES, REMOVED_VOTERS};
 
 use super::definition::Definition;
-use super::definition::Kind::{List, Long};
-use super::definition::Update::ClusterWide;
+use super::definition::Kind::{Boolean, List, Long, String};
+use super::definition::Update::{ClusterWide, ReadOnly};
 
 /// Every broker key that is listed, by name.
 pub static BROKER_KEYS: LazyLock<Vec<&'static Definition>> = LazyLock::new(|| {
-    let families: [&'static [Definition]; 9] = [
+    let families: [&'static [Definition]; 10] = [
         cluster::KEYS,
         group::KEYS,
         log::KEYS,
         network::KEYS,
         sasl::KEYS,
+        security::KEYS,
         share::KEYS,
         tiered::KEYS,
         tls::KEYS,
@@ -41,9 +43,13 @@ pub static BROKER_KEYS: LazyLock<Vec<&'static Definition>> = LazyLock::new(|| {
     keys
 });
 
-/// Keys that are set while brokers run, and listed only if they are set (KIP-73).
+/// Keys that are listed only if they are set: those of throttles (KIP-73), of the authoriser, and the controller's notes.
 #[rustfmt::skip]
-static UNLISTED_KEYS: [Definition; 5] = [
+static UNLISTED_KEYS: [Definition; 7] = [
+    row::key("allow.everyone.if.no.acl.found", Boolean, Some("false"), ReadOnly,
+        "Whether a resource that no ACL covers is open to every client."),
+    row::key("super.users", String, None, ReadOnly,
+        "Principals that may do everything, with semicolons between them: User:admin;User:node."),
     row::key(HELD_FEATURES, List, None, ClusterWide,
         "Features that an operator turned off or lowered. The cluster does not finalize them by itself."),
     row::key(REMOVED_VOTERS, List, None, ClusterWide,
@@ -84,7 +90,6 @@ pub fn unlisted_key(name: &str) -> Option<&'static Definition> {
 /// Prefixes of keys that belong to other versions of Kafka, to its internals or to plugins. No known key starts with
 /// one of them, so a misspelt known key still gets its suggestion.
 const INAPPLICABLE_PREFIXES: &[&str] = &[
-    "allow.everyone",
     "auto.include.jmx",
     "broker.id.generation",
     "config.providers.",
@@ -112,7 +117,6 @@ const INAPPLICABLE_PREFIXES: &[&str] = &[
     "rlmm.config.",
     "rsm.config.",
     "server.max.startup",
-    "super.users",
     "unclean.leader.election.interval",
     "unstable.",
     "zookeeper.",

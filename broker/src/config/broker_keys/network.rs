@@ -4,7 +4,7 @@ use super::super::definition::Definition;
 use super::super::definition::Kind::{Boolean, Class, Int, List, Long, OneOf, String};
 use super::super::definition::Update::{ClusterWide, PerBroker, ReadOnly};
 use super::row::{ANY_INT, ANY_LONG, MAX_INT, MAX_LONG, key};
-use super::why::{ACLS, DEADLINES, JVM, METRICS, SASL};
+use super::why::{DEADLINES, JVM, METRICS};
 
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
@@ -15,8 +15,6 @@ pub(super) static KEYS: &[Definition] = &[
         "Addresses that clients are given, if they differ from those in listeners. Without a host, as in PLAINTEXT://:9092, only the port is set."),
     key("alter.config.policy.class.name", Class, None, ReadOnly,
         "Class that validates changes of the configuration.").without_effect(JVM),
-    key("authorizer.class.name", String, Some(""), ReadOnly,
-        "Class that authorises requests.").without_effect(ACLS),
     key("auto.create.topics.enable", Boolean, Some("true"), ReadOnly,
         "Whether a Metadata request for a missing topic creates it."),
     key("background.threads", Int(1, MAX_INT), Some("10"), ClusterWide,
@@ -26,11 +24,11 @@ pub(super) static KEYS: &[Definition] = &[
     key("config.providers", List, Some(""), ClusterWide,
         "Names of providers that look up values outside the configuration.").without_effect("no value is looked up, and a start fails if a setting needs it"),
     key("connection.failed.authentication.delay.ms", Int(0, MAX_INT), Some("100"), ReadOnly,
-        "Delay of the answer to a failed login, in milliseconds.").without_effect(SASL),
+        "Delay of the answer to a failed login, in milliseconds."),
     key("connections.max.idle.ms", Long(-1, MAX_LONG), Some("600000"), ReadOnly,
         "Time after which an idle connection is closed, in milliseconds; -1 means never."),
     key("connections.max.reauth.ms", ANY_LONG, Some("0"), ReadOnly,
-        "Time after which a client must authenticate again, in milliseconds.").without_effect(SASL),
+        "Time after which a client must authenticate again, in milliseconds; 0 means never."),
     key("controlled.shutdown.enable", Boolean, Some("true"), ReadOnly,
         "Whether a stopping broker hands over its leaderships first.").without_effect("a stopping broker always hands over its leaderships"),
     key("controller.socket.timeout.ms", ANY_INT, Some("30000"), ReadOnly,
@@ -38,7 +36,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("create.topic.policy.class.name", Class, None, ReadOnly,
         "Class that validates new topics.").without_effect(JVM),
     key("early.start.listeners", List, None, ReadOnly,
-        "Listeners that open before the authorizer is ready.").without_effect(ACLS),
+        "Listeners that open before the authorizer is ready.").without_effect("controller listeners open first and admit super users, and all others open when the ACLs are read"),
     key("fetch.max.bytes", Int(1024, MAX_INT), Some("57671680"), ReadOnly,
         "Maximum size of records in a Fetch response, in bytes."),
     key("http.listener", String, Some("127.0.0.1:9644"), ReadOnly,
@@ -49,7 +47,7 @@ pub(super) static KEYS: &[Definition] = &[
         "Interval at which metrics reporters are called, in seconds.").without_effect(METRICS),
     key("kafka.metrics.reporters", List, Some(""), ReadOnly,
         "Classes that report metrics.").without_effect(METRICS),
-    key("listener.security.protocol.map", String, Some("PLAINTEXT:PLAINTEXT,SSL:SSL"), ReadOnly,
+    key("listener.security.protocol.map", String, Some("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"), ReadOnly,
         "Security protocol of each listener name."),
     key("listeners", List, Some("PLAINTEXT://127.0.0.1:9092"), ReadOnly,
         "Addresses on which this node listens, as NAME://host:port."),

@@ -31,7 +31,7 @@ pub(super) enum Meaning {
 const NO_JAVA: &str = "there is no Java machine";
 const NO_ZOOKEEPER: &str = "there is no ZooKeeper: nodes find each other by controller.quorum.voters";
 const NO_LOG4J: &str = "WEIR_LOG filters the log";
-const NO_SASL: &str = "SASL is not built";
+const NO_SASL: &str = "users are set in sasl.scram.first.credentials or in a JAAS line";
 
 /// The meaning of a variable; `None` if it does not belong to an image of Kafka.
 pub(super) fn meaning(name: &str) -> Option<Meaning> {

@@ -1,0 +1,100 @@
+//! Asks the authoriser about one operation of one connection, and tells the audit log.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use weir_controller::image::MetadataImage;
+use weir_protocol::error_code::ErrorCode;
+
+use crate::net::ConnectionContext;
+use crate::security::audit::{Event, Kind};
+use crate::security::{Operation, Resource, Security};
+
+/// The most bytes of a resource's name in the log.
+const MAX_LOGGED_NAME_BYTES: usize = 256;
+
+/// A request that needs rights.
+pub(crate) struct Access<'a> {
+    pub(crate) security: &'a Security,
+    pub(crate) connection: &'a ConnectionContext,
+    /// The request's API.
+    pub(crate) api: &'a dyn std::fmt::Debug,
+    pub(crate) client_id: Option<&'a str>,
+}
+
+impl Access<'_> {
+    /// Decides as [`Access::allows`], and records the decision. The error is Kafka's code for the answer.
+    pub(crate) fn authorise(
+        &self,
+        image: impl FnOnce() -> Option<Arc<MetadataImage>>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<(), ErrorCode> {
+        let is_allowed = self.allows(image, operation, resource);
+        self.note(operation, resource, is_allowed);
+        if is_allowed { Ok(()) } else { Err(resource.refusal()) }
+    }
+
+    /// Whether the client may perform `operation` on `resource`. Records nothing. `image` is read only if there is an
+    /// authoriser.
+    pub(crate) fn allows(
+        &self,
+        image: impl FnOnce() -> Option<Arc<MetadataImage>>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> bool {
+        let Some(authoriser) = &self.security.authoriser else { return true };
+        let (image, asker) = (image(), self.connection.session.asker(self.connection.peer_address.ip()));
+        let allows = |operation, resource| authoriser.allows(image.as_ref().map(|it| it.acls()), asker, operation, resource);
+        // A right to write to all topics must not include the audit log.
+        let reads = || matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
+        match resource {
+            Resource::Topic(name) if self.security.audit.topic() == Some(name) && !reads() => {
+                allows(Operation::ClusterAction, Resource::Cluster)
+            }
+            _ => allows(operation, resource),
+        }
+    }
+
+    /// Records a decision. A denial is logged once for each connection, operation and resource.
+    pub(crate) fn note(&self, operation: Operation, resource: Resource<'_>, is_allowed: bool) {
+        let kind = Kind::of(operation, is_allowed);
+        if !is_allowed {
+            self.security.counters.denials.fetch_add(1, Ordering::Relaxed);
+        } else if !self.security.audit.records(kind) {
+            return;
+        }
+        if kind != Kind::Change && !self.connection.session.audited.is_new((operation, resource, is_allowed)) {
+            return;
+        }
+        let (resource_type, name) = (resource.resource_type().name(), resource.name());
+        if !is_allowed {
+            let (principal, peer) = (self.connection.session.principal().as_str(), self.connection.peer_address);
+            let name = name.map(|name| &name[..name.floor_char_boundary(MAX_LOGGED_NAME_BYTES)]);
+            tracing::info!(principal, %peer, api = ?self.api, %operation, resource_type, resource = name, "denied");
+        }
+        let (operation, resource_type) = (Some(operation.name()), Some(resource_type));
+        self.record(kind, Event { is_allowed, operation, resource_type, resource: name, ..Event::default() });
+    }
+
+    /// Records the content of a change that was made.
+    pub(crate) fn note_change(&self, detail: impl FnOnce() -> String) {
+        if self.security.audit.records(Kind::Change) {
+            self.record(Kind::Change, Event { is_allowed: true, detail: Some(&detail()), ..Event::default() });
+        }
+    }
+
+    fn record(&self, kind: Kind, event: Event<'_>) {
+        let api = format!("{:?}", self.api);
+        let event = Event {
+            principal: Some(self.connection.session.principal().as_str()),
+            client: Some(self.connection.peer_address),
+            listener: Some(&self.connection.listener),
+            client_id: self.client_id,
+            via: Some(&api),
+            ..event
+        };
+        self.security.audit.record(kind, &event);
+    }
+}
+

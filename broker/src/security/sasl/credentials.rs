@@ -1,0 +1,133 @@
+//! Finds the SCRAM credential that a login is checked against, and does the slow hashing for PLAIN and for tokens.
+//!
+//! A user that does not exist gets a made-up credential, which no password fits. Its login then takes the same steps and
+//! the same time as one with a wrong password.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use weir_controller::decide::MAX_DELEGATION_TOKENS;
+use weir_controller::record::UserScramCredentialRecord;
+use weir_protocol::sasl::{Mechanism, ScramCredential, ScramMechanism, Secret, random_bytes, scram};
+
+use super::{Attempt, Refusal};
+use crate::security::DelegationTokens;
+
+/// The most results of slow hashing that are kept, of each kind. At that number all are forgotten.
+const MAX_KEPT: usize = 2 * MAX_DELEGATION_TOKENS;
+/// Processors for each password that may be hashed at one time.
+const PROCESSORS_PER_HASH: usize = 4;
+
+/// The state of one node.
+#[derive(Debug)]
+pub(crate) struct Credentials {
+    /// `sasl.scram.first.credentials`.
+    pub(crate) first: Vec<UserScramCredentialRecord>,
+    /// The key from which made-up salts follow.
+    decoy_key: Secret,
+    /// The key of `right_passwords`, which leaves this process never.
+    process_key: Secret,
+    /// By user: a keyed hash of the credential and of the last password that fitted it.
+    right_passwords: Mutex<HashMap<String, Secret>>,
+    of_tokens: Mutex<HashMap<(String, ScramMechanism), Arc<ScramCredential>>>,
+    hashing: Arc<Semaphore>,
+}
+
+impl Credentials {
+    /// With the same `decoy_key`, all nodes make up the same salt for a name, as they would tell the same real one.
+    pub(crate) fn new(first: Vec<UserScramCredentialRecord>, decoy_key: Option<Secret>) -> Self {
+        let random = || Secret::new(random_bytes::<32>());
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        Self {
+            first,
+            decoy_key: decoy_key.unwrap_or_else(random),
+            process_key: random(),
+            right_passwords: Mutex::default(),
+            of_tokens: Mutex::default(),
+            hashing: Arc::new(Semaphore::new(processors.div_ceil(PROCESSORS_PER_HASH))),
+        }
+    }
+
+    /// A credential that no password fits.
+    pub(super) fn decoy(&self, user: &str, mechanism: ScramMechanism) -> Arc<ScramCredential> {
+        let salt = scram::salt_from(mechanism.sign(&self.decoy_key, user.as_bytes()).expose());
+        let key = Secret::new(vec![0; mechanism.key_bytes()]);
+        let iterations = ScramMechanism::MIN_ITERATIONS;
+        Arc::new(ScramCredential { salt, stored_key: key.clone(), server_key: key, iterations })
+    }
+
+    /// Whether `credential` was made from `password`. A password that fitted before is recognised without slow hashing.
+    pub(super) async fn fits(
+        &self,
+        (user, password): (&str, &str),
+        mechanism: ScramMechanism,
+        credential: Arc<ScramCredential>,
+    ) -> Result<bool, Refusal> {
+        let mark = mechanism.sign(&self.process_key, &[credential.stored_key.expose(), password.as_bytes()].concat());
+        if self.right_passwords.lock().get(user) == Some(&mark) {
+            return Ok(true);
+        }
+        let password = Secret::new(password);
+        let fits = self.hash(move || {
+            let ScramCredential { salt, iterations, stored_key, .. } = &*credential;
+            let salted = mechanism.salt_password(password.expose(), salt, *iterations);
+            mechanism.credential(&salted, salt, *iterations).stored_key == *stored_key
+        });
+        let fits = fits.await?;
+        if fits {
+            keep(&self.right_passwords, user.to_owned(), mark);
+        }
+        Ok(fits)
+    }
+
+    /// The credential of a delegation token.
+    pub(super) async fn of_token(
+        &self,
+        tokens: &DelegationTokens,
+        id: &str,
+        mechanism: ScramMechanism,
+    ) -> Result<Arc<ScramCredential>, Refusal> {
+        let key = (id.to_owned(), mechanism);
+        if let Some(credential) = self.of_tokens.lock().get(&key) {
+            return Ok(credential.clone());
+        }
+        let (tokens, id) = (tokens.clone(), id.to_owned());
+        let credential = Arc::new(self.hash(move || tokens.credential(&id, mechanism)).await?);
+        keep(&self.of_tokens, key, credential.clone());
+        Ok(credential)
+    }
+
+    /// Runs `work` on another thread, when it is its turn.
+    async fn hash<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+        let turn = self.hashing.clone().acquire_owned().await;
+        let done = tokio::task::spawn_blocking(move || (work(), drop(turn)).0).await;
+        done.map_err(|_| Refusal::new("the node is stopping"))
+    }
+}
+
+fn keep<K: Eq + std::hash::Hash, V>(kept: &Mutex<HashMap<K, V>>, key: K, value: V) {
+    let mut kept = kept.lock();
+    if kept.len() >= MAX_KEPT {
+        kept.clear();
+    }
+    kept.insert(key, value);
+}
+
+impl Attempt<'_> {
+    /// The credential of `user`: the one in the metadata, or a first credential that is not stored yet, or the node's own.
+    pub(super) fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<Arc<ScramCredential>> {
+        let accounts = self.image.map(|image| image.accounts());
+        let first = || {
+            accounts.filter(|accounts| !accounts.has_first_credentials())?;
+            let found = self.logins.credentials.first.iter().find(|it| *it.name == *user && it.mechanism == mechanism);
+            found.map(|it| Arc::new(it.credential.clone()))
+        };
+        let own = || {
+            let (own_mechanism, own_user, credential) = self.listener.own_scram_login.as_ref()?;
+            (*own_mechanism == Mechanism::Scram(mechanism) && own_user == user).then(|| credential.clone())
+        };
+        accounts.and_then(|accounts| accounts.credential(user, mechanism)).cloned().or_else(first).or_else(own)
+    }
+}

@@ -1,0 +1,106 @@
+//! The security state of one connection: its principal, the progress of its login, and earlier decisions.
+//!
+//! ```text
+//! AwaitsHandshake --SaslHandshake--> Exchanging --last SaslAuthenticate--> LoggedIn
+//!                                        ^--------SaslHandshake (KIP-368)------'
+//! ```
+//!
+//! A connection without SASL is `LoggedIn` from its start. The principal is set once, and a later login must repeat it.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::net::IpAddr;
+
+use tokio::time::Instant;
+use weir_protocol::sasl::Mechanism;
+
+use super::audit::Seen;
+use super::decisions::Decisions;
+use super::sasl::Exchange;
+use super::{Asker, Principal};
+
+/// The state.
+#[derive(Debug)]
+pub(crate) struct Session {
+    principal: OnceCell<Principal>,
+    is_by_delegation_token: Cell<bool>,
+    pub(crate) progress: RefCell<Progress>,
+    decisions: Decisions,
+    /// The events that the audit log has of this connection.
+    pub(crate) audited: Seen,
+}
+
+/// The progress of a login.
+#[derive(Debug)]
+pub(crate) enum Progress {
+    /// The client has not chosen a mechanism.
+    AwaitsHandshake,
+    /// The client's next message belongs to this exchange.
+    Exchanging {
+        exchange: Box<Exchange>,
+        /// Whether messages are bare frames (SaslHandshake version 0), rather than SaslAuthenticate requests.
+        is_bare: bool,
+    },
+    /// A message is being checked, or the login has failed. No request is taken.
+    Stopped,
+    /// Requests are taken.
+    LoggedIn(Option<Expiry>),
+}
+
+/// The end of a session that is limited.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Expiry {
+    /// The time from which any request but SaslHandshake closes the connection.
+    pub(crate) at: Instant,
+    /// The time from which the client may log in again.
+    pub(crate) renewable_from: Instant,
+    /// The mechanism that it must use then.
+    pub(crate) mechanism: Mechanism,
+}
+
+impl Session {
+    /// The session of a connection that must log in with SASL.
+    pub(crate) fn awaiting_login() -> Self {
+        Self::new(OnceCell::new(), Progress::AwaitsHandshake)
+    }
+
+    /// The session of a connection without SASL, with the name in its client's certificate if there is one.
+    pub(crate) fn without_login(certificate_name: Option<&str>) -> Self {
+        let principal = certificate_name.map_or_else(|| Principal::ANONYMOUS.clone(), Principal::user);
+        Self::new(principal.into(), Progress::LoggedIn(None))
+    }
+
+    fn new(principal: OnceCell<Principal>, progress: Progress) -> Self {
+        let (decisions, audited) = Default::default();
+        Self { principal, is_by_delegation_token: Cell::new(false), progress: progress.into(), decisions, audited }
+    }
+
+    /// The client's identity; anonymous before its login.
+    pub(crate) fn principal(&self) -> &Principal {
+        self.principal.get().unwrap_or(Principal::ANONYMOUS)
+    }
+
+    /// Whether the first login is still to succeed.
+    pub(crate) fn awaits_login(&self) -> bool {
+        self.principal.get().is_none()
+    }
+
+    /// Whether the client has ever logged in with a delegation token on this connection.
+    pub(crate) fn is_by_delegation_token(&self) -> bool {
+        self.is_by_delegation_token.get()
+    }
+
+    /// Completes a login. Returns false, and changes nothing, if an earlier one was of another principal.
+    pub(crate) fn log_in(&self, principal: &Principal, is_by_delegation_token: bool, expiry: Option<Expiry>) -> bool {
+        if self.principal.get_or_init(|| principal.clone()) != principal {
+            return false;
+        }
+        self.is_by_delegation_token.set(self.is_by_delegation_token.get() || is_by_delegation_token);
+        self.progress.replace(Progress::LoggedIn(expiry));
+        true
+    }
+
+    /// The client, as the authoriser sees it.
+    pub(crate) fn asker(&self, host: IpAddr) -> Asker<'_> {
+        Asker { principal: self.principal(), host, decisions: (!self.awaits_login()).then_some(&self.decisions) }
+    }
+}
