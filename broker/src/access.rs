@@ -45,7 +45,8 @@ impl Access<'_> {
     ) -> bool {
         let Some(authoriser) = &self.security.authoriser else { return true };
         let (image, asker) = (image(), self.connection.session.asker(self.connection.peer_address.ip()));
-        let allows = |operation, resource| authoriser.allows(image.as_ref().map(|it| it.acls()), asker, operation, resource);
+        let allows =
+            |operation, resource| authoriser.allows(image.as_ref().map(|it| it.acls()), asker, operation, resource);
         // A right to write to all topics must not include the audit log.
         let reads = || matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
         match resource {
@@ -97,4 +98,3 @@ impl Access<'_> {
         self.security.audit.record(kind, &event);
     }
 }
-

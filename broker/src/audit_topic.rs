@@ -67,7 +67,8 @@ async fn write(broker: &Broker, peers: &Peers, name: &str, lines: &[Bytes]) -> R
             .with_topic_id(topic.id)
             .with_partition_data(vec![data]);
         let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(WRITE_TIMEOUT.as_millis() as i32);
-        let response = peers.ask(broker, (leader, (name, index)), &request.with_topic_data(vec![data]), WRITE_TIMEOUT).await?;
+        let response =
+            peers.ask(broker, (leader, (name, index)), &request.with_topic_data(vec![data]), WRITE_TIMEOUT).await?;
         let answer = response.responses.first().and_then(|topic| topic.partition_responses.first());
         return match answer.map_or(ErrorCode::UnknownServerError, |answer| ErrorCode::from_code(answer.error_code)) {
             ErrorCode::None => Ok(()),
@@ -77,7 +78,8 @@ async fn write(broker: &Broker, peers: &Peers, name: &str, lines: &[Bytes]) -> R
     let Placement::Local(partition) = broker.partitions.find(&image, name, index) else {
         return Err(ErrorCode::NotLeaderOrFollower);
     };
-    let appended = partition.append(&mut batch, ProduceOrigin::Coordinator, true, now_ms()).map_err(|error| error.code)?;
+    let appended =
+        partition.append(&mut batch, ProduceOrigin::Coordinator, true, now_ms()).map_err(|error| error.code)?;
     if appended.info.needs_fsync {
         // The high watermark follows the flush.
         partition.flush_then(appended.required_offset, |_| {});

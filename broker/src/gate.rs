@@ -65,7 +65,9 @@ impl<H: Gated> Handler for Gate<H> {
         let is = |api: ApiKey| key == Some(api as i16);
         match progress.replace(Progress::Stopped) {
             Progress::AwaitsHandshake if is(ApiKey::SaslHandshake) => self.handshake(connection, &mut frame, None),
-            Progress::LoggedIn(Some(expiry)) if is(ApiKey::SaslHandshake) && expiry.renewable_from <= Instant::now() => {
+            Progress::LoggedIn(Some(expiry))
+                if is(ApiKey::SaslHandshake) && expiry.renewable_from <= Instant::now() =>
+            {
                 self.handshake(connection, &mut frame, Some(expiry.mechanism))
             }
             Progress::LoggedIn(Some(expiry)) if expiry.at <= Instant::now() => {
@@ -122,7 +124,9 @@ impl<H: Gated> Gate<H> {
         }
         let reason = match (chosen, &*request.mechanism) {
             (Some(_), _) => "the client logs in again with another mechanism",
-            (None, "GSSAPI") => "Kerberos is not supported: the client needs sasl.mechanism set to one of sasl.enabled.mechanisms",
+            (None, "GSSAPI") => {
+                "Kerberos is not supported: the client needs sasl.mechanism set to one of sasl.enabled.mechanisms"
+            }
             (None, _) => "the client's mechanism is not in sasl.enabled.mechanisms",
         };
         let named = Mechanism::from_name(&request.mechanism).map_or("SASL", Mechanism::name);
@@ -150,17 +154,20 @@ impl<H: Gated> Gate<H> {
             let (_hold, logins, mechanism) = (hold, &security.logins, exchange.mechanism);
             let Some(listener) = logins.listeners.get(&*connection.listener) else { return Response::close() };
             let (listener_name, local_address) = (&*connection.listener, connection.local_address.ip());
-            let attempt = Attempt { logins, listener, listener_name, local_address, image: image.as_deref(), now_ms: now_ms() };
+            let attempt =
+                Attempt { logins, listener, listener_name, local_address, image: image.as_deref(), now_ms: now_ms() };
             let is_renewal = !connection.session.awaits_login();
             let outcome = match exchange.step(&attempt, &message).await {
                 Ok(Step::Continue(answer)) => {
                     connection.session.progress.replace(Progress::Exchanging { exchange, is_bare: header.is_none() });
                     Ok((answer, None))
                 }
-                Ok(Step::Done(answer, identity)) => log_in(&connection, listener, mechanism, &identity).map(|session| {
-                    note_login(&security, &connection, mechanism.name(), Ok(connection.session.principal()));
-                    (answer, session)
-                }),
+                Ok(Step::Done(answer, identity)) => {
+                    log_in(&connection, listener, mechanism, &identity).map(|session| {
+                        note_login(&security, &connection, mechanism.name(), Ok(connection.session.principal()));
+                        (answer, session)
+                    })
+                }
                 Err(refusal) => Err(refusal),
             };
             match outcome {
@@ -182,8 +189,10 @@ fn log_in(
     mechanism: Mechanism,
     identity: &Identity,
 ) -> Result<Option<Duration>, Refusal> {
-    let configured = listener.mechanisms.iter().find(|(offered, _)| *offered == mechanism).and_then(|(_, limit)| *limit);
-    let of_token = identity.expires_ms.map(|at| Duration::from_millis(at.saturating_sub(now_ms()).max(1).unsigned_abs()));
+    let configured =
+        listener.mechanisms.iter().find(|(offered, _)| *offered == mechanism).and_then(|(_, limit)| *limit);
+    let of_token =
+        identity.expires_ms.map(|at| Duration::from_millis(at.saturating_sub(now_ms()).max(1).unsigned_abs()));
     let lifetime = configured.into_iter().chain(of_token).min().map(|lifetime| lifetime.min(MAX_SESSION));
     let (session, now) = (&connection.session, Instant::now());
     let renewable_from = if session.awaits_login() { now } else { now + MIN_RENEWAL_INTERVAL };
@@ -209,7 +218,8 @@ fn accepted(header: Option<&RequestHeader>, answer: Bytes, session: Option<Durat
 
 fn refused(header: &RequestHeader, refusal: Refusal, mechanism: Mechanism, is_renewal: bool) -> Response {
     let during = if is_renewal { "re-authentication" } else { "authentication" };
-    let general = || format!("Authentication failed during {during} due to invalid credentials with SASL mechanism {mechanism}");
+    let general =
+        || format!("Authentication failed during {during} due to invalid credentials with SASL mechanism {mechanism}");
     let response = SaslAuthenticateResponse::default()
         .with_error_code(ErrorCode::SaslAuthenticationFailed.code())
         .with_error_message(Some(StrBytes::from_string(refusal.told.unwrap_or_else(general))));

@@ -31,8 +31,6 @@ use weir_storage::manager::{Assignment, CleanerConfig, LogManager, LogManagerCon
 
 use crate::administration::Administration;
 use crate::api::{Apis, ControllerApis};
-use crate::gate::Gate;
-use crate::security_settings::{self, Dialled};
 use crate::broker::{Broker, Randomness};
 use crate::client_address::ClientAddresses;
 use crate::config::connection_limits::connection_limits;
@@ -44,6 +42,7 @@ use crate::coordinator::Coordinators;
 use crate::departures::Departures;
 use crate::fetch_session::FetchSessionCache;
 use crate::files::{self, FileTask};
+use crate::gate::Gate;
 use crate::http::{self, HttpServer};
 use crate::lifecycle::{self, Lifecycle};
 use crate::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
@@ -58,6 +57,7 @@ use crate::replicas::{ImageSource, OtherReplicas, ReplicaDependencies, ReplicaSe
 use crate::replication::is_outdated;
 use crate::request_metrics::RequestMetrics;
 use crate::runtime_thread::RuntimeThread;
+use crate::security_settings::{self, Dialled};
 use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::survey::{Leaders, Surveyor, Surveys};
 use crate::tls_settings;
@@ -146,7 +146,8 @@ impl Server {
             &replica_settings,
             survey.handle().clone(),
         ));
-        let [peers, audit_peers] = ["transactions", "audit"].map(|it| Peers::new(replica_settings.listener.clone(), client(it)));
+        let [peers, audit_peers] =
+            ["transactions", "audit"].map(|it| Peers::new(replica_settings.listener.clone(), client(it)));
         let coordinators::Started { groups, transactions, decisions, coordinators } =
             coordinators::start(config.node_id, &config.settings, &controller, &partitions, peers, side.handle());
         let (files, tasks) = mpsc::channel();
@@ -237,7 +238,8 @@ impl Server {
             controllers.handler().inner.set_apis(Arc::new(ControllerApis::new(broker.administration.clone())));
         }
         broker.coordinators.expect_loads(&broker.partitions);
-        let network = network.start(Arc::new(Gate { inner: Apis::new(broker.clone()), security })).map_err(StartError::Thread)?;
+        let network =
+            network.start(Arc::new(Gate { inner: Apis::new(broker.clone()), security })).map_err(StartError::Thread)?;
         broker.lifecycle.set_ready(&network.supervisor());
         Ok(Self {
             broker,
@@ -356,7 +358,14 @@ fn net_listeners(
         let name = listener.name.as_str().into();
         // Clients that have a listener of their own cannot shut other brokers out.
         let is_protected = listeners.len() > 1 && listener.name == config.inter_broker_listener;
-        Ok(net::ListenerConfig { name, host: listener.host.clone(), port: listener.port, security, uses_sasl: listener.protocol.uses_sasl(), is_protected })
+        Ok(net::ListenerConfig {
+            name,
+            host: listener.host.clone(),
+            port: listener.port,
+            security,
+            uses_sasl: listener.protocol.uses_sasl(),
+            is_protected,
+        })
     };
     listeners.iter().map(listener).collect()
 }

@@ -23,20 +23,28 @@ const MAX_REQUEST_BYTES: usize = 256 * 1024;
 
 pub(super) fn handle(node: Arc<Administration>, connection: Rc<ConnectionContext>, frame: Bytes) -> Dispatch {
     let request = private_api::decode(frame).ok();
-    let request = request.filter(|it| it.api == PrivateApi::Accounts && it.version == VERSION && it.body.len() <= MAX_REQUEST_BYTES);
-    let Some((correlation_id, request)) = request.and_then(|it| Some((it.correlation_id, serde_json::from_slice(&it.body).ok()?))) else {
+    let request = request
+        .filter(|it| it.api == PrivateApi::Accounts && it.version == VERSION && it.body.len() <= MAX_REQUEST_BYTES);
+    let Some((correlation_id, request)) =
+        request.and_then(|it| Some((it.correlation_id, serde_json::from_slice(&it.body).ok()?)))
+    else {
         tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
         return Dispatch::Close;
     };
     Dispatch::Waiting(Box::pin(async move {
-        let answer = answer(&node, &connection, request).await.unwrap_or_else(|ApiError { code, message }| {
-            AccountsResponse::Refused(code, message.unwrap_or_default())
-        });
-        serde_json::to_vec(&answer).map_or_else(|_| Response::close(), |body| Response::private(correlation_id, body.into()))
+        let answer = answer(&node, &connection, request)
+            .await
+            .unwrap_or_else(|ApiError { code, message }| AccountsResponse::Refused(code, message.unwrap_or_default()));
+        serde_json::to_vec(&answer)
+            .map_or_else(|_| Response::close(), |body| Response::private(correlation_id, body.into()))
     }))
 }
 
-async fn answer(node: &Administration, connection: &ConnectionContext, request: AccountsRequest) -> Result<AccountsResponse, ApiError> {
+async fn answer(
+    node: &Administration,
+    connection: &ConnectionContext,
+    request: AccountsRequest,
+) -> Result<AccountsResponse, ApiError> {
     let access = || Access { security: &node.security, connection, api: &PrivateApi::Accounts, client_id: None };
     let authorise = |operation| access().authorise(|| Some(node.image()), operation, Resource::Cluster);
     match request {

@@ -11,7 +11,8 @@ use weir_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use weir_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use weir_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use weir_protocol::messages::{
-    CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest, DescribeAclsResponse,
+    CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest,
+    DescribeAclsResponse,
 };
 
 use super::call::Call;
@@ -29,7 +30,8 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeAclsRequest)
         .with_host_filter(request.host_filter)
         .with_operation(request.operation)
         .with_permission_type(request.permission_type);
-    let filter = admit(&call, Operation::Describe, "No Authorizer is configured on the broker").and_then(|()| filter(&asked));
+    let filter =
+        admit(&call, Operation::Describe, "No Authorizer is configured on the broker").and_then(|()| filter(&asked));
     let (code, message) = error_fields(&filter);
     let image = call.image();
     let acls = image.acls().iter().map(|stored| &stored.acl);
@@ -55,12 +57,14 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeAclsRequest)
 
 pub(super) fn create(call: Call<Administration>, request: CreateAclsRequest) -> Dispatch {
     let admitted = admit(&call, Operation::Alter, "No Authorizer is configured.");
-    let asked: Vec<_> = request.creations.iter().map(|creation| admitted.clone().and_then(|()| acl(creation))).collect();
+    let asked: Vec<_> =
+        request.creations.iter().map(|creation| admitted.clone().and_then(|()| acl(creation))).collect();
     call.later(async move |call| {
-        let outcomes = submit_valid(&asked, async |acls| match call.node.submit(decide::CreateAclsRequest { acls }).await? {
-            ControllerResponse::CreateAcls(outcomes) => outcomes,
-            _ => Err(ErrorCode::UnknownServerError.into()),
-        });
+        let outcomes =
+            submit_valid(&asked, async |acls| match call.node.submit(decide::CreateAclsRequest { acls }).await? {
+                ControllerResponse::CreateAcls(outcomes) => outcomes,
+                _ => Err(ErrorCode::UnknownServerError.into()),
+            });
         let results = asked.iter().zip(outcomes.await).map(|(acl, outcome)| {
             let outcome = outcome.flatten();
             if let (Ok(acl), Ok(())) = (acl, &outcome) {
@@ -77,9 +81,11 @@ pub(super) fn delete(call: Call<Administration>, request: DeleteAclsRequest) -> 
     let admitted = admit(&call, Operation::Alter, "No Authorizer is configured.");
     let asked: Vec<_> = request.filters.iter().map(|asked| admitted.clone().and_then(|()| filter(asked))).collect();
     call.later(async move |call| {
-        let outcomes = submit_valid(&asked, async |filters| match call.node.submit(decide::DeleteAclsRequest { filters }).await? {
-            ControllerResponse::DeleteAcls(outcomes) => outcomes,
-            _ => Err(ErrorCode::UnknownServerError.into()),
+        let outcomes = submit_valid(&asked, async |filters| {
+            match call.node.submit(decide::DeleteAclsRequest { filters }).await? {
+                ControllerResponse::DeleteAcls(outcomes) => outcomes,
+                _ => Err(ErrorCode::UnknownServerError.into()),
+            }
         });
         let results = outcomes.await.into_iter().map(|outcome| {
             let (code, message) = error_fields(&outcome);
@@ -87,7 +93,10 @@ pub(super) fn delete(call: Call<Administration>, request: DeleteAclsRequest) -> 
                 call.access().note_change(|| format!("deleted the ACL: {acl}"));
                 matching(acl)
             });
-            DeleteAclsFilterResult::default().with_error_code(code).with_error_message(message).with_matching_acls(deleted.collect())
+            DeleteAclsFilterResult::default()
+                .with_error_code(code)
+                .with_error_message(message)
+                .with_matching_acls(deleted.collect())
         });
         DeleteAclsResponse::default().with_filter_results(results.collect())
     })
@@ -119,8 +128,10 @@ async fn submit_valid<T: Clone, R>(
 
 fn acl(creation: &AclCreation) -> Result<Acl, ApiError> {
     let invalid = |message: String| ApiError::new(ErrorCode::InvalidRequest, message);
-    let unknown = |field: &str, code| invalid(format!("Invalid {field} {}", if code == ANY { "ANY" } else { "UNKNOWN" }));
-    let AclCreation { resource_type, resource_pattern_type: pattern, operation, permission_type: permission, .. } = *creation;
+    let unknown =
+        |field: &str, code| invalid(format!("Invalid {field} {}", if code == ANY { "ANY" } else { "UNKNOWN" }));
+    let AclCreation { resource_type, resource_pattern_type: pattern, operation, permission_type: permission, .. } =
+        *creation;
     if resource_type == ResourceType::Cluster.code() && &*creation.resource_name != CLUSTER_NAME {
         return Err(invalid(format!("The only valid name for the CLUSTER resource is {CLUSTER_NAME}")));
     }

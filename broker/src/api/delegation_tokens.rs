@@ -11,7 +11,9 @@ use uuid::Uuid;
 use weir_controller::decide::{ControllerResponse, DelegationTokenRequest};
 use weir_controller::record::DelegationTokenRecord;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::messages::describe_delegation_token_response::{DescribedDelegationToken, DescribedDelegationTokenRenewer};
+use weir_protocol::messages::describe_delegation_token_response::{
+    DescribedDelegationToken, DescribedDelegationTokenRenewer,
+};
 use weir_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, DescribeDelegationTokenRequest,
     DescribeDelegationTokenResponse, ExpireDelegationTokenRequest, ExpireDelegationTokenResponse,
@@ -36,7 +38,8 @@ pub(super) fn create(call: Call<Administration>, request: CreateDelegationTokenR
         None | Some("") => requester.clone(),
         Some(name) => format!("{}:{name}", request.owner_principal_type.as_deref().unwrap_or_default()).into(),
     };
-    let ((owner_type, owner_name), (requester_type, requester_name)) = (parts(&owner), requester_parts(&call, &requester));
+    let ((owner_type, owner_name), (requester_type, requester_name)) =
+        (parts(&owner), requester_parts(&call, &requester));
     let response = CreateDelegationTokenResponse::default()
         .with_principal_type(owner_type)
         .with_principal_name(owner_name)
@@ -51,7 +54,8 @@ pub(super) fn create(call: Call<Administration>, request: CreateDelegationTokenR
     };
     call.later(async move |call| {
         let sweep_before_ms = token.issue_ms.saturating_sub(tokens.kept_after_expiry_ms);
-        if let Err(code) = submit(&call, DelegationTokenRequest::Create { token: token.clone(), sweep_before_ms }).await {
+        if let Err(code) = submit(&call, DelegationTokenRequest::Create { token: token.clone(), sweep_before_ms }).await
+        {
             return response.with_error_code(code.code());
         }
         call.access().note_change(|| format!("created the delegation token {} of {}", token.id, token.owner));
@@ -130,7 +134,8 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeDelegationTo
         Ok(tokens) => tokens,
         Err(code) => return call.ready(&DescribeDelegationTokenResponse::default().with_error_code(code.code())),
     };
-    let owners = request.owners.map(|it| it.into_iter().map(|it| format!("{}:{}", it.principal_type, it.principal_name)));
+    let owners =
+        request.owners.map(|it| it.into_iter().map(|it| format!("{}:{}", it.principal_type, it.principal_name)));
     let owners: Option<std::collections::HashSet<String>> = owners.map(Iterator::collect);
     let (image, sweep_before_ms) = (call.image(), call.now_ms().saturating_sub(tokens.kept_after_expiry_ms));
     let described = image.accounts().tokens().filter(|token| {

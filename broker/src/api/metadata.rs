@@ -141,7 +141,8 @@ fn may_describe(call: &Call, topic: &str) -> bool {
 /// a topic that is asked for by id is looked up with the answer.
 fn authorised(call: &Call, image: &MetadataImage, asked: Asked, creates: bool) -> Asked {
     let may_create = |topic: &str| {
-        call.may(Operation::Create, Resource::Cluster) || call.authorise(Operation::Create, Resource::Topic(topic)).is_ok()
+        call.may(Operation::Create, Resource::Cluster)
+            || call.authorise(Operation::Create, Resource::Topic(topic)).is_ok()
     };
     let is_missing = |topic: &str| image.topic_by_name(topic).is_none();
     match asked {

@@ -9,7 +9,9 @@ use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, Controller
 use weir_controller::image::Accounts;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
-use weir_protocol::messages::describe_user_scram_credentials_response::{CredentialInfo, DescribeUserScramCredentialsResult};
+use weir_protocol::messages::describe_user_scram_credentials_response::{
+    CredentialInfo, DescribeUserScramCredentialsResult,
+};
 use weir_protocol::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, DescribeUserScramCredentialsRequest,
     DescribeUserScramCredentialsResponse,
@@ -39,7 +41,8 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeUserScramCre
         let all = ScramMechanism::ALL.into_iter().flat_map(|mechanism| image.accounts().credentials(mechanism));
         users.extend(all.map(|(user, _)| (&**user, false)));
     }
-    let results = users.into_iter().map(|(user, is_repeated)| result(user, credentials(image.accounts(), user, is_repeated)));
+    let results =
+        users.into_iter().map(|(user, is_repeated)| result(user, credentials(image.accounts(), user, is_repeated)));
     call.ready(&response.with_error_message(None).with_results(results.collect()))
 }
 
@@ -52,7 +55,12 @@ fn credentials(accounts: &Accounts, user: &str, is_repeated: bool) -> Result<Vec
         let iterations = accounts.credential(user, mechanism)?.iterations;
         Some(CredentialInfo::default().with_mechanism(mechanism.code()).with_iterations(iterations))
     });
-    let missing = || ApiError::new(ErrorCode::ResourceNotFound, format!("Attempt to describe a user credential that does not exist: {user}"));
+    let missing = || {
+        ApiError::new(
+            ErrorCode::ResourceNotFound,
+            format!("Attempt to describe a user credential that does not exist: {user}"),
+        )
+    };
     Some(found.collect::<Vec<_>>()).filter(|found| !found.is_empty()).ok_or_else(missing)
 }
 
@@ -74,7 +82,8 @@ pub(super) fn alter(call: Call<Administration>, request: AlterUserScramCredentia
     });
     let upsertions = request.upsertions.iter().map(|new| {
         let mechanism = ScramMechanism::from_code(new.mechanism).filter(|_| allowed.is_ok());
-        let credential = mechanism.map(|it| it.credential(&Secret::new(&new.salted_password), &new.salt, new.iterations));
+        let credential =
+            mechanism.map(|it| it.credential(&Secret::new(&new.salted_password), &new.salt, new.iterations));
         CredentialChange { user: owned(&new.name), mechanism, credential }
     });
     let changes: Vec<_> = deletions.chain(upsertions).collect();
@@ -98,7 +107,10 @@ pub(super) fn alter(call: Call<Administration>, request: AlterUserScramCredentia
         }
         let results = outcomes.iter().map(|(user, outcome)| {
             let (code, message) = error_fields(outcome);
-            AlterUserScramCredentialsResult::default().with_user(text(&**user)).with_error_code(code).with_error_message(message)
+            AlterUserScramCredentialsResult::default()
+                .with_user(text(&**user))
+                .with_error_code(code)
+                .with_error_message(message)
         });
         AlterUserScramCredentialsResponse::default().with_results(results.collect())
     })

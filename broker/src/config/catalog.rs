@@ -10,7 +10,7 @@ use super::broker_keys::{STORE_KEYS, broker_key};
 use super::cleaner::cleaner_config;
 use super::client_metrics_keys::{self, client_metrics_key};
 use super::connection_limits::{MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
-use super::definition::{Effect, Definition, Update};
+use super::definition::{Definition, Effect, Update};
 use super::effective::Layers;
 use super::group_keys::{self, group_key};
 use super::settings::{Settings, listener_key, nearest};

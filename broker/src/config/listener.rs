@@ -187,7 +187,11 @@ pub(super) fn security_protocol(
         let (listener, protocol) = pair.split_once(':')?;
         listener.trim().eq_ignore_ascii_case(name).then(|| protocol.trim().to_ascii_uppercase())
     });
-    if mapped.is_none() && is_controllers && settings.set(KEY).is_none() && !matches!(name, "SSL" | "SASL_SSL" | "SASL_PLAINTEXT") {
+    if mapped.is_none()
+        && is_controllers
+        && settings.set(KEY).is_none()
+        && !matches!(name, "SSL" | "SASL_SSL" | "SASL_PLAINTEXT")
+    {
         return Ok(SecurityProtocol::Plaintext);
     }
     match mapped.as_deref().unwrap_or(name) {
@@ -198,7 +202,9 @@ pub(super) fn security_protocol(
         _ => Err(wrong(
             settings,
             KEY,
-            format!("No security protocol is defined for listener {name}; add {name}:PLAINTEXT or {name}:SSL, or one with SASL_ before it"),
+            format!(
+                "No security protocol is defined for listener {name}; add {name}:PLAINTEXT or {name}:SSL, or one with SASL_ before it"
+            ),
         )),
     }
 }

@@ -327,8 +327,12 @@ pub fn listener_key(key: &str) -> Option<&'static Definition> {
     // A mechanism may stand between, as in `listener.name.external.plain.sasl.jaas.config`.
     let of_mechanism = || broker_key(key.split_once('.')?.1).filter(|key| is_of_sasl(key));
     let definition = broker_key(key).or_else(of_mechanism)?;
-    let is_of_node = ["sasl.mechanism.", "sasl.scram.", "sasl.server.max."].iter().any(|it| definition.name.starts_with(it));
-    (definition.name.starts_with("ssl.") || (is_of_sasl(definition) && !is_of_node) || definition.effect != Effect::Acts).then_some(definition)
+    let is_of_node =
+        ["sasl.mechanism.", "sasl.scram.", "sasl.server.max."].iter().any(|it| definition.name.starts_with(it));
+    (definition.name.starts_with("ssl.")
+        || (is_of_sasl(definition) && !is_of_node)
+        || definition.effect != Effect::Acts)
+        .then_some(definition)
 }
 
 /// Keys and values of a file, and a warning if some of its lines are no settings.

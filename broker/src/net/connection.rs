@@ -342,7 +342,9 @@ impl<H: Handler> Connection<H> {
     fn next_deadline(&self, now: Instant) -> (Instant, CloseReason) {
         let of_traffic = self.traffic_deadline(now);
         match &self.login {
-            Some(login) if login.deadline < of_traffic.0 => (login.deadline, CloseReason::NoLogin(self.thread.config.login_timeout)),
+            Some(login) if login.deadline < of_traffic.0 => {
+                (login.deadline, CloseReason::NoLogin(self.thread.config.login_timeout))
+            }
             _ => of_traffic,
         }
     }

@@ -225,7 +225,8 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         }
     };
     let certificate_name: Option<String> = None;
-    let session = if login.is_some() { Session::awaiting_login() } else { Session::without_login(certificate_name.as_deref()) };
+    let session =
+        if login.is_some() { Session::awaiting_login() } else { Session::without_login(certificate_name.as_deref()) };
     let context = Rc::new(ConnectionContext {
         id,
         listener: Arc::clone(&listener.name),
@@ -242,7 +243,8 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         is_held: Cell::new(false),
     });
     handler.connected(&context);
-    let reason = Box::pin(Connection::new(transport, reader, login, handler, Rc::clone(&context), thread, usage).run()).await;
+    let reason =
+        Box::pin(Connection::new(transport, reader, login, handler, Rc::clone(&context), thread, usage).run()).await;
     log_closed(&context, &reason);
 }
 

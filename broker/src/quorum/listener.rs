@@ -26,8 +26,8 @@ use super::session_calls::{SessionCalls, TakeCall};
 use crate::access::Access;
 use crate::clock::now_ms;
 use crate::gate::Gated;
-use crate::security::{Operation, Resource, Security};
 use crate::net::{ConnectionContext, Dispatch, Frame, Handler, Response};
+use crate::security::{Operation, Resource, Security};
 
 /// Version of all private APIs.
 const VERSION: i16 = 0;
@@ -99,7 +99,10 @@ impl ControllerListener {
     fn answer(&self, connection: &ConnectionContext, request: PrivateRequest) -> Result<Dispatch, String> {
         let access = Access { security: &self.security, connection, api: &request.api, client_id: None };
         if access.authorise(|| self.image(), Operation::ClusterAction, Resource::Cluster).is_err() {
-            return Err(format!("{} is not a node of this cluster: if it is, add it to super.users", connection.session.principal()));
+            return Err(format!(
+                "{} is not a node of this cluster: if it is, add it to super.users",
+                connection.session.principal()
+            ));
         }
         if request.version != VERSION {
             return Err(format!("version {} of {:?} is not spoken here", request.version, request.api));
@@ -119,7 +122,9 @@ impl ControllerListener {
             }
             PrivateApi::Submit => {
                 let outcome = self.submit(connection.id, &request.body);
-                Ok(Dispatch::Waiting(Box::pin(async move { Response::private(correlation_id, outcome.await.encode()) })))
+                Ok(Dispatch::Waiting(Box::pin(
+                    async move { Response::private(correlation_id, outcome.await.encode()) },
+                )))
             }
             PrivateApi::TakeCall => {
                 let request = TakeCall::decode(request.body).ok_or("a member takes no call that way")?;
@@ -129,7 +134,9 @@ impl ControllerListener {
             PrivateApi::Accounts => Err("only brokers answer questions about users".to_owned()),
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
-                Ok(Dispatch::Waiting(Box::pin(async move { Response::private(correlation_id, outcome.await.encode()) })))
+                Ok(Dispatch::Waiting(Box::pin(
+                    async move { Response::private(correlation_id, outcome.await.encode()) },
+                )))
             }
         }
     }

@@ -89,7 +89,8 @@ fn allows_any(acls: &Acls, asker: Asker<'_>, operation: Operation, kind: Resourc
 fn concerning<'a>(pattern: &'a PatternAcls, asker: Asker<'a>) -> impl Iterator<Item = &'a Acl> {
     let of_principal = pattern.of(asker.principal.as_str()).chain(pattern.of(WILDCARD_PRINCIPAL));
     // Kafka compares texts. Addresses are compared here, so every spelling of an IPv6 address counts.
-    let is_host = move |host: &str| host.parse::<IpAddr>().is_ok_and(|it| it.to_canonical() == asker.host.to_canonical());
+    let is_host =
+        move |host: &str| host.parse::<IpAddr>().is_ok_and(|it| it.to_canonical() == asker.host.to_canonical());
     of_principal.filter(move |acl| *acl.host == *WILDCARD || is_host(&acl.host))
 }
 

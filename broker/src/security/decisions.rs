@@ -45,8 +45,8 @@ impl Decisions {
     ) -> bool {
         let mut kept = self.0.borrow_mut();
         kept.take_if(|kept| kept.acls.as_ptr() != Arc::as_ptr(acls));
-        let kept =
-            kept.get_or_insert_with(|| Box::new(Kept { acls: Arc::downgrade(acls), by_name: AHashMap::new(), bytes: 0 }));
+        let kept = kept
+            .get_or_insert_with(|| Box::new(Kept { acls: Arc::downgrade(acls), by_name: AHashMap::new(), bytes: 0 }));
         let (index, bit) = ((resource_type.code() - ResourceType::Topic.code()) as usize, 1 << operation.code());
         let outcomes = match kept.by_name.get_mut(name) {
             Some(outcomes) => outcomes,

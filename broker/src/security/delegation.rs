@@ -28,7 +28,8 @@ impl DelegationTokens {
     /// The SCRAM credential of a token, the same on all nodes. Takes some milliseconds.
     pub(super) fn credential(&self, id: &str, mechanism: ScramMechanism) -> ScramCredential {
         let hmac = self.hmac(id);
-        let (salt, iterations) = (scram::salt_from(mechanism.sign(&hmac, b"salt").expose()), ScramMechanism::MIN_ITERATIONS);
+        let (salt, iterations) =
+            (scram::salt_from(mechanism.sign(&hmac, b"salt").expose()), ScramMechanism::MIN_ITERATIONS);
         let password = BASE64_STANDARD.encode(hmac.expose());
         mechanism.credential(&mechanism.salt_password(password.as_bytes(), &salt, iterations), &salt, iterations)
     }

@@ -50,7 +50,10 @@ impl SealingKey {
     pub(crate) fn open(&self, sealed: &[u8], id: &str, user: &str) -> Option<Secret> {
         let (nonce, rest) = sealed.split_first_chunk::<NONCE_LEN>()?;
         let mut rest = rest.to_vec();
-        self.cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), label(id, user), &mut rest).ok().map(Secret::new)
+        self.cipher
+            .open_in_place(Nonce::assume_unique_for_key(*nonce), label(id, user), &mut rest)
+            .ok()
+            .map(Secret::new)
     }
 }
 
@@ -68,7 +71,8 @@ mod tests {
 
     #[test]
     fn a_secret_opens_only_with_its_key_and_in_its_own_record() {
-        let key = |byte| SealingKey::from_file_content(format!("{}\r\n", BASE64_STANDARD.encode([byte; 32])).as_bytes());
+        let key =
+            |byte| SealingKey::from_file_content(format!("{}\r\n", BASE64_STANDARD.encode([byte; 32])).as_bytes());
         let (key, other, secret) = (key(1).unwrap(), key(2).unwrap(), Secret::new("wJalrXUtnFEMI"));
         let sealed = key.seal(&secret, "ID", "alice").unwrap();
         assert!(!sealed.windows(4).any(|part| part == b"wJal"));

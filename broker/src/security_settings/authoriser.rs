@@ -22,14 +22,23 @@ pub(super) fn read(settings: &Settings) -> Result<Option<Arc<dyn Authoriser>>, C
     let Some(class) = non_empty(settings, CLASS) else { return Ok(None) };
     if !KAFKAS.contains(&class) {
         let kafkas = KAFKAS[0];
-        tracing::warn!("{CLASS}={class} cannot be loaded, so EVERY client may do EVERYTHING; ACLs need {CLASS}={kafkas}");
+        tracing::warn!(
+            "{CLASS}={class} cannot be loaded, so EVERY client may do EVERYTHING; ACLs need {CLASS}={kafkas}"
+        );
         return Ok(None);
     }
     if super_users(settings).any(|user| !user.contains(':')) {
-        return Err(wrong(settings, SUPER_USERS, "Each super user is written as User:NAME, with semicolons between them"));
+        return Err(wrong(
+            settings,
+            SUPER_USERS,
+            "Each super user is written as User:NAME, with semicolons between them",
+        ));
     }
     let super_users = super_users(settings).map(str::to_owned).collect();
-    Ok(Some(Arc::new(AclAuthoriser { super_users, allows_without_acl: settings.flag("allow.everyone.if.no.acl.found") })))
+    Ok(Some(Arc::new(AclAuthoriser {
+        super_users,
+        allows_without_acl: settings.flag("allow.everyone.if.no.acl.found"),
+    })))
 }
 
 fn super_users(settings: &Settings) -> impl Iterator<Item = &str> {
@@ -47,7 +56,11 @@ pub(crate) fn check_controller_principal(config: &BrokerConfig, security: &Secur
 
 /// Checks that brokers with this node's settings would let it replicate. A node that is a cluster by itself dials no
 /// broker, and is refused only if no client at all could do anything.
-pub(crate) fn check_broker_principal(config: &BrokerConfig, security: &Security, image: &MetadataImage) -> Result<(), StartError> {
+pub(crate) fn check_broker_principal(
+    config: &BrokerConfig,
+    security: &Security,
+    image: &MetadataImage,
+) -> Result<(), StartError> {
     let settings = &config.settings;
     if config.quorum.is_some() {
         return check(config, security, Some(image), Dialled::Brokers);
@@ -63,7 +76,12 @@ pub(crate) fn check_broker_principal(config: &BrokerConfig, security: &Security,
     Err(wrong(settings, SUPER_USERS, reason).into())
 }
 
-fn check(config: &BrokerConfig, security: &Security, image: Option<&MetadataImage>, dialled: Dialled) -> Result<(), StartError> {
+fn check(
+    config: &BrokerConfig,
+    security: &Security,
+    image: Option<&MetadataImage>,
+    dialled: Dialled,
+) -> Result<(), StartError> {
     let Some(authoriser) = &security.authoriser else { return Ok(()) };
     let (Some((listener, protocol)), settings) = (dialled.listener(config), &config.settings) else { return Ok(()) };
     let principal = match protocol {
@@ -76,7 +94,8 @@ fn check(config: &BrokerConfig, security: &Security, image: Option<&MetadataImag
         },
     };
     // An ACL for one host cannot be judged here: this node's address depends on the node that it dials.
-    let own_hosts = image.into_iter().flat_map(|image| image.acls().iter()).filter(|it| *it.acl.principal == *principal.as_str());
+    let own_hosts =
+        image.into_iter().flat_map(|image| image.acls().iter()).filter(|it| *it.acl.principal == *principal.as_str());
     let mut hosts = own_hosts.filter_map(|it| it.acl.host.parse().ok()).chain([[0, 0, 0, 0].into()]);
     let may = |host, operation| {
         let asker = Asker { principal: &principal, host, decisions: None };

@@ -34,7 +34,8 @@ pub(super) fn read(settings: &Settings) -> Result<Vec<UserScramCredentialRecord>
             return Ok(credentials);
         }
         let number = credentials.len() + 1;
-        credentials.push(next(&mut rest).map_err(|reason| wrong(settings, KEY, format!("Credential {number} {reason}")))?);
+        credentials
+            .push(next(&mut rest).map_err(|reason| wrong(settings, KEY, format!("Credential {number} {reason}")))?);
     }
 }
 
@@ -67,7 +68,13 @@ fn credential(mechanism: ScramMechanism, mut fields: BTreeMap<&str, &str>) -> Re
     let iterations = fields.remove("iterations").map_or(Some(*allowed.start()), |text| text.parse().ok());
     let iterations = iterations.filter(|it| allowed.contains(it)).ok_or("needs 4096 to 16384 iterations")?;
     let password = fields.remove("password").filter(|password| !password.is_empty());
-    let mut bytes = |name| fields.remove(name).map(|text| BASE64_STANDARD.decode(text)).transpose().map_err(|_| "has a value that is not base64");
+    let mut bytes = |name| {
+        fields
+            .remove(name)
+            .map(|text| BASE64_STANDARD.decode(text))
+            .transpose()
+            .map_err(|_| "has a value that is not base64")
+    };
     let salt = bytes("salt")?;
     let mut key = |name| match bytes(name)? {
         Some(key) if key.len() != mechanism.key_bytes() => Err("has a key of another mechanism's length"),
@@ -78,7 +85,11 @@ fn credential(mechanism: ScramMechanism, mut fields: BTreeMap<&str, &str>) -> Re
         _ if !fields.is_empty() => Err("has an unknown field; a password with a comma needs double quotes"),
         (Some(password), salt, (None, None, None)) => {
             let salt = salt.unwrap_or_else(scram::new_salt);
-            Ok(mechanism.credential(&mechanism.salt_password(password.as_bytes(), &salt, iterations), &salt, iterations))
+            Ok(mechanism.credential(
+                &mechanism.salt_password(password.as_bytes(), &salt, iterations),
+                &salt,
+                iterations,
+            ))
         }
         (None, Some(salt), (Some(salted), None, None)) => Ok(mechanism.credential(&salted, &salt, iterations)),
         (None, Some(salt), (None, Some(stored_key), Some(server_key))) => {
@@ -96,9 +107,13 @@ pub(crate) async fn store_first_credentials(node: Weak<Administration>) {
             return;
         }
         if image.feature_level(SECURITY_VERSION_FEATURE) >= 1 {
-            let stored = node.controller_client.submit(StoreFirstCredentialsRequest { credentials: credentials.clone() });
+            let stored =
+                node.controller_client.submit(StoreFirstCredentialsRequest { credentials: credentials.clone() });
             if let Ok(ControllerResponse::StoreFirstCredentials(Ok(true))) = stored.await {
-                tracing::info!(credentials = credentials.len(), "the users of {KEY} are stored; the setting may be removed");
+                tracing::info!(
+                    credentials = credentials.len(),
+                    "the users of {KEY} are stored; the setting may be removed"
+                );
             }
         }
         drop(node);

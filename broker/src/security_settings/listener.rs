@@ -59,18 +59,23 @@ pub(super) fn logins(config: &BrokerConfig, name: &str, has_sealing_key: bool) -
     let mechanisms = enabled(settings, name)?;
     for mechanism in mechanisms.iter().copied() {
         let keys = Keys { settings, listener: name, mechanism: Some(mechanism) };
-        logins.mechanisms.push((mechanism, Some(keys.duration("connections.max.reauth.ms")).filter(|it| !it.is_zero())));
+        logins
+            .mechanisms
+            .push((mechanism, Some(keys.duration("connections.max.reauth.ms")).filter(|it| !it.is_zero())));
         match mechanism {
             Mechanism::Plain => {
                 let options = keys.jaas()?.options;
-                let users = options.iter().filter_map(|(option, password)| Some((option.strip_prefix("user_")?, password)));
+                let users =
+                    options.iter().filter_map(|(option, password)| Some((option.strip_prefix("user_")?, password)));
                 users.for_each(|(user, password)| logins.add_plain_user(user, password));
             }
             Mechanism::Scram(_) => drop(keys.jaas()?),
             Mechanism::OAuthBearer if keys.text(KEYS_URL).is_some() => logins.tokens = Some(keys.tokens()?),
             Mechanism::OAuthBearer if mechanisms.contains(&Mechanism::AwsMskIam) => {}
             Mechanism::OAuthBearer => {
-                let reason = format!("OAUTHBEARER on the listener {name} needs the token provider's keys; unsigned tokens are never accepted");
+                let reason = format!(
+                    "OAUTHBEARER on the listener {name} needs the token provider's keys; unsigned tokens are never accepted"
+                );
                 return Err(keys.wrong(KEYS_URL, reason));
             }
             Mechanism::AwsMskIam if has_sealing_key => {
@@ -86,7 +91,8 @@ pub(super) fn logins(config: &BrokerConfig, name: &str, has_sealing_key: bool) -
         if dialled.listener(config).is_some_and(|(listener, _)| listener == name) {
             let keys = Keys::of_dialled(settings, name, dialled)?;
             let Some(mechanism) = keys.mechanism.filter(|it| logins.offers(*it)) else {
-                let reason = format!("Nodes use the listener {name} among themselves, so this must be one of its {MECHANISMS}");
+                let reason =
+                    format!("Nodes use the listener {name} among themselves, so this must be one of its {MECHANISMS}");
                 return Err(wrong(settings, dialled.mechanism_key(), reason));
             };
             if let Mechanism::Scram(scram) = mechanism {
@@ -98,7 +104,9 @@ pub(super) fn logins(config: &BrokerConfig, name: &str, has_sealing_key: bool) -
     }
     if settings.set(JAAS).is_some() {
         let name = name.to_ascii_lowercase();
-        tracing::warn!("{JAAS} has no effect without a listener and a mechanism, as in listener.name.{name}.plain.{JAAS}");
+        tracing::warn!(
+            "{JAAS} has no effect without a listener and a mechanism, as in listener.name.{name}.plain.{JAAS}"
+        );
     }
     Ok(logins)
 }
@@ -112,9 +120,16 @@ pub(crate) fn own_login(config: &BrokerConfig, dialled: Dialled) -> Result<Optio
     let keys = Keys::of_dialled(&config.settings, listener, dialled)?;
     match keys.mechanism {
         Some(Mechanism::Plain) => keys.user_and_password().map(|(user, password)| Login::plain(user, password)),
-        Some(Mechanism::Scram(scram)) => keys.user_and_password().map(|(user, password)| Login::scram(scram, user, password)),
-        Some(Mechanism::OAuthBearer) => (keys.text(TOKEN_URL).and_then(file_path).map(|it| Login::token_file(it.into())))
-            .ok_or_else(|| keys.wrong(TOKEN_URL, "A node reads its own token from a file that another program renews: set a file: URL")),
+        Some(Mechanism::Scram(scram)) => {
+            keys.user_and_password().map(|(user, password)| Login::scram(scram, user, password))
+        }
+        Some(Mechanism::OAuthBearer) => (keys
+            .text(TOKEN_URL)
+            .and_then(file_path)
+            .map(|it| Login::token_file(it.into())))
+        .ok_or_else(|| {
+            keys.wrong(TOKEN_URL, "A node reads its own token from a file that another program renews: set a file: URL")
+        }),
         _ => Err(wrong(&config.settings, dialled.mechanism_key(), "Nodes log in with SCRAM, PLAIN or OAUTHBEARER")),
     }
     .map(Some)
@@ -135,7 +150,9 @@ fn enabled(settings: &Settings, listener: &str) -> Result<Vec<Mechanism>, Config
 
 fn mechanism(name: &str) -> Result<Mechanism, String> {
     match &*name.to_ascii_uppercase() {
-        "GSSAPI" => Err(format!("Kerberos (GSSAPI, the default) is not supported: use {ALTERNATIVES}, or certificates of clients")),
+        "GSSAPI" => Err(format!(
+            "Kerberos (GSSAPI, the default) is not supported: use {ALTERNATIVES}, or certificates of clients"
+        )),
         name => Mechanism::from_name(name).ok_or_else(|| format!("{name} is no mechanism: use {ALTERNATIVES}")),
     }
 }
@@ -168,7 +185,10 @@ impl<'a> Keys<'a> {
     /// The name under which `key` is set for this listener.
     fn name(&self, key: &str) -> String {
         let of_listener = Keys { mechanism: None, ..*self }.own_name(key);
-        [self.own_name(key), of_listener].into_iter().find(|name| self.settings.set(name).is_some()).unwrap_or(key.to_owned())
+        [self.own_name(key), of_listener]
+            .into_iter()
+            .find(|name| self.settings.set(name).is_some())
+            .unwrap_or(key.to_owned())
     }
 
     fn text(&self, key: &str) -> Option<&'a str> {
@@ -207,7 +227,9 @@ impl<'a> Keys<'a> {
             longest_pause: self.duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
         };
         let rules = TokenRules {
-            audiences: list(self.text("sasl.oauthbearer.expected.audience").unwrap_or_default()).map(str::to_owned).collect(),
+            audiences: list(self.text("sasl.oauthbearer.expected.audience").unwrap_or_default())
+                .map(str::to_owned)
+                .collect(),
             issuer: self.text("sasl.oauthbearer.expected.issuer").map(str::to_owned),
             subject_claim: self.text("sasl.oauthbearer.sub.claim.name").unwrap_or("sub").to_owned(),
             clock_skew_ms: self.settings.number(&self.name("sasl.oauthbearer.clock.skew.seconds")).max(0) * 1000,
@@ -228,7 +250,8 @@ impl<'a> Keys<'a> {
 
     /// Trusts the store that the JAAS line names, as Kafka does, or else the system's authorities.
     fn provider_tls(&self) -> Result<TlsConfig, ConfigError> {
-        let named = self.jaas()?.options.remove("ssl.truststore.location").or_else(|| std::env::var("SSL_CERT_FILE").ok());
+        let named =
+            self.jaas()?.options.remove("ssl.truststore.location").or_else(|| std::env::var("SSL_CERT_FILE").ok());
         let path = named.as_deref().or_else(|| SYSTEM_AUTHORITIES.into_iter().find(|path| Path::new(path).exists()));
         let failed = |cause: String| {
             let jaas = self.own_name(JAAS);

@@ -40,14 +40,17 @@ pub(crate) fn security(config: &BrokerConfig) -> Result<(Security, Option<Receiv
     let decoy_key = sealing_key.as_ref().map(|key| key.derived("salts of unknown users"));
     let controllers = config.quorum.iter().flat_map(|quorum| &quorum.listeners);
     let with_sasl = config.listeners.iter().chain(controllers).filter(|listener| listener.protocol.uses_sasl());
-    let listeners = with_sasl.map(|it| Ok((it.name.clone(), listener::logins(config, &it.name, sealing_key.is_some())?)));
+    let listeners =
+        with_sasl.map(|it| Ok((it.name.clone(), listener::logins(config, &it.name, sealing_key.is_some())?)));
     let logins = Logins {
         node: config.node_id,
         listeners: listeners.collect::<Result<_, ConfigError>>()?,
         credentials: Credentials::new(first_credentials::read(settings)?, decoy_key),
         delegation_tokens: delegation_tokens(settings),
         sealing_key,
-        failure_delay: Duration::from_millis(settings.number("connection.failed.authentication.delay.ms").unsigned_abs()),
+        failure_delay: Duration::from_millis(
+            settings.number("connection.failed.authentication.delay.ms").unsigned_abs(),
+        ),
     };
     let authoriser = match &config.authoriser {
         Some(given) => Some(given.clone()),
@@ -63,7 +66,8 @@ fn sealing_key(settings: &Settings) -> Result<Option<SealingKey>, ConfigError> {
     let mut content = Vec::new();
     let read = std::fs::File::open(path).and_then(|file| file.take(MAX_KEY_FILE_BYTES).read_to_end(&mut content));
     read.map_err(|error| wrong(settings, KEY, format!("The file cannot be read: {error}")))?;
-    let reason = "The file must hold 32 bytes in base64, as `weir security init` or `openssl rand -base64 32` writes them";
+    let reason =
+        "The file must hold 32 bytes in base64, as `weir security init` or `openssl rand -base64 32` writes them";
     SealingKey::from_file_content(&content).map(Some).ok_or_else(|| wrong(settings, KEY, reason))
 }
 

@@ -24,9 +24,9 @@ use crate::config::effective::Layers;
 use crate::config::{BrokerConfig, QuorumConfig, Settings};
 use crate::coordinator::INTERNAL_TOPICS;
 use crate::features::FEATURES;
+use crate::gate::Gate;
 use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig};
 use crate::quorum::{ControllerListener, PeerLinks, SessionCalls, Sessions, TcpPeerTransport, liveness_config};
-use crate::gate::Gate;
 use crate::security::Security;
 use crate::security_settings::{Dialled, own_login};
 use crate::start::{StartError, StartInterrupt, host_name};
@@ -219,8 +219,6 @@ fn leader_rebalance_interval(settings: &Settings) -> Option<Duration> {
 fn tls(config: &BrokerConfig, quorum: &QuorumConfig) -> Result<Option<weir_protocol::client::TlsConfig>, StartError> {
     match quorum.protocol.uses_tls() {
         false => Ok(None),
-        true => {
-            Ok(Some(tls_settings::dialling(Layers::of_settings(&config.settings), &quorum.listener_name)?))
-        }
+        true => Ok(Some(tls_settings::dialling(Layers::of_settings(&config.settings), &quorum.listener_name)?)),
     }
 }

@@ -18,12 +18,12 @@ use crate::client_address::ClientAddresses;
 use crate::config::BrokerConfig;
 use crate::controller_client::ControllerClient;
 use crate::gate::Gate;
-use crate::security_settings;
 use crate::http::{self, HttpServer, Monitored, Text};
 use crate::metrics::render_controller;
 use crate::net::Network;
 use crate::quorum::ControllerListener;
 use crate::request_metrics::RequestMetrics;
+use crate::security_settings;
 use crate::start::{StartError, StartInterrupt, data_dirs};
 
 /// A running controller without a broker.
@@ -47,7 +47,8 @@ impl ControllerNode {
         let logs = LogManagerConfig { dirs: config.directories(), ..log_manager_config(config) };
         let logs = Arc::new(LogManager::open(logs)?);
         let http = HttpServer::start(http_listener).map_err(StartError::Thread)?;
-        let RunningController { controller, network, links } = controller::start(config, &security, &logs, bound, interrupt)?;
+        let RunningController { controller, network, links } =
+            controller::start(config, &security, &logs, bound, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
         let administration = Arc::new(Administration {
             id: config.node_id,

@@ -29,7 +29,11 @@ pub(super) fn start_security(node: &Arc<Administration>) {
 }
 
 /// Starts the thread that writes `events` to the audit topic, if there is one.
-pub(super) fn start_audit_topic(broker: &Arc<Broker>, peers: Peers, events: Option<Receiver<Bytes>>) -> io::Result<Option<RuntimeThread>> {
+pub(super) fn start_audit_topic(
+    broker: &Arc<Broker>,
+    peers: Peers,
+    events: Option<Receiver<Bytes>>,
+) -> io::Result<Option<RuntimeThread>> {
     let Some((topic, events)) = broker.administration.security.audit.topic().zip(events) else { return Ok(None) };
     let thread = RuntimeThread::spawn("weir-audit")?;
     thread.handle().spawn(write_audit_topic(broker.clone(), peers, topic.to_owned(), events));

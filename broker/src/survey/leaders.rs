@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_controller::image::MetadataImage;
 use weir_protocol::client::{Address, ClientConfig, ClientError, SerialConnection};
-use weir_protocol::ids::{Offset};
+use weir_protocol::ids::Offset;
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{BrokerId as WireBrokerId, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName};
 

@@ -83,7 +83,9 @@ impl Peers {
             Ok(answer)
         };
         let idle = pool.idle.lock().pop();
-        if let Some(connection) = idle.filter(|connection| *connection.address() == address && !connection.is_session_ending()) {
+        if let Some(connection) =
+            idle.filter(|connection| *connection.address() == address && !connection.is_session_ending())
+        {
             match call(connection).await {
                 Ok(answer) => return Ok(answer),
                 // The broker has restarted or closed it. The other connections have been idle for longer.

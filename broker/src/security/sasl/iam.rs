@@ -48,8 +48,12 @@ pub(super) fn check_message(attempt: &Attempt<'_>, message: &str) -> Result<Step
                 .of_user(&identity.user)),
         });
     match checked {
-        Ok(identity) => Ok(Step::Done(format!(r#"{{"version":"{VERSION}","request-id":"{request_id}"}}"#).into(), identity)),
-        Err(refusal) if refusal.reason == TEMPORARY => Err(refusal.telling(format!("[{request_id}]: Access denied: {TEMPORARY}"))),
+        Ok(identity) => {
+            Ok(Step::Done(format!(r#"{{"version":"{VERSION}","request-id":"{request_id}"}}"#).into(), identity))
+        }
+        Err(refusal) if refusal.reason == TEMPORARY => {
+            Err(refusal.telling(format!("[{request_id}]: Access denied: {TEMPORARY}")))
+        }
         Err(refusal) => Err(refusal.telling(format!("[{request_id}]: Access denied"))),
     }
 }
@@ -95,7 +99,7 @@ fn check(attempt: &Attempt<'_>, fields: &Fields) -> Result<Identity, Refusal> {
 }
 
 /// The signature of the URL, in hexadecimal.
-pub(super) fn signature(secret: &Secret, scope: &str, fields: &Fields) -> String {
+fn signature(secret: &Secret, scope: &str, fields: &Fields) -> String {
     let query = SIGNED.map(|name| format!("{name}={}", percent_encoded(field(fields, &name.to_ascii_lowercase()))));
     let (query, host, no_body) = (query.join("&"), field(fields, "host"), hex(&Sha256.hash(b"")));
     let request = hex(&Sha256.hash(format!("GET\n/\n{query}\nhost:{host}\n\nhost\n{no_body}").as_bytes()));

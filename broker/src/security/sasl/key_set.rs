@@ -88,7 +88,8 @@ impl KeySet {
             let has_failed = schedule.attempted_at != schedule.read_at;
             let begins = (lacks_key || is_old) && has_paused && !self.is_reading.send_replace(true);
             if begins {
-                schedule.pause = schedule.pause.saturating_mul(2).max(self.refresh.first_pause).min(self.refresh.longest_pause);
+                schedule.pause =
+                    schedule.pause.saturating_mul(2).max(self.refresh.first_pause).min(self.refresh.longest_pause);
             }
             // A source that is down holds up only the logins that the last keys cannot serve.
             (begins, lacks_key || (is_old && !has_failed))

@@ -36,7 +36,8 @@ pub(super) async fn check(attempt: &Attempt<'_>, message: &str) -> Result<Identi
         let decoy = || (ScramMechanism::Sha512, credentials.decoy(user, ScramMechanism::Sha512));
         let (mechanism, credential) = stored.filter(|_| listed.is_none()).unwrap_or_else(decoy);
         if !credentials.fits((user, password), mechanism, credential).await? {
-            let refusal = if is_known { Refusal::new("wrong password").of_user(user) } else { Refusal::new("no such user") };
+            let refusal =
+                if is_known { Refusal::new("wrong password").of_user(user) } else { Refusal::new("no such user") };
             return Err(refusal.telling("Authentication failed: Invalid username or password"));
         }
     }

@@ -65,7 +65,11 @@ impl<'a> First<'a> {
 
 impl Challenge {
     /// Takes the client's first message.
-    pub(super) async fn begin(attempt: &Attempt<'_>, mechanism: ScramMechanism, message: &str) -> Result<Self, Refusal> {
+    pub(super) async fn begin(
+        attempt: &Attempt<'_>,
+        mechanism: ScramMechanism,
+        message: &str,
+    ) -> Result<Self, Refusal> {
         let first = First::parse(message).filter(|_| message.len() <= MAX_FIRST_MESSAGE_BYTES);
         let first = first.ok_or_else(|| Refusal::new("the first message is not one of SCRAM, or is too long"))?;
         if first.acts_as.is_some_and(|other| other != first.user) {
@@ -81,7 +85,8 @@ impl Challenge {
             Err(refusal) => (attempt.logins.credentials.decoy(&first.user, mechanism), Err(refusal)),
         };
         let nonce = format!("{}{}", first.nonce, scram::new_nonce());
-        let server_first = format!("r={nonce},s={},i={}", BASE64_STANDARD.encode(&credential.salt), credential.iterations);
+        let server_first =
+            format!("r={nonce},s={},i={}", BASE64_STANDARD.encode(&credential.salt), credential.iterations);
         let (header, client_first, client_nonce) = (first.header.into(), first.bare.into(), first.nonce.into());
         Ok(Self { mechanism, credential, outcome, header, client_first, client_nonce, server_first, nonce })
     }
