@@ -23,6 +23,7 @@ use crate::controller_client::ControllerClient;
 use crate::reconfigure::Reconfigurer;
 use crate::request_metrics::RequestMetrics;
 use crate::security::Security;
+use crate::tls_settings::Certificates;
 
 /// A node, as administration APIs see it.
 pub struct Administration {
@@ -33,6 +34,7 @@ pub struct Administration {
     pub(crate) controller_client: Arc<ControllerClient>,
     /// Checks settings that only this node can check; `None` on a node that is only a controller.
     pub(crate) reconfigurer: Option<Arc<Reconfigurer>>,
+    pub(crate) certificates: Arc<Certificates>,
     pub(crate) requests: RequestMetrics,
     pub(crate) client_addresses: ClientAddresses,
     pub(crate) security: Arc<Security>,

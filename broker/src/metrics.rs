@@ -8,6 +8,7 @@ mod cleaning;
 mod detail;
 mod process;
 mod security;
+mod tls;
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -105,6 +106,8 @@ impl Collector for Gathered {
         requests(&mut encoder, &self.exposition.broker.administration.requests)?;
         security::encode(&mut encoder, &self.exposition.broker.administration)?;
         self.network(&mut encoder)?;
+        tls::handshakes(&mut encoder, &self.exposition.network)?;
+        tls::certificates(&mut encoder, &self.exposition.broker.administration.certificates.status())?;
         self.storage(&mut encoder)?;
         let Broker { partitions, logs, .. } = &*self.exposition.broker;
         let cleaned = cleaned_topics(partitions, logs);
@@ -301,6 +304,7 @@ impl Collector for GatheredOfController {
         security::encode(&mut encoder, &self.0)?;
         gauge(&mut encoder, "topics", "Topics of the cluster.", self.0.image().topic_count())?;
         controller(&mut encoder, &self.0.controller)?;
+        tls::certificates(&mut encoder, &self.0.certificates.status())?;
         requests(&mut encoder, &self.0.requests)
     }
 }

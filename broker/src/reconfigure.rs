@@ -8,21 +8,20 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use weir_controller::image::{MetadataImage, ResourceConfigs};
-use weir_protocol::client::TlsConfig;
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::LogManager;
 
+use crate::config::Settings;
 use crate::config::broker_keys::{STORE_KEYS, broker_key};
 use crate::config::cleaner::{self, cleaner_config};
 use crate::config::connection_limits::{Host, MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
 use crate::config::effective::Layers;
 use crate::config::in_metadata::layers;
 use crate::config::settings::listener_key;
-use crate::config::{ListenerConfig, Settings};
 use crate::cordon::check_cordon;
-use crate::net::{ConnectionQuota, TlsServerConfig};
+use crate::net::ConnectionQuota;
 use crate::partition::{PartitionTable, ReplicaSide};
-use crate::tls_settings::{TlsSettingsError, dialling, tls_config};
+use crate::tls_settings::Certificates;
 
 /// Applies the current configuration of this broker.
 #[derive(Debug)]
@@ -32,10 +31,7 @@ pub(crate) struct Reconfigurer {
     pub(crate) quota: Arc<ConnectionQuota>,
     pub(crate) logs: Arc<LogManager>,
     pub(crate) partitions: Arc<PartitionTable>,
-    /// The listeners that speak TLS, with the settings of new handshakes.
-    pub(crate) secured: Vec<(ListenerConfig, Arc<TlsServerConfig>)>,
-    /// TLS settings for dialling other nodes, by the name of their listener.
-    pub(crate) dialled: Vec<(String, TlsConfig)>,
+    pub(crate) certificates: Arc<Certificates>,
     /// Addresses of the hosts that [`OVERRIDES_KEY`] names; `None` until it has named one.
     pub(crate) hosts: Mutex<Option<HashMap<String, Vec<IpAddr>>>>,
 }
@@ -101,22 +97,9 @@ impl Reconfigurer {
         self.apply_limits(image);
     }
 
-    /// Reads all certificates again, for listeners and for dialling other nodes: files may have changed under the same
-    /// name. If new certificates are not usable, the old ones stay.
+    /// Applies the TLS settings, for listeners and for dialling other nodes. If they are not usable, the old ones stay.
     pub(crate) fn reload_certificates(&self, image: &MetadataImage) {
-        let layers = layers(self.id, &self.settings, image);
-        let keep = |error: TlsSettingsError| tracing::error!(%error, "the certificates stay as they are");
-        for (listener, current) in &self.secured {
-            tls_config(layers, listener).map_or_else(keep, |new| current.replace(&new));
-        }
-        for (listener, current) in &self.dialled {
-            dialling(layers, listener).map_or_else(keep, |new| current.replace(&new));
-        }
-    }
-
-    /// Whether there are certificates to reload.
-    pub(crate) fn has_certificates(&self) -> bool {
-        !self.secured.is_empty() || !self.dialled.is_empty()
+        self.certificates.reconfigure(layers(self.id, &self.settings, image));
     }
 
     /// Checks new settings of all brokers, as far as they concern this one: whether its log cleaner could change to
@@ -137,10 +120,7 @@ impl Reconfigurer {
             connection_limits(layers, |_| Vec::new()).map_err(|error| error.to_string())?;
         }
         cleaner::check_change(current, layers).map_err(|error| error.to_string())?;
-        let checked = self.secured.iter().try_for_each(|(listener, _)| tls_config(layers, listener).map(drop));
-        checked
-            .and_then(|()| self.dialled.iter().try_for_each(|(listener, _)| dialling(layers, listener).map(drop)))
-            .map_err(|error| error.to_string())?;
+        self.certificates.check(layers).map_err(|error| error.to_string())?;
         let cordoned = set.get(CORDONED_LOG_DIRS).map_or("", |value| value);
         check_cordon(cordoned, &self.logs).map_err(|error| error.to_string())
     }

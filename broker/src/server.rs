@@ -25,7 +25,6 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use weir_controller::quorum::Controller;
 use weir_controller::record::BrokerEndpoint;
-use weir_protocol::client::TlsConfig;
 use weir_protocol::ids::{BrokerEpoch, TopicId, TopicPartition};
 use weir_storage::manager::{Assignment, CleanerConfig, LogManager, LogManagerConfig, OnOffline};
 
@@ -47,11 +46,11 @@ use crate::http::{self, HttpServer};
 use crate::lifecycle::{self, Lifecycle};
 use crate::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
 use crate::metrics::Exposition;
-use crate::net::{self, BoundNetwork, ListenerSecurity, Network, NetworkConfig, TlsServerConfig};
+use crate::net::{self, BoundNetwork, ListenerSecurity, Network, NetworkConfig};
 use crate::partition::{LocalBroker, PartitionTable, Throttles};
 use crate::producer_ids::ProducerIds;
 use crate::publisher::Publisher;
-use crate::quorum::{ControllerListener, PeerLinks};
+use crate::quorum::ControllerListener;
 use crate::reconfigure::Reconfigurer;
 use crate::replicas::{ImageSource, OtherReplicas, ReplicaDependencies, ReplicaSettings, Replicas};
 use crate::replication::is_outdated;
@@ -60,7 +59,7 @@ use crate::runtime_thread::RuntimeThread;
 use crate::security_settings::{self, Dialled};
 use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::survey::{Leaders, Surveyor, Surveys};
-use crate::tls_settings;
+use crate::tls_settings::Certificates;
 use crate::transaction::{Peers, finish_transactions};
 
 use controller::RunningController;
@@ -100,9 +99,9 @@ impl Server {
     /// Starts a broker. Returns once it is registered and answers.
     fn start(config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
         let (security, audit_events) = security_settings::security(&config)?;
-        let (security, mut secured) = (Arc::new(security), Secured::new());
-        let network = bind(&config, &mut secured)?;
-        let controllers = controller::bind(&config, &mut secured)?;
+        let (security, certificates) = (Arc::new(security), Certificates::new(&config.settings));
+        let network = bind(&config, &certificates)?;
+        let controllers = controller::bind(&config, &certificates)?;
         security_settings::check_controller_principal(&config, &security)?;
         let mut addresses = network.local_addresses();
         let broker_listeners = addresses.len();
@@ -126,13 +125,18 @@ impl Server {
         let http = HttpServer::start(http_listener).map_err(StartError::Thread)?;
         let side = RuntimeThread::spawn("weir-side").map_err(StartError::Thread)?;
         let survey = RuntimeThread::spawn("weir-survey").map_err(StartError::Thread)?;
-        let RunningController { controller, network: controller_network, links } =
-            controller::start(&config, &security, metadata_logs.as_ref().unwrap_or(&logs), controllers, interrupt)?;
+        let RunningController { controller, network: controller_network, links } = controller::start(
+            &config,
+            &security,
+            metadata_logs.as_ref().unwrap_or(&logs),
+            controllers,
+            &certificates,
+            interrupt,
+        )?;
         metadata_logs.iter().chain([&*logs]).try_for_each(|logs| logs.record_cluster_id(controller.cluster_id()))?;
         security_settings::check_broker_principal(&config, &security, &controller.image())?;
-        let replica_settings = replica_settings(&config)?;
+        let replica_settings = replica_settings(&config, &certificates)?;
         let client = |purpose| replica_settings.client(format!("broker-{}-{purpose}", config.node_id));
-        let dialled = dialled(&config, links.as_deref(), &replica_settings);
         let controller_client = Arc::new(ControllerClient::new(controller.clone(), links));
         let local = local_broker(&config, &replica_settings, &logs);
         let leaders = Leaders::new(replica_settings.listener.clone(), client("lag"));
@@ -171,8 +175,7 @@ impl Server {
             quota: network.connection_quota(),
             logs: logs.clone(),
             partitions: partitions.clone(),
-            secured,
-            dialled,
+            certificates: certificates.clone(),
             hosts: Mutex::default(),
         });
         let departures = Arc::new(Departures::new(config.node_id, lifecycle.epoch(), Instant::now()));
@@ -198,6 +201,7 @@ impl Server {
             controller,
             controller_client,
             reconfigurer: Some(reconfigurer),
+            certificates,
             requests: RequestMetrics::default(),
             client_addresses: ClientAddresses::new(&config),
             security: security.clone(),
@@ -315,8 +319,8 @@ impl Server {
     }
 }
 
-/// Binds the client listeners, and adds those with TLS to `secured`.
-fn bind(config: &BrokerConfig, secured: &mut Secured) -> Result<BoundNetwork, StartError> {
+/// Binds the client listeners.
+fn bind(config: &BrokerConfig, certificates: &Arc<Certificates>) -> Result<BoundNetwork, StartError> {
     let settings = &config.settings;
     let buffer = |key| usize::try_from(settings.number(key)).ok();
     let network = NetworkConfig {
@@ -335,25 +339,20 @@ fn bind(config: &BrokerConfig, secured: &mut Secured) -> Result<BoundNetwork, St
         login_max_bytes: login_max_bytes(config),
         ..NetworkConfig::default()
     };
-    let listeners = net_listeners(config, &config.listeners, secured)?;
+    let listeners = net_listeners(config, &config.listeners, certificates)?;
     Ok(BoundNetwork::bind(network, listeners)?)
 }
 
-/// Converts the configuration of listeners for the network, and adds those with TLS to `secured`.
+/// Converts the configuration of listeners for the network.
 fn net_listeners(
     config: &BrokerConfig,
     listeners: &[ListenerConfig],
-    secured: &mut Secured,
+    certificates: &Arc<Certificates>,
 ) -> Result<Vec<net::ListenerConfig>, StartError> {
-    let layers = Layers::of_settings(&config.settings);
     let listener = |listener: &ListenerConfig| {
         let security = match listener.protocol.uses_tls() {
             false => ListenerSecurity::Plaintext,
-            true => {
-                let tls = Arc::new(tls_settings::tls_config(layers, listener)?);
-                secured.push((listener.clone(), tls.clone()));
-                ListenerSecurity::Tls(tls)
-            }
+            true => ListenerSecurity::Tls(certificates.accepting(&listener.name, listener.protocol)?),
         };
         let name = listener.name.as_str().into();
         // Clients that have a listener of their own cannot shut other brokers out.
@@ -369,9 +368,6 @@ fn net_listeners(
     };
     listeners.iter().map(listener).collect()
 }
-
-/// Listeners with TLS, and their settings.
-type Secured = Vec<(ListenerConfig, Arc<TlsServerConfig>)>;
 
 /// Settings of logs without a cleaner, such as the metadata log.
 fn log_manager_config(config: &BrokerConfig) -> LogManagerConfig {
@@ -396,24 +392,16 @@ fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc
 }
 
 /// Settings of replication, and of the connections between brokers.
-fn replica_settings(config: &BrokerConfig) -> Result<ReplicaSettings, StartError> {
+fn replica_settings(config: &BrokerConfig, certificates: &Arc<Certificates>) -> Result<ReplicaSettings, StartError> {
     let settings = &config.settings;
     let name = &config.inter_broker_listener;
     let is_encrypted = |listener: &ListenerConfig| listener.name == *name && listener.protocol.uses_tls();
     // A node that is a cluster by itself dials no other node, and needs no trust store.
     let tls = match config.quorum.is_some() && config.listeners.iter().any(is_encrypted) {
-        true => Some(tls_settings::dialling(Layers::of_settings(settings), name)?),
+        true => Some(certificates.dialling(name)?),
         false => None,
     };
     Ok(ReplicaSettings::new(settings, name.clone(), tls, security_settings::own_login(config, Dialled::Brokers)?))
-}
-
-/// The TLS settings for dialling other nodes, by the name of their listener.
-fn dialled(config: &BrokerConfig, links: Option<&PeerLinks>, replicas: &ReplicaSettings) -> Vec<(String, TlsConfig)> {
-    let controllers = config.quorum.as_ref().zip(links.and_then(PeerLinks::tls));
-    let controllers = controllers.map(|(quorum, tls)| (quorum.listener_name.clone(), tls.clone()));
-    let brokers = replicas.tls.clone().map(|tls| (replicas.listener.clone(), tls));
-    controllers.into_iter().chain(brokers).collect()
 }
 
 /// Access to the metadata, for parts that the controller holds through its publisher: a strong reference would be a

@@ -143,7 +143,7 @@ fn list<'a>(file: &'a ConfigFile, format: Format) -> Result<(), CommandError> {
 
 /// The certificates that the connection trusts.
 fn tls(connection: &Connection) -> String {
-    match &connection.tls_ca {
+    match connection.tls_ca.as_ref().or(connection.tls_config.as_ref()) {
         _ if connection.tls_insecure => "any certificate".to_owned(),
         Some(ca) => ca.display().to_string(),
         None => "-".to_owned(),

@@ -4,6 +4,7 @@
 //! of a client's outcomes at both, and certificates for tests. It never links the broker: the tests run its binary.
 
 pub mod apache_kafka;
+pub mod authority;
 pub mod bad_batches;
 pub mod certificates;
 pub mod cleaned;
@@ -21,6 +22,7 @@ pub mod ports;
 mod power;
 pub mod process;
 pub mod readiness;
+pub mod tls_client;
 pub mod transactional;
 pub mod transactions;
 pub mod usage;

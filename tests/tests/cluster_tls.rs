@@ -2,21 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use kafka_protocol::messages::IncrementalAlterConfigsRequest;
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use kafka_protocol::protocol::StrBytes;
 use tempfile::TempDir;
 use weir_tests::certificates::Certificates;
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::load::Load;
 use weir_tests::ports;
-use weir_tests::wire::Wire;
 
 /// How long the cluster may take to be whole.
 const PATIENCE: Duration = Duration::from_secs(60);
 const TOPIC: &str = "encrypted";
-/// Resource type of brokers in requests about configs.
-const BROKER: i8 = 4;
 
 /// Nodes that take clients over plaintext, and brokers and controllers over TLS.
 fn encrypted(dir: &TempDir) -> Vec<NodeOptions> {
@@ -99,19 +93,12 @@ fn a_node_whose_certificate_nobody_trusts_is_kept_out() {
 fn certificates_that_are_renewed_while_nodes_run_are_used_for_dialling_too() {
     let dir = TempDir::new().unwrap();
     let mut cluster = Cluster::of(encrypted(&dir)).unwrap();
-    // Replaces the files with those of another authority. Nodes read them again at every change of the brokers'
-    // configs.
+    // Replaces the files with those of another authority.
     Certificates::make(&dir.path().join("tls")).unwrap();
-    let setting = AlterableConfig::default()
-        .with_name(StrBytes::from_static_str("log.retention.ms"))
-        .with_value(Some(StrBytes::from_static_str("3600000")));
-    let brokers = AlterConfigsResource::default().with_resource_type(BROKER).with_configs(vec![setting]);
-    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![brokers]);
-    let answer = Wire::connect(&cluster.node(0).options().bootstrap()).unwrap().call(&request, 1).unwrap();
-    assert_eq!(answer.responses[0].error_code, 0, "{answer:?}");
     // A node that starts now trusts only the new authority, and the others have to connect to it.
     cluster.node(2).stop().unwrap();
     cluster.node(2).start(PATIENCE).unwrap();
+    create_topic(&cluster);
 }
 
 /// A certificate that has its host only in the common name, as early guides to Kafka recommend.

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use weir_controller::decide::{ApiError, check_topic_name};
 use weir_controller::image::{ConfigResource, MetadataImage};
 use weir_controller::record::ConfigResourceType;
+use weir_protocol::client::pem::is_key_material;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -20,7 +21,6 @@ use crate::administration::Administration;
 use crate::config::client_metrics_keys::CLIENT_METRICS_KEYS;
 use crate::config::definition::{Kind, Update};
 use crate::config::effective::{Effective, Source, client_metrics_value};
-use crate::config::secrets;
 use crate::net::Dispatch;
 use crate::security::Operation;
 
@@ -122,7 +122,7 @@ fn cluster_values(call: &Call<Administration>, image: &MetadataImage) -> Vec<Eff
 fn config(effective: Effective, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
     let Effective { name, definition, value, source, synonyms } = effective;
     let is_sensitive = definition.is_sensitive();
-    let may_be_shown = |value: &String| !is_sensitive && !secrets::is_key_material(value);
+    let may_be_shown = |value: &String| !is_sensitive && !is_key_material(value);
     let shown = |value: Option<String>| value.filter(may_be_shown).map(StrBytes::from_string);
     let synonyms = synonyms.into_iter().filter(|_| request.include_synonyms).map(|entry| {
         DescribeConfigsSynonym::default()

@@ -135,9 +135,13 @@ impl Layers<'_> {
     /// The value for one listener: that of the key with the listener's prefix in any layer, or else that of the plain
     /// key.
     pub fn text_for_listener(&self, listener: &str, name: &'static str) -> Option<String> {
+        self.text_with_prefix_of(listener, name).or_else(|| self.broker_value(broker_key(name)?).value)
+    }
+
+    /// The value of the key with the listener's prefix, in any layer.
+    pub fn text_with_prefix_of(&self, listener: &str, name: &str) -> Option<String> {
         let own = format!("listener.name.{}.{name}", listener.to_ascii_lowercase());
-        let own = SET.into_iter().find_map(|source| self.at(source, &own));
-        own.map(str::to_owned).or_else(|| self.broker_value(broker_key(name)?).value)
+        SET.into_iter().find_map(|source| self.at(source, &own)).map(str::to_owned)
     }
 
     fn own(&self, name: Cow<'static, str>, definition: &'static Definition, mut synonyms: Vec<Entry>) -> Effective {

@@ -27,8 +27,7 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("queued.max.request.bytes", "-1 (no limit)", "-1 means 1 GiB"),
     ("replica.lag.time.max.ms", "30000", "a replica that lags leaves the in-sync replicas sooner"),
     ("socket.listen.backlog.size", "50", "a value below 1024 counts as 1024, so that a burst of clients is accepted"),
-    ("ssl.keystore.type", "JKS", "only PEM is supported"),
-    ("ssl.truststore.type", "JKS", "only PEM is supported"),
+    ("ssl.crl.location", "(none)", "Weir's own: revoked certificates are refused"),
     ("socket.receive.buffer.bytes", "102400", "the operating system tunes the buffer"),
     ("socket.send.buffer.bytes", "102400", "the operating system tunes the buffer"),
 ];

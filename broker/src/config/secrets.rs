@@ -4,18 +4,14 @@
 //! certificate in the value of another setting, and a line of a file that is not a setting. Such a line may continue a
 //! value whose previous line lacks the backslash.
 
+use weir_protocol::client::pem::is_key_material;
+
 use super::broker_keys::is_inapplicable;
 use super::properties::Property;
 use super::settings::{definition_of, nearest};
 
 /// Shown instead of a secret.
 pub(crate) const HIDDEN: &str = "[hidden]";
-
-/// The start of keys and certificates in PEM.
-const PEM_MARK: &str = "-----BEGIN";
-
-/// The shortest run of base64 that counts as a key or certificate. No word in another setting is that long.
-const MIN_KEY_LETTERS: usize = 160;
 
 /// The longest name of an unknown setting that is shown. Known names are less than half as long.
 const MAX_NAME_BYTES: usize = 128;
@@ -24,12 +20,6 @@ const MAX_NAME_BYTES: usize = 128;
 pub(crate) fn shown_value<'v>(key: &str, value: &'v str) -> &'v str {
     let is_sensitive = definition_of(key).is_some_and(|definition| definition.is_sensitive());
     if is_sensitive || is_key_material(value) { HIDDEN } else { value }
-}
-
-/// Whether the value holds a private key or a certificate.
-pub(crate) fn is_key_material(value: &str) -> bool {
-    let is_base64 = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '+' | '/' | '=');
-    value.contains(PEM_MARK) || value.split(|letter| !is_base64(letter)).any(|run| run.len() >= MIN_KEY_LETTERS)
 }
 
 /// The name of an unknown setting, or [`HIDDEN`] if it must not be shown.

@@ -1,8 +1,4 @@
-//! Verifies clients' certificates. It trusts certificates signed by an authority in the trust store, and certificates
-//! that are in the store themselves.
-//!
-//! The second kind is self-signed, as `openssl req -x509` and `keytool -genkeypair` make it. The JDK trusts it; rustls
-//! alone does not.
+//! Asks clients for their certificates, and has the listener's trust store judge them.
 
 use std::sync::Arc;
 
@@ -10,25 +6,23 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use weir_protocol::client::{TrustStore, signatures};
 
-/// Certificates in the trust store, and the verifier of all others.
+/// The verifier of a listener that asks for certificates.
 #[derive(Debug)]
 pub(super) struct TrustedClients {
-    pub(super) signed: Arc<dyn ClientCertVerifier>,
-    pub(super) certificates: Vec<CertificateDer<'static>>,
+    pub(super) store: Arc<TrustStore>,
+    /// Whether a client without a certificate is refused.
+    pub(super) is_required: bool,
 }
 
 impl ClientCertVerifier for TrustedClients {
-    fn offer_client_auth(&self) -> bool {
-        self.signed.offer_client_auth()
-    }
-
     fn client_auth_mandatory(&self) -> bool {
-        self.signed.client_auth_mandatory()
+        self.is_required
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.signed.root_hint_subjects()
+        self.store.authority_names()
     }
 
     fn verify_client_cert(
@@ -37,10 +31,7 @@ impl ClientCertVerifier for TrustedClients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        match self.certificates.contains(end_entity) {
-            true => Ok(ClientCertVerified::assertion()),
-            false => self.signed.verify_client_cert(end_entity, intermediates, now),
-        }
+        self.store.verify_client(end_entity, intermediates, now).map(|()| ClientCertVerified::assertion())
     }
 
     // A client must prove that it holds the certificate's key, even if the certificate is in the trust store.
@@ -51,7 +42,7 @@ impl ClientCertVerifier for TrustedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.signed.verify_tls12_signature(message, certificate, signature)
+        signatures::verify_tls12(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -60,10 +51,10 @@ impl ClientCertVerifier for TrustedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.signed.verify_tls13_signature(message, certificate, signature)
+        signatures::verify_tls13(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.signed.supported_verify_schemes()
+        signatures::schemes()
     }
 }

@@ -213,8 +213,8 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         }
         Err(error) => Err(error.into()),
     };
-    let transport = match transport {
-        Ok(transport) => transport,
+    let (transport, certificate_name) = match transport {
+        Ok(established) => established,
         Err(error) if error.is_broken_off() => {
             tracing::debug!(listener = &*listener.name, peer = %peer_address, %error, "TLS handshake not completed");
             return;
@@ -224,7 +224,6 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
             return;
         }
     };
-    let certificate_name: Option<String> = None;
     let session =
         if login.is_some() { Session::awaiting_login() } else { Session::without_login(certificate_name.as_deref()) };
     let context = Rc::new(ConnectionContext {
@@ -248,17 +247,20 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
     log_closed(&context, &reason);
 }
 
+/// Returns the transport, and the mapped name of a client that has sent a certificate.
 async fn establish(
     (stream, socket): (TcpStream, OpenSocket),
     listener: &Listener,
     thread: &ThreadShared,
     usage: &ConnectionUse,
     reader: &mut FrameReader,
-) -> Result<Transport, HandshakeError> {
+) -> Result<(Transport, Option<String>), HandshakeError> {
     let ListenerSecurity::Tls(config) = &listener.security else {
-        return Ok(Transport::Plaintext(PlaintextTransport::new(stream, socket)));
+        return Ok((Transport::Plaintext(PlaintextTransport::new(stream, socket)), None));
     };
-    let mut transport = Box::new(TlsTransport::new(stream, socket, config.current()).map_err(HandshakeError::Tls)?);
+    let settings = config.current();
+    let session = TlsTransport::new(stream, socket, Arc::clone(&settings.config));
+    let mut transport = Box::new(session.map_err(HandshakeError::Tls)?);
     let handshake = poll_fn(|context| {
         if thread.draining.get() {
             Poll::Ready(Err(HandshakeError::BrokerStops))
@@ -269,8 +271,8 @@ async fn establish(
         }
     });
     let done = timeout(thread.config.tls_handshake_timeout, handshake).await;
-    match done.unwrap_or(Err(HandshakeError::TimedOut)) {
-        Ok(()) => Ok(Transport::Tls(transport)),
+    match done.unwrap_or(Err(HandshakeError::TimedOut)).and_then(|()| transport.client_name(&settings)) {
+        Ok(name) => Ok((Transport::Tls(transport), name)),
         Err(error) if error.is_broken_off() => Err(error),
         Err(error) => {
             listener.metrics.handshake_failures.fetch_add(1, Ordering::Relaxed);
@@ -286,7 +288,7 @@ fn log_closed(context: &ConnectionContext, reason: &CloseReason) {
     let (listener, peer) = (&*context.listener, context.peer_address);
     match reason {
         CloseReason::Frame(_, [0x16, 0x03, ..]) => {
-            tracing::info!(listener, %peer, "closed: a TLS client on a listener that is not TLS");
+            tracing::info!(listener, %peer, "closed: TLS on a plaintext port; the client needs security.protocol=PLAINTEXT or SASL_PLAINTEXT");
         }
         CloseReason::Frame(_, prefix)
             if prefix.is_ascii() && prefix.iter().all(|byte| byte.is_ascii_graphic() || *byte == b' ') =>

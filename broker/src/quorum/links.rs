@@ -58,11 +58,6 @@ impl PeerLinks {
         Self { config, links: Mutex::default() }
     }
 
-    /// TLS settings of the connections, if they use TLS.
-    pub(crate) fn tls(&self) -> Option<&TlsConfig> {
-        self.config.tls.as_ref()
-    }
-
     /// Calls the node that listens at `endpoint`. Must be awaited on the runtime that drives the links.
     pub(crate) async fn call(
         &self,

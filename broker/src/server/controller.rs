@@ -18,9 +18,8 @@ use weir_controller::quorum::{
 };
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
-use super::{Secured, login_max_bytes, net_listeners};
+use super::{login_max_bytes, net_listeners};
 use crate::config::catalog::Catalog;
-use crate::config::effective::Layers;
 use crate::config::{BrokerConfig, QuorumConfig, Settings};
 use crate::coordinator::INTERNAL_TOPICS;
 use crate::features::FEATURES;
@@ -30,7 +29,7 @@ use crate::quorum::{ControllerListener, PeerLinks, SessionCalls, Sessions, TcpPe
 use crate::security::Security;
 use crate::security_settings::{Dialled, own_login};
 use crate::start::{StartError, StartInterrupt, host_name};
-use crate::tls_settings;
+use crate::tls_settings::Certificates;
 
 /// The most connections to the controller listeners: a few from each node, and tools.
 const MAX_CONNECTIONS: usize = 16_384;
@@ -54,7 +53,10 @@ pub(super) struct RunningController {
 }
 
 /// Binds the controller listeners of a node with other controllers.
-pub(super) fn bind(config: &BrokerConfig, secured: &mut Secured) -> Result<Option<BoundNetwork>, StartError> {
+pub(super) fn bind(
+    config: &BrokerConfig,
+    certificates: &Arc<Certificates>,
+) -> Result<Option<BoundNetwork>, StartError> {
     let Some(quorum) = config.quorum.as_ref().filter(|quorum| !quorum.listeners.is_empty()) else { return Ok(None) };
     let network = NetworkConfig {
         thread_name: "weir-peers",
@@ -67,7 +69,7 @@ pub(super) fn bind(config: &BrokerConfig, secured: &mut Secured) -> Result<Optio
         login_max_bytes: login_max_bytes(config),
         ..NetworkConfig::default()
     };
-    let listeners = net_listeners(config, &quorum.listeners, secured)?;
+    let listeners = net_listeners(config, &quorum.listeners, certificates)?;
     Ok(Some(BoundNetwork::bind(network, listeners)?))
 }
 
@@ -77,13 +79,14 @@ pub(super) fn start(
     security: &Arc<Security>,
     logs: &LogManager,
     bound: Option<BoundNetwork>,
+    certificates: &Arc<Certificates>,
     interrupt: &StartInterrupt,
 ) -> Result<RunningController, StartError> {
     let Some(quorum) = &config.quorum else {
         let controller = Controller::start(controller_config(config, logs))?;
         return Ok(RunningController { controller: Arc::new(controller), network: None, links: None });
     };
-    let links = Arc::new(PeerLinks::new(tls(config, quorum)?, own_login(config, Dialled::Controllers)?));
+    let links = Arc::new(PeerLinks::new(tls(certificates, quorum)?, own_login(config, Dialled::Controllers)?));
     let session_calls = Arc::new(SessionCalls::default());
     let ports = bound.iter().flat_map(|bound| bound.local_addresses());
     let ports: Vec<u16> = ports.map(|(_, address)| address.port()).collect();
@@ -216,9 +219,12 @@ fn leader_rebalance_interval(settings: &Settings) -> Option<Duration> {
 }
 
 /// TLS settings for dialling other controllers' listeners.
-fn tls(config: &BrokerConfig, quorum: &QuorumConfig) -> Result<Option<weir_protocol::client::TlsConfig>, StartError> {
+fn tls(
+    certificates: &Arc<Certificates>,
+    quorum: &QuorumConfig,
+) -> Result<Option<weir_protocol::client::TlsConfig>, StartError> {
     match quorum.protocol.uses_tls() {
         false => Ok(None),
-        true => Ok(Some(tls_settings::dialling(Layers::of_settings(&config.settings), &quorum.listener_name)?)),
+        true => Ok(Some(certificates.dialling(&quorum.listener_name)?)),
     }
 }

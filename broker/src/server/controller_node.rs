@@ -11,7 +11,7 @@ use weir_protocol::ids::BrokerEpoch;
 use weir_storage::manager::{LogManager, LogManagerConfig};
 
 use super::controller::{self, RunningController};
-use super::{Secured, log_manager_config, start_security};
+use super::{log_manager_config, start_security};
 use crate::administration::Administration;
 use crate::api::ControllerApis;
 use crate::client_address::ClientAddresses;
@@ -25,6 +25,7 @@ use crate::quorum::ControllerListener;
 use crate::request_metrics::RequestMetrics;
 use crate::security_settings;
 use crate::start::{StartError, StartInterrupt, data_dirs};
+use crate::tls_settings::Certificates;
 
 /// A running controller without a broker.
 pub struct ControllerNode {
@@ -39,7 +40,8 @@ impl ControllerNode {
     /// Starts the node. Returns once its controller leads or follows.
     pub(super) fn start(config: &BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
         let security = Arc::new(security_settings::security(config)?.0);
-        let bound = controller::bind(config, &mut Secured::new())?;
+        let certificates = Certificates::new(&config.settings);
+        let bound = controller::bind(config, &certificates)?;
         security_settings::check_controller_principal(config, &security)?;
         let addresses = bound.iter().flat_map(|bound| bound.local_addresses()).collect();
         let http_listener = http::bind(config)?;
@@ -48,7 +50,7 @@ impl ControllerNode {
         let logs = Arc::new(LogManager::open(logs)?);
         let http = HttpServer::start(http_listener).map_err(StartError::Thread)?;
         let RunningController { controller, network, links } =
-            controller::start(config, &security, &logs, bound, interrupt)?;
+            controller::start(config, &security, &logs, bound, &certificates, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
         let administration = Arc::new(Administration {
             id: config.node_id,
@@ -56,6 +58,7 @@ impl ControllerNode {
             controller_client: Arc::new(ControllerClient::new(controller.clone(), links)),
             controller,
             reconfigurer: None,
+            certificates,
             requests: RequestMetrics::default(),
             client_addresses: ClientAddresses::default(),
             security,

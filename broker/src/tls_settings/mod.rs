@@ -1,159 +1,225 @@
-//! A listener's TLS settings, from Kafka's `ssl.*` keys (KIP-651: PEM stores).
+//! A node's TLS settings from Kafka's `ssl.*` keys, kept current while the node runs.
+//!
+//! One thread looks at the files of all listeners twice a second, and loads those that have changed. It starts with the
+//! first listener that uses TLS, so a node without TLS has none, and a node that still waits for its quorum has it
+//! already. Settings that cannot be loaded leave the old ones in use. No connection is closed by a change.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `source` | the keys and files of a listener, and the settings that they make |
+//! | `in_use` | when and how one listener's settings are replaced |
+//! | `expiry` | the certificates that expire first |
 
 mod error;
-mod key_store;
+mod expiry;
+mod in_use;
+mod source;
 
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+use std::thread;
+use std::time::Duration;
 
-use weir_protocol::client::{ClientIdentity, TlsConfig, Trust, pem};
+use arc_swap::ArcSwap;
+use parking_lot::Mutex;
+use weir_controller::image::ResourceConfigs;
+use weir_protocol::client::TlsConfig;
 
-use crate::config::definition::list;
+use crate::clock::now_ms;
+use crate::config::Settings;
 use crate::config::effective::Layers;
-use crate::config::{ConfigError, ListenerConfig, secrets};
-use crate::net::{ClientAuth, TlsServerConfig, TlsSettings};
+use crate::net::{SecurityProtocol, TlsServerConfig};
+use error::Fault;
+use in_use::{InUse, Outcome, Target};
+use source::Source;
 
 pub use error::TlsSettingsError;
-pub use key_store::StoreFormat;
 
-/// The TLS settings of `listener`. Keys with the listener's prefix win over those without (KIP-103).
-pub(crate) fn tls_config(layers: Layers<'_>, listener: &ListenerConfig) -> Result<TlsServerConfig, TlsSettingsError> {
-    Keys { layers, listener: &listener.name }.tls()
+/// Interval at which the files are looked at.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// Time for which changed files must stay the same before they are read. Half of a PEM file may be a valid one.
+const SETTLE_TIME: Duration = Duration::from_millis(100);
+/// Interval at which the warning about a certificate is repeated.
+const WARNING_INTERVAL_SECONDS: u64 = 24 * 3600;
+
+/// The TLS settings of all listeners of a node, and of its connections to other nodes.
+pub(crate) struct Certificates {
+    settings: Settings,
+    /// Held while files are read.
+    state: Mutex<State>,
+    /// For metrics, which must not wait for a disk.
+    status: ArcSwap<Status>,
 }
 
-/// The TLS settings for dialling a listener of this name on another node. As in Kafka, they are the listener's own: its
-/// trust store says which nodes are trusted, and its key store holds this node's certificate.
-pub(crate) fn dialling(layers: Layers<'_>, listener: &str) -> Result<TlsConfig, TlsSettingsError> {
-    Keys { layers, listener }.dialling()
+#[derive(Default)]
+struct State {
+    /// The settings that were changed at run time, for this broker and for all.
+    broker: ResourceConfigs,
+    cluster: ResourceConfigs,
+    in_use: Vec<InUse>,
+    /// Time of the last warning about each certificate that is due for one, by subject, end and whether it has passed.
+    warned: BTreeMap<(String, i64, bool), i64>,
 }
 
-/// The content of a PEM store, if there is one.
-type Pem = Option<Vec<u8>>;
-
-struct Keys<'a> {
-    layers: Layers<'a>,
-    listener: &'a str,
+/// The state of the certificates, for metrics.
+#[derive(Debug, Default)]
+pub(crate) struct Status {
+    /// The first expiry in seconds since 1970, by listener and store.
+    pub(crate) expiries: BTreeMap<(String, &'static str), i64>,
+    /// Whether older settings are in use because the present ones cannot be loaded, by listener.
+    pub(crate) failed: BTreeMap<String, bool>,
 }
 
-impl Keys<'_> {
-    fn dialling(&self) -> Result<TlsConfig, TlsSettingsError> {
-        let (chain, key) = self.identity()?;
-        let Some(authorities) = self.authorities()? else {
-            return Err(TlsSettingsError::Incomplete {
-                listener: self.listener.to_owned(),
-                keys: "ssl.truststore.location or ssl.truststore.certificates, to know the other nodes by,",
-            });
-        };
-        let identity = match (&chain, &key) {
-            (Some(chain), Some(key)) => Some(ClientIdentity { certificate_chain: chain, private_key: key }),
-            _ => None,
-        };
-        let trust = Trust { authorities: &authorities, checks_host_name: self.checks_host_name()? };
-        TlsConfig::new(trust, identity)
-            .map_err(|source| TlsSettingsError::Dialling { listener: self.listener.to_owned(), source })
+impl std::fmt::Debug for Certificates {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Certificates").field("status", &self.status).finish_non_exhaustive()
+    }
+}
+
+impl Certificates {
+    /// No listener yet.
+    pub(crate) fn new(settings: &Settings) -> Arc<Self> {
+        Arc::new(Self { settings: settings.clone(), state: Mutex::default(), status: ArcSwap::default() })
     }
 
-    /// Whether another node's certificate must match the host name that is dialled: always, unless the algorithm is set
-    /// to empty, as in Kafka.
-    fn checks_host_name(&self) -> Result<bool, ConfigError> {
-        const KEY: &str = "ssl.endpoint.identification.algorithm";
-        match self.layers.text_for_listener(self.listener, KEY).as_deref().map(str::trim) {
-            Some("") => Ok(false),
-            Some(algorithm) if !["https", "ldaps"].iter().any(|known| known.eq_ignore_ascii_case(algorithm)) => {
-                let reason = "It must be https, or empty to believe certificates whatever host they name".to_owned();
-                Err(ConfigError { key: KEY.to_owned(), value: algorithm.to_owned(), reason })
+    /// The settings with which `listener` accepts connections. They follow later changes.
+    pub(crate) fn accepting(
+        self: &Arc<Self>,
+        listener: &str,
+        protocol: SecurityProtocol,
+    ) -> Result<Arc<TlsServerConfig>, TlsSettingsError> {
+        self.add(listener, protocol == SecurityProtocol::SaslSsl, |source| {
+            let (config, expiries) = source.accepting(now_seconds())?;
+            let config = Arc::new(config);
+            Ok((config.clone(), InUse::new(listener, Target::Accepting(config), source, expiries)))
+        })
+    }
+
+    /// The settings for dialling a listener of this name on other nodes. They follow later changes.
+    pub(crate) fn dialling(self: &Arc<Self>, listener: &str) -> Result<TlsConfig, TlsSettingsError> {
+        self.add(listener, false, |source| {
+            let (config, expiries) = source.dialling(now_seconds())?;
+            Ok((config.clone(), InUse::new(listener, Target::Dialling(config), source, expiries)))
+        })
+    }
+
+    /// Whether the node uses TLS at all.
+    pub(crate) fn are_used(&self) -> bool {
+        !self.status.load().failed.is_empty()
+    }
+
+    pub(crate) fn status(&self) -> Arc<Status> {
+        self.status.load_full()
+    }
+
+    /// Follows settings that were changed at run time. Reads files.
+    pub(crate) fn reconfigure(&self, layers: Layers<'_>) {
+        let mut state = self.state.lock();
+        (state.broker, state.cluster) = (layers.broker.clone(), layers.cluster.clone());
+        self.reload(&mut state, Duration::ZERO);
+    }
+
+    /// Checks that every listener could use these settings. Reads files.
+    pub(crate) fn check(&self, layers: Layers<'_>) -> Result<(), TlsSettingsError> {
+        self.state.lock().in_use.iter().try_for_each(|used| {
+            let checked = used.check(&used.present_source(layers), now_seconds());
+            checked.map_err(|fault| TlsSettingsError { listener: used.listener.clone(), fault })
+        })
+    }
+
+    fn add<T>(
+        self: &Arc<Self>,
+        listener: &str,
+        has_login: bool,
+        load: impl FnOnce(Source) -> Result<(T, InUse), Fault>,
+    ) -> Result<T, TlsSettingsError> {
+        let error = |fault| TlsSettingsError { listener: listener.to_owned(), fault };
+        let mut state = self.state.lock();
+        let (config, used) = load(Source::of(self.layers(&state), listener, has_login)).map_err(error)?;
+        if state.in_use.is_empty() {
+            let certificates = Arc::downgrade(self);
+            let spawned = thread::Builder::new().name("weir-tls".into()).spawn(move || watch(&certificates));
+            spawned.map_err(|source| error(Fault::Thread(source)))?;
+        }
+        state.in_use.push(used);
+        self.publish(&state);
+        Ok(config)
+    }
+
+    fn layers<'a>(&'a self, state: &'a State) -> Layers<'a> {
+        Layers { broker: &state.broker, cluster: &state.cluster, settings: &self.settings }
+    }
+
+    /// Loads the settings whose source has changed. Listeners that share a file share a line of the log.
+    fn reload(&self, state: &mut State, settle_time: Duration) {
+        let due = state.in_use.iter().enumerate().filter_map(|(index, used)| {
+            let source = used.present_source(self.layers(state));
+            used.is_due(&source, now_seconds()).then_some((index, source))
+        });
+        let due: Vec<_> = due.collect();
+        if due.is_empty() {
+            return;
+        }
+        thread::sleep(settle_time);
+        let mut news: BTreeMap<Outcome, BTreeSet<String>> = BTreeMap::new();
+        for (index, source) in due {
+            let used = &mut state.in_use[index];
+            if let Some(outcome) = used.reload(source, now_seconds()) {
+                news.entry(outcome).or_default().insert(used.listener.clone());
             }
-            _ => Ok(true),
         }
-    }
-
-    fn tls(&self) -> Result<TlsServerConfig, TlsSettingsError> {
-        let (Some(chain), Some(key)) = self.identity()? else {
-            return Err(TlsSettingsError::Incomplete {
-                listener: self.listener.to_owned(),
-                keys: "ssl.keystore.location, or ssl.keystore.key and ssl.keystore.certificate.chain,",
-            });
-        };
-        let authorities = self.authorities()?;
-        let client_auth = match self.value("ssl.client.auth").as_deref() {
-            Some("required") => ClientAuth::Required,
-            Some("requested") => ClientAuth::Requested,
-            _ => ClientAuth::None,
-        };
-        let protocols = self.value("ssl.enabled.protocols").unwrap_or_default();
-        let cipher_suites = self.value("ssl.cipher.suites").unwrap_or_default();
-        let settings = TlsSettings {
-            chain: &chain,
-            key: &key,
-            authorities: authorities.as_deref(),
-            client_auth,
-            protocols: &list(&protocols).collect::<Vec<_>>(),
-            cipher_suites: &list(&cipher_suites).collect::<Vec<_>>(),
-        };
-        TlsServerConfig::new(&settings)
-            .map_err(|source| TlsSettingsError::Unusable { listener: self.listener.to_owned(), source })
-    }
-
-    /// Certificate chain and private key, PEM.
-    fn identity(&self) -> Result<(Pem, Pem), TlsSettingsError> {
-        let store = self.file("ssl.keystore.location")?;
-        let inline = |key| self.value(key).map(String::into_bytes);
-        let chain = inline("ssl.keystore.certificate.chain").or_else(|| store.clone());
-        let key = inline("ssl.keystore.key").or(store);
-        if chain.is_some() || key.is_some() {
-            self.refuse_other_types("ssl.keystore.type")?;
-        }
-        Ok((chain, key))
-    }
-
-    /// The certificates of the trust store, PEM.
-    fn authorities(&self) -> Result<Pem, TlsSettingsError> {
-        let authorities = match self.value("ssl.truststore.certificates") {
-            Some(inline) => Some(inline.into_bytes()),
-            None => self.file("ssl.truststore.location")?,
-        };
-        if let Some(pem) = &authorities {
-            self.refuse_other_types("ssl.truststore.type")?;
-            let unusable = pem::authorities(pem).map_or(0, |found| found.unusable);
-            if unusable > 0 {
-                tracing::warn!(
-                    listener = self.listener,
-                    unusable,
-                    "certificates of the trust store cannot be read and are passed over"
-                );
+        self.publish(state);
+        for (outcome, listeners) in news {
+            let listeners = Vec::from_iter(listeners).join(",");
+            match outcome {
+                Outcome::Replaced => tracing::info!(listeners, "TLS settings and certificates reloaded"),
+                Outcome::Failed(error) => tracing::error!(listeners, error, "the certificates stay as they are"),
             }
         }
-        Ok(authorities)
     }
 
-    fn value(&self, key: &'static str) -> Option<String> {
-        self.layers.text_for_listener(self.listener, key).filter(|value| !value.is_empty())
-    }
-
-    fn file(&self, key: &'static str) -> Result<Pem, TlsSettingsError> {
-        let Some(path) = self.value(key) else { return Ok(None) };
-        let listener = || self.listener.to_owned();
-        if secrets::is_key_material(&path) {
-            let reason = "It names a file, and was given what should be in one: that belongs in ssl.keystore.key and \
-                          ssl.keystore.certificate.chain, or in ssl.truststore.certificates";
-            return Err(ConfigError { key: key.to_owned(), value: path, reason: reason.to_owned() }.into());
-        }
-        match key_store::read(Path::new(&path)) {
-            Ok((bytes, None)) => Ok(Some(bytes)),
-            Ok((_, Some(format))) => {
-                let conversion = format.conversion(key, &path);
-                Err(TlsSettingsError::Format { listener: listener(), key, path, format, conversion })
+    fn publish(&self, state: &State) {
+        let mut status = Status::default();
+        for used in &state.in_use {
+            *status.failed.entry(used.listener.clone()).or_default() |= used.has_failed();
+            for (store, expiry) in used.expiries.by_store() {
+                let first = status.expiries.entry((used.listener.clone(), store)).or_insert(i64::MAX);
+                *first = expiry.not_after.min(*first);
             }
-            Err(source) => Err(TlsSettingsError::File { listener: listener(), key, path, source }),
         }
+        self.status.store(Arc::new(status));
     }
+}
 
-    fn refuse_other_types(&self, key: &'static str) -> Result<(), ConfigError> {
-        match self.value(key) {
-            Some(kind) if !kind.eq_ignore_ascii_case("PEM") => {
-                let reason = format!("Only PEM stores are read, and this one is in no other form: set {key}=PEM");
-                Err(ConfigError { key: key.to_owned(), value: kind, reason })
+impl State {
+    /// Warns of each certificate that expires soon: once a day, and when it has expired.
+    fn warn_of_expiries(&mut self, now_seconds: i64) {
+        self.warned.retain(|_, at_seconds| now_seconds.abs_diff(*at_seconds) < WARNING_INTERVAL_SECONDS);
+        for used in &self.in_use {
+            for (store, expiry) in used.expiries.by_store() {
+                let Some(warning) = expiry.warning(now_seconds) else { continue };
+                let key = (expiry.subject.clone(), expiry.not_after, expiry.not_after < now_seconds);
+                self.warned.entry(key).or_insert_with(|| {
+                    let listener = &used.listener;
+                    tracing::warn!(listener, store, "{warning}; replace it in its file, which needs no restart");
+                    now_seconds
+                });
             }
-            _ => Ok(()),
         }
     }
+}
+
+/// Looks at the files until the node has stopped.
+fn watch(certificates: &Weak<Certificates>) {
+    loop {
+        thread::sleep(LOOK_INTERVAL);
+        let Some(certificates) = certificates.upgrade() else { return };
+        let mut state = certificates.state.lock();
+        certificates.reload(&mut state, SETTLE_TIME);
+        state.warn_of_expiries(now_seconds());
+    }
+}
+
+fn now_seconds() -> i64 {
+    now_ms() / 1000
 }

@@ -1,6 +1,7 @@
 //! How to reach a cluster: the options of the command line, and the settings of a named context.
 
 mod config_file;
+mod tls;
 
 pub(crate) use config_file::ConfigFile;
 
@@ -11,9 +12,9 @@ use std::str::FromStr;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use toml_edit::Value;
-use weir_protocol::client::{Address, Client, ClientConfig, ClientIdentity, TlsConfig, TlsConfigError};
+use weir_protocol::client::{Address, Client, ClientConfig};
 
-use crate::command_error::{CommandError, Failure};
+use crate::command_error::CommandError;
 
 /// The broker that is asked if nothing names another.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
@@ -39,6 +40,10 @@ pub(crate) struct Connection {
     /// The private key (PEM) of --tls-cert.
     #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "FILE", requires = "tls_cert")]
     pub(crate) tls_key: Option<PathBuf>,
+    /// Encrypt as the ssl.* keys of this Kafka client file say: JKS, PKCS12 or PEM stores, and their passwords.
+    #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "FILE", conflicts_with_all = ["tls_ca", "tls_insecure"])]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tls_config: Option<PathBuf>,
 }
 
 /// A bootstrap list with at least one address.
@@ -78,14 +83,12 @@ impl fmt::Display for Bootstrap {
     }
 }
 
-impl Failure for TlsConfigError {}
-
 impl Connection {
     /// These settings, with those of `other` where these say nothing. The TLS settings belong together, so all of them come
     /// from one of the two.
     pub(crate) fn or(self, other: &Self) -> Self {
         let bootstrap = self.bootstrap.clone().or_else(|| other.bootstrap.clone());
-        let has_tls = self.tls_ca.is_some() || self.tls_insecure;
+        let has_tls = self.tls_ca.is_some() || self.tls_config.is_some() || self.tls_insecure;
         Self { bootstrap, ..if has_tls { self } else { other.clone() } }
     }
 
@@ -97,14 +100,16 @@ impl Connection {
 
     /// The same settings with relative paths taken from `directory`.
     pub(crate) fn with_files_in(mut self, directory: &Path) -> Self {
-        for path in [&mut self.tls_ca, &mut self.tls_cert, &mut self.tls_key].into_iter().flatten() {
+        for path in
+            [&mut self.tls_ca, &mut self.tls_cert, &mut self.tls_key, &mut self.tls_config].into_iter().flatten()
+        {
             *path = directory.join(&*path);
         }
         self
     }
 
     /// The keys in the file of contexts, and their values.
-    pub(crate) fn settings(&self) -> [(&'static str, Option<Value>); 5] {
+    pub(crate) fn settings(&self) -> [(&'static str, Option<Value>); 6] {
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string().into());
         [
             ("bootstrap", self.bootstrap.as_ref().map(|it| it.to_string().into())),
@@ -112,6 +117,7 @@ impl Connection {
             ("tls_insecure", self.tls_insecure.then(|| true.into())),
             ("tls_cert", path(&self.tls_cert)),
             ("tls_key", path(&self.tls_key)),
+            ("tls_config", path(&self.tls_config)),
         ]
     }
 
@@ -124,26 +130,6 @@ impl Connection {
         config.tls = self.tls()?;
         Client::connect(adapt(config)).await.map_err(|error| CommandError::client("reach the cluster", error))
     }
-
-    fn tls(&self) -> Result<Option<TlsConfig>, CommandError> {
-        if self.tls_insecure {
-            return Ok(Some(TlsConfig::insecure()?));
-        }
-        let Some(ca) = &self.tls_ca else { return Ok(None) };
-        let ca = read(ca)?;
-        let config = match (&self.tls_cert, &self.tls_key) {
-            (Some(chain), Some(key)) => {
-                let (certificate_chain, private_key) = (&*read(chain)?, &*read(key)?);
-                TlsConfig::with_ca_pem_and_identity(&ca, Some(ClientIdentity { certificate_chain, private_key }))?
-            }
-            _ => TlsConfig::with_ca_pem(&ca)?,
-        };
-        Ok(Some(config))
-    }
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, CommandError> {
-    std::fs::read(path).map_err(|source| CommandError::File { path: path.to_owned(), source })
 }
 
 #[cfg(test)]
@@ -165,7 +151,7 @@ mod tests {
             tls_ca: Some("ca".into()),
             tls_cert: Some("cert".into()),
             tls_key: Some("key".into()),
-            tls_insecure: false,
+            ..Connection::default()
         };
         assert_eq!(Connection::default().or(&context), context);
         let typed = Connection { tls_insecure: true, ..Connection::default() };

@@ -99,25 +99,10 @@ fn tls_options(path: &Path) -> Result<Vec<String>, CommandError> {
     };
     let refused = |why: String| Err(ToolError(format!("{}: {why}", path.display())).into());
     match value("security.protocol").as_deref() {
-        None | Some("PLAINTEXT") => return Ok(Vec::new()),
-        Some("SSL") => {}
-        Some(other) => return refused(format!("security.protocol={other} is not supported; PLAINTEXT and SSL are")),
+        None | Some("PLAINTEXT") => Ok(Vec::new()),
+        Some("SSL") => Ok(vec!["--tls-config".to_owned(), path.display().to_string()]),
+        Some(other) => refused(format!("security.protocol={other} is not supported; PLAINTEXT and SSL are")),
     }
-    let Some(ca) = value("ssl.truststore.location") else {
-        return refused(
-            "ssl.truststore.location is missing: the PEM file of the CA that signed the brokers".to_owned(),
-        );
-    };
-    for key in ["ssl.truststore.type", "ssl.keystore.type"] {
-        if value(key).is_some_and(|kind| kind != "PEM") {
-            return refused(format!("{key} must be PEM: Java key stores are not read"));
-        }
-    }
-    let mut options = vec!["--tls-ca".to_owned(), ca];
-    if let Some(own) = value("ssl.keystore.location") {
-        options.extend(["--tls-cert".to_owned(), own.clone(), "--tls-key".to_owned(), own]);
-    }
-    Ok(options)
 }
 
 #[cfg(test)]
@@ -133,21 +118,11 @@ mod tests {
     #[test]
     fn properties_of_a_client_become_tls_options() {
         assert_eq!(options("request.timeout.ms=5000"), Ok(vec![]));
-        let ca = "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=/ca.pem\n";
-        assert_eq!(options(ca).unwrap(), ["--tls-ca", "/ca.pem"]);
-        let both = options(&format!("{ca}ssl.keystore.location=/own.pem")).unwrap();
-        assert_eq!(both[2..], ["--tls-cert", "/own.pem", "--tls-key", "/own.pem"]);
+        assert_eq!(options("security.protocol=SSL\nssl.truststore.location=/a.jks").unwrap()[0], "--tls-config");
     }
 
     #[test]
     fn what_cannot_be_done_is_refused_by_name() {
-        let cases = [
-            ("security.protocol=SASL_SSL", "SASL_SSL is not supported"),
-            ("security.protocol=SSL", "ssl.truststore.location is missing"),
-            ("security.protocol=SSL\nssl.truststore.location=/a.jks\nssl.truststore.type=JKS", "Java key stores"),
-        ];
-        for (text, why) in cases {
-            assert!(options(text).unwrap_err().contains(why), "{text}");
-        }
+        assert!(options("security.protocol=SASL_SSL").unwrap_err().contains("SASL_SSL is not supported"));
     }
 }

@@ -5,7 +5,6 @@
 //! nor anything that an editor puts before the first block matter. `rustls` reads the base64. No error repeats a byte
 //! of the text, which may be the key.
 
-use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -17,6 +16,9 @@ const DASHES: &str = "-----";
 
 /// Longest name of a block. The longest known one is `ENCRYPTED PRIVATE KEY`.
 const MAX_LABEL_BYTES: usize = 40;
+
+/// The shortest run of base64 that counts as a key or certificate. No word in another setting is that long.
+const MIN_KEY_LETTERS: usize = 160;
 
 /// Why PEM cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -32,63 +34,54 @@ pub enum PemError {
     /// There is no private key.
     #[error("it holds no PRIVATE KEY, RSA PRIVATE KEY or EC PRIVATE KEY block in PEM form")]
     NoKey,
-    /// The private key has a password.
+    /// The private key has a password, in a form that Kafka does not read either.
     #[error(
-        "the private key is encrypted, which is not supported: write it without a password \
-         (openssl pkey -in key.pem -out plain.pem) and protect the file by its permissions"
+        "the private key is encrypted in OpenSSL's traditional form, which is not supported: write it as PKCS#8 with \
+         `openssl pkcs8 -topk8 -v2 aes256 -in OLD -out NEW`"
     )]
     EncryptedKey,
 }
 
-/// The certificates of a trust store.
-#[derive(Debug)]
-pub struct Authorities {
-    /// Authorities whose signatures are trusted; at least one, unless the store holds no certificate at all.
-    pub roots: RootCertStore,
-    /// The same certificates, as the store holds them. A peer that presents one of them is trusted, as by the JDK.
-    pub certificates: Vec<CertificateDer<'static>>,
-    /// Number of certificates that could not be read and were left out.
-    pub unusable: usize,
+/// Whether the value of a setting holds a private key or a certificate.
+pub fn is_key_material(value: &str) -> bool {
+    let is_base64 = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '+' | '/' | '=');
+    value.contains(BEGIN.trim_end()) || value.split(|letter| !is_base64(letter)).any(|run| run.len() >= MIN_KEY_LETTERS)
 }
 
 /// Every certificate of `text`, in order.
 pub fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, PemError> {
-    blocks(&decoded(text)).filter(is_certificate).map(|block| certificate(&block?)).collect()
+    each_certificate(text).into_iter().collect()
 }
 
-/// Reads a trust store. Certificates that cannot be read are left out, because the bundles of operating systems contain
-/// some. It fails only if every one is unreadable.
-pub fn authorities(text: &[u8]) -> Result<Authorities, PemError> {
-    let (mut roots, mut certificates, mut unusable) = (RootCertStore::empty(), Vec::new(), 0);
-    let mut first_error = None;
-    for block in blocks(&decoded(text)).filter(is_certificate) {
-        let certificate = block.and_then(|block| certificate(&block));
-        match certificate.and_then(|found| roots.add(found.clone()).map(|()| found).map_err(|_| PemError::Damaged)) {
-            Ok(certificate) => certificates.push(certificate),
-            Err(error) => {
-                unusable += 1;
-                first_error.get_or_insert(error);
-            }
-        }
-    }
-    match first_error {
-        Some(error) if roots.is_empty() => Err(error),
-        _ => Ok(Authorities { roots, certificates, unusable }),
-    }
+/// The certificates of `text`, with an error in place of each that cannot be read.
+pub(super) fn each_certificate(text: &[u8]) -> Vec<Result<CertificateDer<'static>, PemError>> {
+    contents(&decoded(text), "CERTIFICATE").map(|content| content.map(CertificateDer::from)).collect()
 }
 
-/// The first private key of `text`, in PKCS#8, SEC1 or PKCS#1 form.
+/// Every certificate revocation list of `text`, in DER.
+pub(super) fn revocation_lists(text: &[u8]) -> Result<Vec<Vec<u8>>, PemError> {
+    contents(&decoded(text), "X509 CRL").collect()
+}
+
+/// The first private key of `text` in DER, if that is encrypted PKCS#8.
+pub(super) fn encrypted_private_key(text: &[u8]) -> Result<Option<Vec<u8>>, PemError> {
+    let is_key = |block: &Result<Block, _>| block.as_ref().map_or(true, |block| block.label.ends_with("PRIVATE KEY"));
+    let first = blocks(&decoded(text)).find(is_key).transpose()?;
+    first.filter(|block| block.label == "ENCRYPTED PRIVATE KEY").map(|block| block.content()).transpose()
+}
+
+/// The first private key of `text` without a password, in PKCS#8, SEC1 or PKCS#1 form.
 pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
     for block in blocks(&decoded(text)) {
         let block = block?;
         match block.label.as_str() {
-            "ENCRYPTED PRIVATE KEY" => return Err(PemError::EncryptedKey),
             // RFC 1421 marks an encrypted key in a header of the block.
             label if label.ends_with("PRIVATE KEY") && block.body.contains("ENCRYPTED") => {
                 return Err(PemError::EncryptedKey);
             }
             "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => {
-                return PrivateKeyDer::from_pem_slice(block.canonical().as_bytes()).map_err(|_| PemError::Damaged);
+                return PrivateKeyDer::from_pem_slice(block.canonical(&block.label).as_bytes())
+                    .map_err(|_| PemError::Damaged);
             }
             _ => {}
         }
@@ -103,20 +96,23 @@ struct Block {
 }
 
 impl Block {
-    /// The block in the form of RFC 7468.
-    fn canonical(&self) -> String {
-        let Self { label, body } = self;
-        let base64: String = body.split_whitespace().collect();
+    /// The block in the form of RFC 7468, under this label.
+    fn canonical(&self, label: &str) -> String {
+        let base64: String = self.body.split_whitespace().collect();
         format!("{BEGIN}{label}{DASHES}\n{base64}\n{END}{label}{DASHES}\n")
+    }
+
+    /// The bytes that the base64 stands for. rustls decodes only blocks with labels that it knows.
+    fn content(&self) -> Result<Vec<u8>, PemError> {
+        let decoded = CertificateDer::from_pem_slice(self.canonical("CERTIFICATE").as_bytes());
+        decoded.map(|bytes| bytes.to_vec()).map_err(|_| PemError::Damaged)
     }
 }
 
-fn is_certificate(block: &Result<Block, PemError>) -> bool {
-    block.as_ref().map_or(true, |block| block.label == "CERTIFICATE")
-}
-
-fn certificate(block: &Block) -> Result<CertificateDer<'static>, PemError> {
-    CertificateDer::from_pem_slice(block.canonical().as_bytes()).map_err(|_| PemError::Damaged)
+/// The content of each block with this label, and an error for each truncated block.
+fn contents(text: &str, label: &str) -> impl Iterator<Item = Result<Vec<u8>, PemError>> {
+    let wanted = blocks(text).filter(move |block| block.as_ref().map_or(true, |block| block.label == label));
+    wanted.map(|block| block?.content())
 }
 
 /// The blocks of `text`. A truncated block does not affect the next one.
@@ -144,6 +140,8 @@ fn decoded(text: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::x509::Revocations;
+    use super::super::{Store, TrustStore};
     use super::*;
 
     fn pair() -> (String, String) {
@@ -176,13 +174,14 @@ mod tests {
     fn a_certificate_that_does_not_read_leaves_the_others_of_a_trust_store() {
         let (chain, _) = pair();
         let strange = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-        let found = authorities(format!("{strange}{chain}{strange}").as_bytes()).unwrap();
-        assert_eq!((found.roots.len(), found.unusable), (1, 2));
+        let counts = |text: String| {
+            let store = TrustStore::new(&Store::new("test", text), Revocations::default()).ok()?;
+            Some((store.certificates().len(), store.unusable()))
+        };
+        assert_eq!(counts(format!("{strange}{chain}{strange}")), Some((1, 2)));
         let cut = chain.split("-----END").next().unwrap();
-        let found = authorities(format!("{cut}{chain}").as_bytes()).unwrap();
-        assert_eq!((found.roots.len(), found.unusable), (1, 1));
-        assert_eq!(authorities(strange.as_bytes()).unwrap_err(), PemError::Damaged);
-        assert!(authorities(b"").unwrap().roots.is_empty());
+        assert_eq!(counts(format!("{cut}{chain}")), Some((1, 1)));
+        assert_eq!((counts(strange.to_owned()), counts(String::new())), (None, None));
     }
 
     #[test]
@@ -193,7 +192,6 @@ mod tests {
         assert_eq!(error(&key[..key.len() - 30]), PemError::Unfinished);
         assert_eq!(error(&key.replacen("KEY-----", "KEY", 1)), PemError::Unfinished);
         assert_eq!(error(&key.replacen("KEY-----\n", "KEY-----\n?", 1)), PemError::Damaged);
-        assert_eq!(error(&key.replace("PRIVATE", "ENCRYPTED PRIVATE")), PemError::EncryptedKey);
         let headed = key.replacen("KEY-----\n", "KEY-----\nProc-Type: 4,ENCRYPTED\n", 1);
         assert_eq!(error(&headed), PemError::EncryptedKey);
     }

@@ -1,38 +1,28 @@
-//! TLS for connections to brokers: the certificates that are trusted, and the client's own.
+//! TLS for connections to brokers, and the parts that a broker's listeners share with it: the own certificate, the
+//! trust store, and the `ssl.*` keys that name them.
 
+mod error;
 mod host_name;
+mod identity;
+mod offer;
+pub mod signatures;
+mod ssl_keys;
+mod trust_store;
 
+use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WantsClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{CryptoProvider, aws_lc_rs, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{ConfigBuilder, DigitallySignedStruct, SignatureScheme};
+use rustls::{DigitallySignedStruct, SignatureScheme};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use super::pem::{self, Authorities, PemError};
+use super::key_store::Store;
+use super::x509::Revocations;
 
-/// Why a TLS configuration is refused.
-#[derive(Debug, thiserror::Error)]
-pub enum TlsConfigError {
-    /// The text is not valid PEM.
-    #[error("the {what} cannot be read: {source}")]
-    Pem {
-        /// "CA file", "certificate chain" or "private key".
-        what: &'static str,
-        /// The reason.
-        source: PemError,
-    },
-    /// The PEM text contains no certificate.
-    #[error("the {what} holds no certificate")]
-    NoCertificate {
-        /// "CA file" or "certificate chain".
-        what: &'static str,
-    },
-    /// rustls refuses the certificates or the key, for example because they do not match.
-    #[error("TLS configuration refused: {0}")]
-    Rustls(#[from] rustls::Error),
-}
+pub use error::TlsConfigError;
+pub use identity::Identity;
+pub use offer::Offer;
+pub use ssl_keys::SslKeys;
+pub use trust_store::TrustStore;
 
 /// How connections are encrypted. Cheap to clone; all clones follow [`TlsConfig::replace`].
 #[derive(Clone, Debug)]
@@ -46,20 +36,11 @@ impl From<rustls::ClientConfig> for TlsConfig {
     }
 }
 
-/// The client's certificate and key, PEM, for brokers that ask for one (`ssl.client.auth`).
-#[derive(Clone, Copy, Debug)]
-pub struct ClientIdentity<'a> {
-    /// The certificate, then its issuers.
-    pub certificate_chain: &'a [u8],
-    /// The private key.
-    pub private_key: &'a [u8],
-}
-
 /// Which brokers are trusted.
-#[derive(Clone, Copy, Debug)]
-pub struct Trust<'a> {
-    /// The CAs that must have signed a broker's certificate, PEM.
-    pub authorities: &'a [u8],
+#[derive(Debug)]
+pub struct Trust {
+    /// The authorities that must have signed a broker's certificate.
+    pub store: TrustStore,
     /// Whether the certificate must also be for the host that is dialled.
     pub checks_host_name: bool,
 }
@@ -67,40 +48,19 @@ pub struct Trust<'a> {
 impl TlsConfig {
     /// Trusts brokers whose certificate one of these CAs (PEM) has signed for the host name that is dialled.
     pub fn with_ca_pem(ca: &[u8]) -> Result<Self, TlsConfigError> {
-        Self::with_ca_pem_and_identity(ca, None)
+        let store = TrustStore::new(&Store::new("the CA file", ca), Revocations::default())?;
+        Self::new(Trust { store, checks_host_name: true }, None, &Offer::default())
     }
 
-    /// [`TlsConfig::with_ca_pem`], with a certificate of the client.
-    pub fn with_ca_pem_and_identity(ca: &[u8], identity: Option<ClientIdentity<'_>>) -> Result<Self, TlsConfigError> {
-        Self::new(Trust { authorities: ca, checks_host_name: true }, identity)
-    }
-
-    /// Trusts brokers by `trust`, and shows them `identity`.
-    pub fn new(trust: Trust<'_>, identity: Option<ClientIdentity<'_>>) -> Result<Self, TlsConfigError> {
-        let unreadable = |what| move |source| TlsConfigError::Pem { what, source };
-        let authorities = pem::authorities(trust.authorities).map_err(unreadable("CA file"))?;
-        if authorities.certificates.is_empty() {
-            return Err(TlsConfigError::NoCertificate { what: "CA file" });
-        }
-        let builder = builder(Some(Trusted { authorities, checks_host_name: trust.checks_host_name }))?;
-        let config = match identity {
-            None => builder.with_no_client_auth(),
-            Some(identity) => {
-                let chain = pem::certificates(identity.certificate_chain).map_err(unreadable("certificate chain"))?;
-                if chain.is_empty() {
-                    return Err(TlsConfigError::NoCertificate { what: "certificate chain" });
-                }
-                let key = pem::private_key(identity.private_key).map_err(unreadable("private key"))?;
-                builder.with_client_auth_cert(chain, key)?
-            }
-        };
-        Ok(config.into())
+    /// Trusts brokers by `trust`, and shows `identity` to those that ask for a certificate.
+    pub fn new(trust: Trust, identity: Option<&Identity>, offer: &Offer) -> Result<Self, TlsConfigError> {
+        Self::verifying(Verifier(Some(trust)), identity, offer)
     }
 
     /// Encrypts, but trusts any certificate: an attacker in between can read and change everything. For tests and first
     /// steps.
     pub fn insecure() -> Result<Self, TlsConfigError> {
-        Ok(builder(None)?.with_no_client_auth().into())
+        Self::verifying(Verifier(None), None, &Offer::default())
     }
 
     /// Uses the certificates of `other` for every later connection.
@@ -112,31 +72,24 @@ impl TlsConfig {
     pub(super) fn current(&self) -> Arc<rustls::ClientConfig> {
         self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
+
+    fn verifying(verifier: Verifier, identity: Option<&Identity>, offer: &Offer) -> Result<Self, TlsConfigError> {
+        let builder = offer.builder(rustls::ClientConfig::builder_with_provider)?;
+        // `dangerous` allows another verifier than rustls' own.
+        let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+        let mut config = match identity {
+            Some(identity) => builder.with_client_cert_resolver(identity.resolver()),
+            None => builder.with_no_client_auth(),
+        };
+        // A resumed session would not notice that the broker's certificate has expired, and connections last long.
+        config.resumption = Resumption::disabled();
+        Ok(config.into())
+    }
 }
 
-/// A configuration that lacks only the client's own certificate. If `trusted` is `None`, any certificate is trusted.
-fn builder(trusted: Option<Trusted>) -> Result<ConfigBuilder<rustls::ClientConfig, WantsClientCert>, rustls::Error> {
-    let provider = Arc::new(aws_lc_rs::default_provider());
-    let verifier = Verifier { trusted, provider: Arc::clone(&provider) };
-    // `dangerous` allows another verifier than rustls' own.
-    let builder = rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)))
-}
-
-/// A trust store, and whether certificates must be for the host that is dialled.
+/// Checks that a broker's certificate is trusted, and that the broker holds its key. `None` trusts any certificate.
 #[derive(Debug)]
-struct Trusted {
-    authorities: Authorities,
-    checks_host_name: bool,
-}
-
-/// Checks that a broker's certificate is trusted, and that the broker holds its key.
-#[derive(Debug)]
-struct Verifier {
-    /// `None` to trust any certificate.
-    trusted: Option<Trusted>,
-    provider: Arc<CryptoProvider>,
-}
+struct Verifier(Option<Trust>);
 
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
@@ -147,24 +100,11 @@ impl ServerCertVerifier for Verifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let Some(Trusted { authorities, checks_host_name }) = &self.trusted else {
-            return Ok(ServerCertVerified::assertion());
-        };
-        let certificate = ParsedCertificate::try_from(end_entity)?;
-        // A self-signed certificate may itself be in the trust store.
-        if !authorities.certificates.contains(end_entity) {
-            let algorithms = self.provider.signature_verification_algorithms.all;
-            verify_server_cert_signed_by_trust_anchor(
-                &certificate,
-                &authorities.roots,
-                intermediates,
-                now,
-                algorithms,
-            )?;
-        }
-        if *checks_host_name {
-            verify_server_name(&certificate, server_name)
-                .map_err(|error| host_name::explain(error, end_entity, server_name))?;
+        if let Some(Trust { store, checks_host_name }) = &self.0 {
+            store.verify_broker(end_entity, intermediates, now)?;
+            if *checks_host_name {
+                host_name::verify(end_entity, server_name)?;
+            }
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -175,7 +115,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.provider.signature_verification_algorithms)
+        signatures::verify_tls12(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -184,10 +124,10 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.provider.signature_verification_algorithms)
+        signatures::verify_tls13(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        signatures::schemes()
     }
 }

@@ -3,6 +3,7 @@
 mod connection;
 mod fake_broker;
 mod groups;
+mod key_stores;
 mod produce_consume;
 mod serial;
 mod tls;

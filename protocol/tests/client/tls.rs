@@ -4,7 +4,7 @@ use crate::fake_broker::FakeBroker;
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
-use weir_protocol::client::{Address, Client, ClientError, TlsConfig, TlsConfigError};
+use weir_protocol::client::{Address, Client, ClientError, StoreFault, TlsConfig, TlsConfigError};
 
 /// A TLS listener of `broker` for the name `localhost`, and its certificate in PEM.
 async fn tls_front(broker: FakeBroker) -> (Address, String) {
@@ -75,5 +75,6 @@ async fn tls_to_a_plaintext_listener_fails_with_a_hint() {
 
 #[test]
 fn a_file_without_a_certificate_is_refused() {
-    assert!(matches!(TlsConfig::with_ca_pem(b"hello"), Err(TlsConfigError::NoCertificate { what: "CA file" })));
+    let refused = TlsConfig::with_ca_pem(b"hello");
+    assert!(matches!(refused, Err(TlsConfigError::Store { fault: StoreFault::NoCertificate, .. })));
 }

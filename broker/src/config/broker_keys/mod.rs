@@ -63,7 +63,8 @@ static UNLISTED_KEYS: [Definition; 7] = [
 ];
 
 /// Keys of a listener's stores. While brokers run, they can be set only for single listeners.
-pub const STORE_KEYS: [&str; 10] = [
+pub const STORE_KEYS: [&str; 11] = [
+    "ssl.crl.location",
     "ssl.key.password",
     "ssl.keystore.certificate.chain",
     "ssl.keystore.key",

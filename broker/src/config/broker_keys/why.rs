@@ -1,6 +1,5 @@
 //! The reasons why keys have no effect, shared by all keys with the same reason.
 
-pub(in crate::config) const ACLS: &str = "ACLs are not built";
 pub(in crate::config) const CLEANER: &str = "the cleaner sizes its buffers and tables itself";
 pub(in crate::config) const COORDINATOR: &str = "the coordinator appends each operation at once, on the calling thread";
 pub(in crate::config) const DEADLINES: &str = "each kind of request between nodes has a fixed timeout";

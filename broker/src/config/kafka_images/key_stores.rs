@@ -30,7 +30,6 @@ pub(super) fn mounted(root: &Path) -> Result<Pairs, SettingsError> {
             set("ssl.keystore.certificate.chain", variables::content(root, &chain)?);
             set("ssl.keystore.key", variables::content(root, &key)?);
         }
-        // The start says that Java key stores are not read, and how to convert them.
         _ => match file("kafka.keystore.jks") {
             Some(store) => set("ssl.keystore.location", store),
             None => return Ok(settings),

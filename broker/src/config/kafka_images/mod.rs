@@ -78,6 +78,9 @@ impl ImageSettings {
         for (name, value) in long.into_iter().chain(short) {
             match variables::meaning(name) {
                 Some(Meaning::Key(key)) if !variables::is_unset(&key, value) => variables.push((key, value.clone())),
+                Some(Meaning::Keys(keys)) => {
+                    variables.extend(keys.iter().map(|key| ((*key).to_owned(), value.clone())))
+                }
                 Some(Meaning::Secret(key)) => {
                     variables.push((key.to_owned(), variables::content(root, &key_stores::secret(value))?));
                 }

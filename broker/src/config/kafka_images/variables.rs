@@ -18,6 +18,8 @@ pub(super) const BITNAMI_PREFIX: &str = "KAFKA_CFG_";
 pub(super) enum Meaning {
     /// Sets this key.
     Key(String),
+    /// Sets all these keys.
+    Keys(&'static [&'static str]),
     /// Names a file among the secrets whose content is the value of this key.
     Secret(&'static str),
     /// Names a file among the secrets whose path is the value of this key.
@@ -53,7 +55,9 @@ pub(super) fn meaning(name: &str) -> Option<Meaning> {
         "SSL_KEYSTORE_CREDENTIALS" => Meaning::Secret("ssl.keystore.password"),
         "SSL_KEY_CREDENTIALS" => Meaning::Secret("ssl.key.password"),
         "SSL_TRUSTSTORE_CREDENTIALS" => Meaning::Secret("ssl.truststore.password"),
-        "CERTIFICATE_PASSWORD" => Meaning::Key("ssl.key.password".to_owned()),
+        "CERTIFICATE_PASSWORD" => {
+            Meaning::Keys(&["ssl.keystore.password", "ssl.key.password", "ssl.truststore.password"])
+        }
         "KRAFT_CLUSTER_ID" => Meaning::Key("cluster.id".to_owned()),
         "LOGS_DIRS" => Meaning::Key("log.dirs".to_owned()),
         "MAX_MESSAGE_BYTES" => Meaning::Key("message.max.bytes".to_owned()),

@@ -17,7 +17,7 @@ use rustix::net::{SendFlags, send};
 use rustls::pki_types::CertificateDer;
 use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, EncodeError, UnbufferedStatus};
-use rustls::{ServerConfig, SupportedCipherSuite};
+use rustls::{ContentType, HandshakeKind, ServerConfig, SupportedCipherSuite};
 use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -29,6 +29,7 @@ use super::super::open_sockets::OpenSocket;
 use super::super::outbox::Outbox;
 use super::super::response::Chunk;
 use super::super::scratch::{self, MAX_RECORD_OVERHEAD_BYTES};
+use super::super::tls_config::Handshakes;
 use super::Received;
 
 /// Bytes that one connection sends before others have their turn.
@@ -43,8 +44,10 @@ const MAX_UNSENT_BYTES: usize = 256 * 1024;
 /// The reason why a handshake failed.
 #[derive(Debug, thiserror::Error)]
 pub(in super::super) enum HandshakeError {
-    #[error("what arrived is not TLS (a client set to PLAINTEXT?)")]
+    #[error("plaintext on a TLS port; the client needs security.protocol=SSL or SASL_SSL")]
     NotTls,
+    #[error("no rule of ssl.principal.mapping.rules matches the client's name {0:?}")]
+    NoRule(String),
     #[error("the peer closed the connection")]
     PeerClosed,
     #[error("the broker stops")]
@@ -78,7 +81,8 @@ pub(in super::super) struct TlsTransport {
     warmth: Warmth,
     open: bool,
     peer_closed: bool,
-    any_received: bool,
+    /// The first byte that was received.
+    first_byte: Option<u8>,
     /// Set after an error has ended the session, which must not be used again.
     failed: bool,
     /// Lower bound of the number of encrypted records.
@@ -104,7 +108,7 @@ impl TlsTransport {
             warmth: Warmth::default(),
             open: false,
             peer_closed: false,
-            any_received: false,
+            first_byte: None,
             failed: false,
             encrypted_records: 0,
         })
@@ -124,11 +128,10 @@ impl TlsTransport {
             if self.open {
                 return Poll::Pending;
             }
-            let first = !self.any_received;
             match ready!(self.poll_receive(context, reader)) {
                 Ok(Received::End) => return Poll::Ready(Err(HandshakeError::PeerClosed)),
                 Ok(_) => {}
-                Err(error) => return Poll::Ready(Err(handshake_error(error, first))),
+                Err(error) => return Poll::Ready(Err(handshake_error(error, self.first_byte))),
             }
         }
     }
@@ -139,6 +142,12 @@ impl TlsTransport {
         let Some(SupportedCipherSuite::Tls12(suite)) = self.session.negotiated_cipher_suite() else { return false };
         let limit = suite.common.confidentiality_limit;
         self.encrypted_records >= limit - limit / RESERVED_SHARE
+    }
+
+    /// The mapped name of the client, once the handshake with these settings is complete.
+    pub(in super::super) fn client_name(&self, settings: &Handshakes) -> Result<Option<String>, HandshakeError> {
+        let is_resumed = self.session.handshake_kind() == Some(HandshakeKind::Resumed);
+        settings.client_name(self.session.peer_certificates().unwrap_or_default(), is_resumed)
     }
 
     pub(super) fn stream(&self) -> &TcpStream {
@@ -177,7 +186,7 @@ impl TlsTransport {
             if received == 0 {
                 return Poll::Ready(Ok(Received::End));
             }
-            self.any_received = true;
+            self.first_byte.get_or_insert(buffer[kept]);
             buffer[..kept].copy_from_slice(&self.incoming);
             let filled = kept + received;
             let used = self.process(&mut buffer[..filled], reader)?;
@@ -443,10 +452,10 @@ fn encode(outgoing: &mut BytesMut, mut encode: impl FnMut(&mut [u8]) -> Result<u
     }
 }
 
-/// The first bytes of a stream that is not TLS fail as an invalid message.
-fn handshake_error(error: io::Error, first: bool) -> HandshakeError {
+/// A stream of TLS begins with a handshake record, and one of Kafka's protocol with a small length.
+fn handshake_error(error: io::Error, first_byte: Option<u8>) -> HandshakeError {
     match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-        Some(rustls::Error::InvalidMessage(_)) if first => HandshakeError::NotTls,
+        Some(_) if first_byte != Some(ContentType::Handshake.into()) => HandshakeError::NotTls,
         Some(error) => HandshakeError::Tls(error.clone()),
         None => HandshakeError::Io(error),
     }

@@ -1,0 +1,151 @@
+//! Loads what Kafka's `ssl.*` keys name, as its `DefaultSslEngineFactory` does. Listeners, the connections between
+//! nodes and the command line all load their TLS settings here.
+//!
+//! It accepts more than Kafka: a type that differs from the store's content, a password beside PEM, and a key and a
+//! chain from different places.
+
+use std::path::Path;
+
+use super::super::key_store::Store;
+use super::super::pem;
+use super::{Identity, Offer, TlsConfig, TlsConfigError, TrustStore};
+
+/// The values of the `ssl.*` keys. It holds passwords, so it has no `Debug`.
+#[derive(Clone, PartialEq, Eq)]
+pub struct SslKeys {
+    /// In the order of [`KEYS`].
+    values: [Option<String>; KEYS.len()],
+}
+
+const KEY_STORE: &str = "ssl.keystore.location";
+const TRUST_STORE: &str = "ssl.truststore.location";
+/// Not a key of Kafka; librdkafka has one of this name.
+const REVOCATION_LISTS: &str = "ssl.crl.location";
+const HOST_CHECK: &str = "ssl.endpoint.identification.algorithm";
+
+const KEYS: [&str; 14] = [
+    KEY_STORE,
+    "ssl.keystore.type",
+    "ssl.keystore.password",
+    "ssl.keystore.certificate.chain",
+    "ssl.keystore.key",
+    "ssl.key.password",
+    TRUST_STORE,
+    "ssl.truststore.type",
+    "ssl.truststore.password",
+    "ssl.truststore.certificates",
+    REVOCATION_LISTS,
+    HOST_CHECK,
+    "ssl.enabled.protocols",
+    "ssl.cipher.suites",
+];
+
+impl SslKeys {
+    /// Takes the value of each key from `value`.
+    pub fn new(value: impl FnMut(&'static str) -> Option<String>) -> Self {
+        Self { values: KEYS.map(value) }
+    }
+
+    /// The files that the keys name.
+    pub fn files(&self) -> impl Iterator<Item = &Path> {
+        [KEY_STORE, TRUST_STORE, REVOCATION_LISTS].into_iter().filter_map(|key| self.value(key)).map(Path::new)
+    }
+
+    /// The own certificate and key, if the keys name them.
+    pub fn identity(&self) -> Result<Option<Identity>, TlsConfigError> {
+        const CHAIN: &str = "ssl.keystore.certificate.chain";
+        const KEY: &str = "ssl.keystore.key";
+        let file = self.file(KEY_STORE)?.map(|store| store.with_password(self.owned("ssl.keystore.password")));
+        let (chain, key) = (self.inline(CHAIN), self.inline(KEY));
+        let reason = "is missing: a certificate chain and a private key belong together";
+        match (chain.as_ref().or(file.as_ref()), key.as_ref().or(file.as_ref())) {
+            (Some(chain), Some(key)) => {
+                self.check_type("ssl.keystore.type")?;
+                Identity::new(chain, key, self.value("ssl.key.password")).map(Some)
+            }
+            (Some(_), None) => Err(TlsConfigError::Setting { key: KEY, reason }),
+            (None, Some(_)) => Err(TlsConfigError::Setting { key: CHAIN, reason }),
+            (None, None) => Ok(None),
+        }
+    }
+
+    /// The trust store with the revocation lists, if the keys name one.
+    pub fn trust_store(&self) -> Result<Option<TrustStore>, TlsConfigError> {
+        let store = match self.inline("ssl.truststore.certificates") {
+            Some(inline) => Some(inline),
+            None => self.file(TRUST_STORE)?.map(|store| store.with_password(self.owned("ssl.truststore.password"))),
+        };
+        store.map(|store| self.check_type("ssl.truststore.type").and_then(|()| self.trusting(&store))).transpose()
+    }
+
+    /// Opens `store` as a trust store, with the revocation lists that the keys name.
+    pub fn trusting(&self, store: &Store) -> Result<TrustStore, TlsConfigError> {
+        let revocations = self.file(REVOCATION_LISTS)?.map(|lists| lists.revocations()).transpose()?;
+        TrustStore::new(store, revocations.unwrap_or_default())
+    }
+
+    /// The versions and cipher suites.
+    pub fn offer(&self) -> Result<Offer, TlsConfigError> {
+        let list = |key| {
+            let words = self.value(key).unwrap_or_default().split(',').map(str::trim);
+            words.filter(|word| !word.is_empty()).collect::<Vec<_>>()
+        };
+        Offer::new(&list("ssl.enabled.protocols"), &list("ssl.cipher.suites"))
+    }
+
+    /// The settings for dialling brokers. Their certificates must name the host that is dialled, unless
+    /// `ssl.endpoint.identification.algorithm` is set and empty.
+    pub fn dialling(&self, trust_store: TrustStore, identity: Option<&Identity>) -> Result<TlsConfig, TlsConfigError> {
+        let checks_host_name = match self.set(HOST_CHECK) {
+            Some("") => false,
+            Some(other) if !is_one_of(other, &["https", "ldaps"]) => {
+                let reason = "must be https, or empty to believe certificates whatever host they name";
+                return Err(TlsConfigError::Setting { key: HOST_CHECK, reason });
+            }
+            _ => true,
+        };
+        TlsConfig::new(super::Trust { store: trust_store, checks_host_name }, identity, &self.offer()?)
+    }
+
+    /// The value, even if it is empty.
+    fn set(&self, key: &'static str) -> Option<&str> {
+        KEYS.iter().zip(&self.values).find(|(known, _)| **known == key)?.1.as_deref().map(str::trim)
+    }
+
+    fn value(&self, key: &'static str) -> Option<&str> {
+        self.set(key).filter(|value| !value.is_empty())
+    }
+
+    fn owned(&self, key: &'static str) -> Option<String> {
+        self.value(key).map(str::to_owned)
+    }
+
+    fn inline(&self, key: &'static str) -> Option<Store> {
+        self.value(key).map(|text| Store::new(key, text))
+    }
+
+    fn file(&self, key: &'static str) -> Result<Option<Store>, TlsConfigError> {
+        let Some(path) = self.value(key) else { return Ok(None) };
+        if pem::is_key_material(path) {
+            let reason = "names a file, and was given what should be in one: that belongs in ssl.keystore.key and \
+                          ssl.keystore.certificate.chain, or in ssl.truststore.certificates";
+            return Err(TlsConfigError::Setting { key, reason });
+        }
+        Store::read(key, Path::new(path)).map(Some)
+    }
+
+    fn check_type(&self, key: &'static str) -> Result<(), TlsConfigError> {
+        match self.value(key) {
+            Some(other) if !is_one_of(other, &["JKS", "PKCS12", "PEM"]) => {
+                let reason = "must be JKS, PKCS12 or PEM; `keytool -importkeystore -deststoretype PKCS12` converts a \
+                              store of another type";
+                Err(TlsConfigError::Setting { key, reason })
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn is_one_of(word: &str, known: &[&str]) -> bool {
+    known.iter().any(|known| known.eq_ignore_ascii_case(word))
+}

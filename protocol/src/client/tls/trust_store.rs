@@ -1,0 +1,148 @@
+//! Decides whether a peer's certificate is trusted, for clients and for brokers alike.
+//!
+//! | the certificate | verdict |
+//! |---|---|
+//! | is revoked | refused |
+//! | is in the trust store itself | trusted, even after it has expired, as by the JDK's `PKIXValidator` |
+//! | has version 1 | trusted if it is valid now and its issuer is in the trust store, without name constraints |
+//! | any other | trusted if rustls finds a valid path to the trust store that has no revoked certificate |
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
+
+use super::super::key_store::{Store, StoreFault};
+use super::super::x509::{Certificate, Malformed, Revocations};
+use super::TlsConfigError;
+use super::signatures::{ALGORITHMS, is_issued_by};
+
+/// The certificates that are trusted, and those that are revoked.
+#[derive(Debug)]
+pub struct TrustStore {
+    /// The store's certificates that are not revoked.
+    certificates: Vec<CertificateDer<'static>>,
+    /// The same, as authorities.
+    roots: Arc<RootCertStore>,
+    /// Finds paths for clients; `None` if every certificate of the store is revoked.
+    clients: Option<Arc<dyn ClientCertVerifier>>,
+    revocations: Revocations,
+    unusable: usize,
+}
+
+impl TrustStore {
+    /// Opens a trust store. Certificates that cannot be read are left out, because the bundles of operating systems
+    /// contain some. It fails if none can be read.
+    pub fn new(store: &Store, revocations: Revocations) -> Result<Self, TlsConfigError> {
+        let found = store.trusted().map_err(|fault| store.error(fault))?;
+        let total = found.len();
+        let (mut roots, mut certificates, mut faults) = (RootCertStore::empty(), Vec::new(), Vec::new());
+        for certificate in found {
+            match certificate {
+                Ok(revoked) if is_revoked(&revocations, &revoked) => {}
+                Ok(certificate) => match roots.add(certificate.clone()) {
+                    Ok(()) => certificates.push(certificate),
+                    Err(_) => faults.push(StoreFault::Malformed(Malformed)),
+                },
+                Err(error) => faults.push(error.into()),
+            }
+        }
+        let unusable = faults.len();
+        if unusable == total {
+            return Err(store.error(faults.into_iter().next().unwrap_or(StoreFault::NoCertificate)));
+        }
+        let (roots, provider) = (Arc::new(roots), Arc::new(aws_lc_rs::default_provider()));
+        let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider).build().ok();
+        Ok(Self { certificates, roots, clients, revocations, unusable })
+    }
+
+    /// The trusted certificates.
+    pub fn certificates(&self) -> &[CertificateDer<'static>] {
+        &self.certificates
+    }
+
+    /// Number of certificates that could not be read and were left out.
+    pub fn unusable(&self) -> usize {
+        self.unusable
+    }
+
+    /// The names of the authorities, by which a client chooses its certificate.
+    pub fn authority_names(&self) -> &[DistinguishedName] {
+        self.clients.as_ref().map_or(&[], |clients| clients.root_hint_subjects())
+    }
+
+    /// Verifies a client's certificate, with the issuers that the client has sent.
+    pub fn verify_client(
+        &self,
+        own: &CertificateDer<'_>,
+        issuers: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        self.verify(own, issuers, now, |issuers| {
+            let clients = self.clients.as_ref().ok_or(CertificateError::UnknownIssuer)?;
+            clients.verify_client_cert(own, issuers, now).map(drop)
+        })
+    }
+
+    /// Verifies a broker's certificate, except for the host that it names.
+    pub(super) fn verify_broker(
+        &self,
+        own: &CertificateDer<'_>,
+        issuers: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        self.verify(own, issuers, now, |issuers| {
+            let own = ParsedCertificate::try_from(own)?;
+            verify_server_cert_signed_by_trust_anchor(&own, &self.roots, issuers, now, ALGORITHMS.all)
+        })
+    }
+
+    fn verify(
+        &self,
+        own: &CertificateDer<'_>,
+        issuers: &[CertificateDer<'_>],
+        now: UnixTime,
+        find_path: impl FnOnce(&[CertificateDer<'_>]) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let certificate = Certificate::parse(own).map_err(|_| CertificateError::BadEncoding)?;
+        if self.revocations.contains(&certificate) {
+            return Err(CertificateError::Revoked.into());
+        }
+        if self.certificates.contains(own) {
+            return Ok(());
+        }
+        if certificate.is_version_1 {
+            return Ok(self.verify_version_1(&certificate, now)?);
+        }
+        // An issuer that cannot be read cannot be looked up in the revocation lists, so it is no part of a path either.
+        let readable = issuers.iter().filter(|issuer| Certificate::parse(issuer).is_ok());
+        let (revoked, usable): (Vec<_>, Vec<_>) =
+            readable.map(|issuer| CertificateDer::from(&**issuer)).partition(|it| is_revoked(&self.revocations, it));
+        find_path(&usable).map_err(|error| if revoked.is_empty() { error } else { CertificateError::Revoked.into() })
+    }
+
+    fn verify_version_1(&self, certificate: &Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
+        let time = |seconds: i64| UnixTime::since_unix_epoch(Duration::from_secs(seconds.max(0).unsigned_abs()));
+        let (not_before, not_after) = (time(certificate.not_before), time(certificate.not_after));
+        if now < not_before {
+            return Err(CertificateError::NotValidYetContext { time: now, not_before });
+        }
+        if now > not_after {
+            return Err(CertificateError::ExpiredContext { time: now, not_after });
+        }
+        let mut unconstrained = self.roots.roots.iter().filter(|root| root.name_constraints.is_none());
+        match unconstrained.any(|root| is_issued_by(certificate, root)) {
+            true => Ok(()),
+            false => Err(CertificateError::UnknownIssuer),
+        }
+    }
+}
+
+fn is_revoked(revocations: &Revocations, certificate: &CertificateDer<'_>) -> bool {
+    Certificate::parse(certificate).is_ok_and(|certificate| revocations.contains(&certificate))
+}

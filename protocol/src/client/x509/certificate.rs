@@ -1,0 +1,100 @@
+//! The fields of a certificate (RFC 5280, 4.1), without its extensions.
+
+use super::der::{EXPLICIT_0, Element, INTEGER, Malformed, Reader, SEQUENCE};
+use super::name;
+
+const UTC_TIME: u8 = 0x17;
+const GENERALIZED_TIME: u8 = 0x18;
+
+/// A certificate that has been read, not verified.
+#[derive(Clone, Copy, Debug)]
+pub struct Certificate<'a> {
+    /// The first second in which it is valid, since 1970.
+    pub not_before: i64,
+    /// The last second in which it is valid, since 1970.
+    pub not_after: i64,
+    /// Whether it has version 1, which has no extensions.
+    pub(crate) is_version_1: bool,
+    pub(crate) serial_number: &'a [u8],
+    /// Content of the issuer's name.
+    pub(crate) issuer: &'a [u8],
+    /// Content of the subject's name.
+    pub(crate) subject: &'a [u8],
+    /// `SubjectPublicKeyInfo`.
+    pub(crate) public_key: Element<'a>,
+    /// The bytes that the issuer has signed.
+    pub(crate) signed: &'a [u8],
+    /// Content of the signature's `AlgorithmIdentifier`.
+    pub(crate) signature_algorithm: &'a [u8],
+    pub(crate) signature: &'a [u8],
+}
+
+impl<'a> Certificate<'a> {
+    /// Reads a certificate in DER.
+    pub fn parse(der: &'a [u8]) -> Result<Self, Malformed> {
+        let mut outer = Reader::new(der).nested(SEQUENCE)?;
+        let signed = outer.element(SEQUENCE)?;
+        outer.element(SEQUENCE)?;
+        let signature = outer.bits()?;
+        let mut fields = Reader::new(signed.content);
+        let has_version = fields.optional(EXPLICIT_0)?.is_some();
+        let serial_number = fields.element(INTEGER)?.content;
+        let signature_algorithm = fields.element(SEQUENCE)?.content;
+        let issuer = fields.element(SEQUENCE)?.content;
+        let mut validity = fields.nested(SEQUENCE)?;
+        let (not_before, not_after) = (seconds(validity.any()?)?, seconds(validity.any()?)?);
+        let subject = fields.element(SEQUENCE)?.content;
+        let public_key = fields.element(SEQUENCE)?;
+        Ok(Self {
+            not_before,
+            not_after,
+            is_version_1: !has_version && fields.is_empty(),
+            serial_number,
+            issuer,
+            subject,
+            public_key,
+            signed: signed.encoded,
+            signature_algorithm,
+            signature,
+        })
+    }
+
+    /// The subject's distinguished name, as Java's `X500Principal.getName()` prints it (RFC 2253).
+    pub fn subject_name(&self) -> Result<String, Malformed> {
+        name::rfc_2253(self.subject)
+    }
+
+    /// Whether it is valid in this second since 1970.
+    pub fn is_valid_at(&self, seconds: i64) -> bool {
+        (self.not_before..=self.not_after).contains(&seconds)
+    }
+
+    /// Whether a common name of the subject is `host`.
+    pub(crate) fn has_common_name(&self, host: &str) -> bool {
+        name::parts(self.subject).iter().flatten().flatten().any(|(identifier, value)| {
+            identifier == name::COMMON_NAME && name::text(value).is_some_and(|text| text.eq_ignore_ascii_case(host))
+        })
+    }
+}
+
+/// Seconds since 1970 of `YYMMDDHHMMSSZ` or `YYYYMMDDHHMMSSZ`.
+fn seconds(time: Element<'_>) -> Result<i64, Malformed> {
+    let digits = time.content.strip_suffix(b"Z").filter(|digits| digits.iter().all(u8::is_ascii_digit));
+    let (pairs, []) = digits.ok_or(Malformed)?.as_chunks::<2>() else { return Err(Malformed) };
+    let pairs: Vec<i64> = pairs.iter().map(|[tens, ones]| i64::from((tens - b'0') * 10 + (ones - b'0'))).collect();
+    let (year, rest) = match (time.tag, &pairs[..]) {
+        (UTC_TIME, [year @ 50..100, rest @ ..]) => (1900 + year, rest),
+        (UTC_TIME, [year, rest @ ..]) => (2000 + year, rest),
+        (GENERALIZED_TIME, [century, year, rest @ ..]) => (100 * century + year, rest),
+        _ => return Err(Malformed),
+    };
+    let &[month @ 1..=12, day @ 1..=31, hour @ 0..24, minute @ 0..60, second @ 0..=60] = rest else {
+        return Err(Malformed);
+    };
+    // In years that begin with March, the leap day is the last one.
+    let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
+    let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
+    const DAYS_BEFORE_1970: i64 = 719_468;
+    let days = 365 * year + leap_days + (153 * month + 2) / 5 + day - 1 - DAYS_BEFORE_1970;
+    Ok(((days * 24 + hour) * 60 + minute) * 60 + second)
+}

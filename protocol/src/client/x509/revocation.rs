@@ -1,0 +1,77 @@
+//! Certificate revocation lists (RFC 5280, 5), of version 1 and 2.
+//!
+//! A list is the operator's own file, like the trust store, and can only refuse certificates. So its signature and its
+//! dates are not checked: a list that is overdue goes on refusing what it names, and locks no other client out.
+
+use std::collections::{HashMap, HashSet};
+
+use super::certificate::Certificate;
+use super::der::{BOOLEAN, INTEGER, Malformed, Reader, SEQUENCE};
+use super::name;
+
+/// The extension by which an entry names another issuer than that of its list.
+const CERTIFICATE_ISSUER: &str = "2.5.29.29";
+
+/// Revoked certificates.
+#[derive(Debug, Default)]
+pub struct Revocations {
+    /// Serial numbers by the text of their issuer's name: a list may encode that name with other string types than the
+    /// certificates do.
+    serial_numbers: HashMap<String, HashSet<Box<[u8]>>>,
+}
+
+impl Revocations {
+    /// Adds the entries of a list in DER.
+    pub(crate) fn add(&mut self, list: &[u8]) -> Result<(), Malformed> {
+        let mut fields = Reader::new(list).nested(SEQUENCE)?.nested(SEQUENCE)?;
+        let (_version, _algorithm) = (fields.optional(INTEGER)?, fields.element(SEQUENCE)?);
+        let mut issuer = name::rfc_2253(fields.element(SEQUENCE)?.content)?;
+        // A certificate begins alike, and has its validity here.
+        if fields.any()?.tag == SEQUENCE {
+            return Err(Malformed);
+        }
+        while !fields.is_empty() {
+            // The time of the next list may come before the entries, and extensions after them.
+            let field = fields.any()?;
+            let mut entries = Reader::new(if field.tag == SEQUENCE { field.content } else { &[] });
+            while !entries.is_empty() {
+                let mut entry = entries.nested(SEQUENCE)?;
+                let (serial_number, _time) = (entry.element(INTEGER)?.content, entry.any()?);
+                if let Some(extensions) = entry.optional(SEQUENCE)? {
+                    issuer = other_issuer(Reader::new(extensions.content))?.unwrap_or(issuer);
+                }
+                self.serial_numbers.entry(issuer.clone()).or_default().insert(significant(serial_number).into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a list names this certificate.
+    pub fn contains(&self, certificate: &Certificate<'_>) -> bool {
+        !self.serial_numbers.is_empty()
+            && name::rfc_2253(certificate.issuer).is_ok_and(|issuer| {
+                let revoked = self.serial_numbers.get(&issuer);
+                revoked.is_some_and(|revoked| revoked.contains(significant(certificate.serial_number)))
+            })
+    }
+}
+
+/// The issuer of this entry and of the following ones, in an indirect list (RFC 5280, 5.3.3).
+fn other_issuer(mut extensions: Reader<'_>) -> Result<Option<String>, Malformed> {
+    const DIRECTORY_NAME: u8 = 0xa4;
+    while !extensions.is_empty() {
+        let mut extension = extensions.nested(SEQUENCE)?;
+        if extension.identifier()? == CERTIFICATE_ISSUER {
+            extension.optional(BOOLEAN)?;
+            let value = extension.octets()?;
+            let issuer = Reader::new(&value).nested(SEQUENCE)?.nested(DIRECTORY_NAME)?.element(SEQUENCE)?;
+            return name::rfc_2253(issuer.content).map(Some);
+        }
+    }
+    Ok(None)
+}
+
+/// A serial number without leading zeros.
+fn significant(number: &[u8]) -> &[u8] {
+    &number[number.iter().take_while(|digit| **digit == 0).count()..]
+}
