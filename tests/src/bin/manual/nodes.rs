@@ -34,9 +34,9 @@ impl Nodes {
         Nodes { home: home.to_path_buf(), ports, running: BTreeMap::new() }
     }
 
-    /// Starts a broker with plaintext and TLS, as the page about clusters has it.
+    /// Starts a broker with plaintext and TLS, as the page about TLS has it.
     pub(crate) fn start_one(&mut self, certificates: &Certificates, settings: &[&str]) -> Result<(), AnyError> {
-        let file = configuration_file("docs/cluster.md", 1)?;
+        let file = configuration_file("docs/tls.md", 0)?;
         let keystore = certificates.keystore().display().to_string();
         self.configure(1, &file.replace("/etc/weir/key-and-chain.pem", &keystore), settings)?;
         self.act("start 1")

@@ -14,12 +14,13 @@ use weir_tests::process::output_of;
 use super::transcript::with_single_blanks;
 
 /// Pages whose commands are run.
-const PAGES: [&str; 7] = [
+const PAGES: [&str; 8] = [
     "README.md",
     "docs/commands.md",
     "docs/operations.md",
     "docs/migration.md",
     "docs/cluster.md",
+    "docs/tls.md",
     "docs/groups.md",
     "docs/transactions.md",
 ];
