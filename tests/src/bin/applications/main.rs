@@ -7,6 +7,7 @@
 mod application;
 mod connect;
 mod streams;
+mod worker;
 
 use std::env;
 use std::path::Path;
