@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- What the Java driver and the reference broker need: Apache Kafka itself, its tools and a logger. `tests/run` copies these jars
-     into its cache and compiles the driver with javac; nothing else of Maven is used. -->
+<!-- What the Java driver and the reference broker need: Apache Kafka itself, its tools, Kafka Streams and a logger.
+     `tests/run` copies these jars into its cache and compiles the driver with javac; nothing else of Maven is used. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0"
          xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
@@ -22,6 +22,11 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-tools</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-streams</artifactId>
       <version>${kafka.version}</version>
     </dependency>
     <dependency>

@@ -52,10 +52,11 @@ pub enum Brokers {
 }
 
 /// Every driver, the slow ones first so that they overlap with the rest.
-pub const DRIVERS: [Driver; 17] = [
+pub const DRIVERS: [Driver; 18] = [
     driver("jvm-tools", Toolchain::Java, "JvmTools", 300),
     driver("java", Toolchain::Java, "JavaClient", 300),
     driver("java-consumer-protocol", Toolchain::Java, "ConsumerProtocol", 300),
+    driver("kafka-streams", Toolchain::Java, "StreamsCounts", 180),
     driver("librdkafka-rust", Toolchain::Cargo, "librdkafka-driver", 180),
     driver("confluent-python", Toolchain::Python, "confluent_driver.py", 180),
     driver("confluent-rust", Toolchain::Rust, "confluent-rust", 180),
