@@ -161,7 +161,12 @@ impl ApacheKafka {
 
 /// A `java` command with the jars and the logging of the tests on its class path.
 pub fn java(flags: &[String]) -> Command {
-    let cache = paths::cache_dir().join("java");
+    java_from("java", flags)
+}
+
+/// The same as [`java`], with the jars and classes of this folder of the cache.
+pub fn java_from(folder: &str, flags: &[String]) -> Command {
+    let cache = paths::cache_dir().join(folder);
     let logging = paths::tests_dir().join("clients/java/log4j2.properties");
     let mut command = Command::new("java");
     command.args(flags);

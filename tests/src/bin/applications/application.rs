@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
+use rustix::process::Signal;
 use weir_tests::process::Process;
 
 /// How long it may take to stop.
@@ -25,14 +26,31 @@ impl Application {
 
     /// Ends it, as `kill -9` does or as an operator does, and starts it again. It must not have ended by itself.
     pub(crate) fn restart(&mut self, kill: bool) -> io::Result<()> {
-        if let Some(status) = self.process.ended()? {
-            return Err(io::Error::other(format!("ended by itself ({status}):\n{}", self.log_tail())));
-        }
+        self.check_runs()?;
         // The exit status of a JVM that is stopped is that of the signal.
         let ended = if kill { self.process.kill() } else { self.process.stop(STOP_PATIENCE) };
         ended?;
         self.process = Process::start(&mut self.command, &self.log)?;
         Ok(())
+    }
+
+    /// An error if it has ended by itself.
+    pub(crate) fn check_runs(&mut self) -> io::Result<()> {
+        match self.process.ended()? {
+            Some(status) => Err(io::Error::other(format!("ended by itself ({status}):\n{}", self.log_tail()))),
+            None => Ok(()),
+        }
+    }
+
+    /// Halts it, as a long pause of the garbage collector does.
+    pub(crate) fn freeze(&mut self) -> io::Result<()> {
+        self.check_runs()?;
+        self.process.signal(Signal::STOP)
+    }
+
+    /// Lets it go on after [`Self::freeze`].
+    pub(crate) fn thaw(&self) -> io::Result<()> {
+        self.process.signal(Signal::CONT)
     }
 
     /// The end of its output.

@@ -3,9 +3,12 @@
 //! and started again. Nothing that was replaced or deleted may come back, and nothing else may be missing.
 //!
 //! `applications [MINUTES] [SEED]`: an hour by default. The seed decides when what is struck.
+//!
+//! `applications --frameworks [NAME...]` is the suite of [`frameworks`].
 
 mod application;
 mod connect;
+mod frameworks;
 mod streams;
 mod worker;
 
@@ -59,7 +62,10 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
 
 fn main() -> Result<ExitCode, AnyError> {
-    let mut arguments = env::args().skip(1);
+    let mut arguments = env::args().skip(1).peekable();
+    if arguments.next_if_eq("--frameworks").is_some() {
+        return frameworks::run(&arguments.collect::<Vec<String>>());
+    }
     let minutes: u64 = arguments.next().map_or(Ok(MINUTES), |text| text.parse())?;
     let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
     println!("applications: {minutes} minutes, seed {seed}");

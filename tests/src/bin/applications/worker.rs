@@ -78,6 +78,13 @@ impl Worker {
         })
     }
 
+    /// Whether the first task of a connector runs at this worker.
+    pub(crate) fn runs_task_of(&self, name: &str) -> io::Result<bool> {
+        let (_, answer) = self.call("GET", &format!("/connectors/{name}/tasks/0/status"), &Value::Null)?;
+        let status: Value = serde_json::from_str(&answer)?;
+        Ok(status["state"] == "RUNNING" && status["worker_id"] == format!("127.0.0.1:{}", self.port))
+    }
+
     /// Creates a connector.
     pub(crate) fn put(&self, name: &str, config: &Value) -> Result<(), AnyError> {
         self.change("PUT", &format!("/connectors/{name}/config"), config)
