@@ -29,7 +29,7 @@ use crate::producer_ids::ProducerIds;
 use crate::purgatory::{Purgatory, Wake};
 use crate::replicas::Replicas;
 use crate::survey::Surveys;
-use crate::transaction::TransactionCoordinator;
+use crate::transaction::{Peers, TransactionCoordinator};
 
 /// A running broker, as its APIs see it.
 pub struct Broker {
@@ -50,6 +50,7 @@ pub struct Broker {
     pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) transactions: TransactionCoordinator,
+    pub(crate) transaction_peers: Peers,
     pub(crate) surveys: Surveys,
     pub(crate) producer_ids: ProducerIds,
     pub(crate) auto_create_topics: bool,

@@ -153,7 +153,7 @@ impl Server {
         let [peers, audit_peers] =
             ["transactions", "audit"].map(|it| Peers::new(replica_settings.listener.clone(), client(it)));
         let coordinators::Started { groups, transactions, decisions, coordinators } =
-            coordinators::start(config.node_id, &config.settings, &controller, &partitions, peers, side.handle());
+            coordinators::start(config.node_id, &config.settings, &controller, &partitions, side.handle());
         let (files, tasks) = mpsc::channel();
         let metadata = (image, &controller_client);
         let replicas = start_replicas(replica_settings, &partitions, metadata, &coordinators, &files, &side)?;
@@ -225,6 +225,7 @@ impl Server {
             coordinators,
             groups,
             transactions,
+            transaction_peers: peers,
             producer_ids: ProducerIds::default(),
             auto_create_topics: config.settings.flag("auto.create.topics.enable"),
             fetch_max_bytes: config.settings.number("fetch.max.bytes") as usize,

@@ -38,12 +38,14 @@ pub struct Marker {
 }
 
 impl Marker {
-    pub(crate) fn to_batch(self, now_ms: i64) -> Result<BytesMut, BuildError> {
+    /// The control batch that holds it.
+    pub fn to_batch(self, now_ms: i64) -> Result<BytesMut, BuildError> {
         let record = EndTransactionMarker { committed: self.committed, coordinator_epoch: self.coordinator_epoch };
         record.to_batch(self.producer.id.get(), self.producer.epoch.get(), now_ms)
     }
 
-    pub(crate) fn admission(self) -> Admission {
+    /// The grounds on which a log appends it.
+    pub fn admission(self) -> Admission {
         if self.raises_epoch { Admission::RaisingMarker } else { Admission::Unchecked }
     }
 }

@@ -20,7 +20,7 @@ use crate::group::{
 };
 use crate::partition::PartitionTable;
 use crate::transaction::shard::TransactionConfig;
-use crate::transaction::{Decided, Peers, TransactionCoordinator};
+use crate::transaction::{Decided, TransactionCoordinator};
 
 /// The coordinators of a broker.
 pub(super) struct Started {
@@ -38,7 +38,6 @@ pub(super) fn start(
     settings: &Settings,
     controller: &Arc<Controller>,
     partitions: &Arc<PartitionTable>,
-    peers: Peers,
     runtime: &Handle,
 ) -> Started {
     let log = |topic: &'static InternalTopic| {
@@ -48,7 +47,8 @@ pub(super) fn start(
     let cluster = Arc::new(Cluster { id, settings: settings.clone(), controller: controller.clone() });
     let groups = GroupCoordinator::in_cluster(group_config(settings), cluster, offsets.clone(), SystemClock::start());
     let states = log(TRANSACTION_STATE);
-    let (transactions, decisions) = TransactionCoordinator::new(transaction_config(settings), states.clone(), peers);
+    let (transactions, decisions) =
+        TransactionCoordinator::new(transaction_config(settings), states.clone(), SystemClock::start());
     let coordinators =
         Coordinators::new(vec![(groups.runtime().clone(), offsets), (transactions.runtime().clone(), states)]);
     Started { groups: Arc::new(groups), transactions, decisions, coordinators: Arc::new(coordinators) }

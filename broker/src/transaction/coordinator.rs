@@ -9,14 +9,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, timeout_at};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex, ProducerId};
 
 use super::shard::{Decision, Effects, End, Init, Now, Refusal, TransactionConfig, TransactionShard};
-use super::{Partitions, Peers, Transaction, TransactionVersion};
+use super::{Partitions, Transaction, TransactionVersion};
 use crate::broker::Broker;
-use crate::clock::SystemClock;
+use crate::clock::Clock;
 use crate::coordinator::{CoordinatorLog, CoordinatorRuntime, Producer};
 
 /// Time that an answer waits for its records to be replicated.
@@ -29,73 +28,90 @@ const WAIT_QUEUES: usize = 64;
 const MAX_ID_BYTES: usize = i16::MAX as usize;
 
 /// A decision, and the leader epoch of the shard that has it.
-pub(crate) type Decided = (Decision, LeaderEpoch);
+pub type Decided = (Decision, LeaderEpoch);
+
+/// A supply of producer ids.
+pub trait ProducerIdSource: Sync {
+    /// An id that no producer of the cluster has had.
+    fn unused_id(&self) -> impl Future<Output = Result<ProducerId, ErrorCode>> + Send;
+}
+
+impl ProducerIdSource for Broker {
+    fn unused_id(&self) -> impl Future<Output = Result<ProducerId, ErrorCode>> + Send {
+        self.fresh_producer_id()
+    }
+}
+
+impl<S: ProducerIdSource + Send> ProducerIdSource for Arc<S> {
+    fn unused_id(&self) -> impl Future<Output = Result<ProducerId, ErrorCode>> + Send {
+        S::unused_id(self)
+    }
+}
 
 /// The transaction coordinator of a broker.
-pub(crate) struct TransactionCoordinator {
+pub struct TransactionCoordinator {
     runtime: Arc<CoordinatorRuntime<TransactionShard>>,
     /// Notified when a transaction is complete.
     completed: [Notify; WAIT_QUEUES],
-    pub(super) peers: Peers,
 }
 
 impl TransactionCoordinator {
-    /// The coordinator, and its decisions for [`finish_transactions`](super::finish_transactions). A shard has at most
-    /// one for each transactional id.
-    pub(crate) fn new(
+    /// The coordinator, and its decisions, each of which the caller must finish. A shard has at most one for each
+    /// transactional id.
+    pub fn new(
         config: TransactionConfig,
         log: Arc<dyn CoordinatorLog>,
-        peers: Peers,
+        clock: impl Clock,
     ) -> (Self, mpsc::UnboundedReceiver<Decided>) {
         let (decided, decisions) = mpsc::unbounded_channel();
         let shards = AtomicU64::new(0);
         let new_shard = move || TransactionShard::new(config, shards.fetch_add(1, Ordering::Relaxed));
-        let runtime = CoordinatorRuntime::new(new_shard, log, SystemClock::start(), REPLICATION_TIMEOUT);
+        let runtime = CoordinatorRuntime::new(new_shard, log, clock, REPLICATION_TIMEOUT);
         let runtime = runtime.with_observer(move |shard, leader_epoch| {
             for decision in shard.take_decided() {
                 // Nothing receives once the broker stops. The next coordinator finds the decision in the log.
                 let _ = decided.send((decision, leader_epoch));
             }
         });
-        (Self { runtime: Arc::new(runtime), completed: std::array::from_fn(|_| Notify::new()), peers }, decisions)
+        (Self { runtime: Arc::new(runtime), completed: std::array::from_fn(|_| Notify::new()) }, decisions)
     }
 
-    pub(crate) fn runtime(&self) -> &Arc<CoordinatorRuntime<TransactionShard>> {
+    /// The shell around its shards.
+    pub fn runtime(&self) -> &Arc<CoordinatorRuntime<TransactionShard>> {
         &self.runtime
     }
 
     /// See [`TransactionShard::init`].
-    pub(crate) async fn init(&self, broker: &Broker, request: Init<'_>) -> Result<Producer, ErrorCode> {
-        self.operate(broker, request.id, |shard, now, unused_id, effects| shard.init(now, request, unused_id, effects))
+    pub async fn init(&self, ids: &impl ProducerIdSource, request: Init<'_>) -> Result<Producer, ErrorCode> {
+        self.operate(ids, request.id, |shard, now, unused_id, effects| shard.init(now, request, unused_id, effects))
             .await
     }
 
     /// See [`TransactionShard::add`].
-    pub(crate) async fn add(
+    pub async fn add(
         &self,
-        broker: &Broker,
+        ids: &impl ProducerIdSource,
         holder: (&str, Producer),
         partitions: &Partitions,
         version: TransactionVersion,
     ) -> Result<(), ErrorCode> {
-        self.operate(broker, holder.0, |shard, now, _, effects| shard.add(now, holder, partitions, version, effects))
-            .await
+        self.operate(ids, holder.0, |shard, now, _, effects| shard.add(now, holder, partitions, version, effects)).await
     }
 
     /// See [`TransactionShard::verify`].
-    pub(crate) async fn verify(
+    pub async fn verify(
         &self,
-        broker: &Broker,
+        ids: &impl ProducerIdSource,
         holder: (&str, Producer),
         partitions: &Partitions,
     ) -> Result<Partitions, ErrorCode> {
-        self.operate(broker, holder.0, |shard, _, _, _| shard.verify(holder, partitions)).await
+        self.operate(ids, holder.0, |shard, _, _, _| shard.verify(holder, partitions)).await
     }
 
     /// See [`TransactionShard::end`].
-    pub(crate) async fn end(&self, broker: &Broker, request: End<'_>) -> Result<Producer, ErrorCode> {
-        let ended = self
-            .operate(broker, request.id, |shard, now, unused_id, effects| shard.end(now, request, unused_id, effects));
+    pub async fn end(&self, ids: &impl ProducerIdSource, request: End<'_>) -> Result<Producer, ErrorCode> {
+        let ended =
+            self.operate(ids, request.id, |shard, now, unused_id, effects| shard.end(now, request, unused_id, effects));
         // Some releases of franz-go take UNKNOWN_SERVER_ERROR for a commit.
         ended.await.map_err(|code| match code {
             ErrorCode::UnknownServerError => ErrorCode::CoordinatorNotAvailable,
@@ -106,13 +122,13 @@ impl TransactionCoordinator {
     /// Runs an operation until it needs neither markers nor a producer id. Returns once all that it saw is replicated.
     async fn operate<R: Send + 'static>(
         &self,
-        broker: &Broker,
+        ids: &impl ProducerIdSource,
         id: &str,
         operation: impl Fn(&mut TransactionShard, Now, Option<ProducerId>, &mut Effects) -> Result<R, Refusal>,
     ) -> Result<R, ErrorCode> {
         check_id(id)?;
         let partition = self.runtime.partition_of(id);
-        let (mut unused_id, mut deadline) = (None, None);
+        let (mut unused_id, mut limit) = (None, None);
         loop {
             let completed = self.wait_queue(partition).notified();
             let done = self.runtime.run(partition, |shard, now, effects| operation(shard, now, unused_id, effects))?;
@@ -120,14 +136,15 @@ impl TransactionCoordinator {
                 Ok(value) => Ok(value),
                 Err(Refusal::Code(code)) => Err(code),
                 Err(Refusal::NeedsProducerId) => {
-                    unused_id = Some(broker.fresh_producer_id().await?);
+                    unused_id = Some(ids.unused_id().await?);
                     continue;
                 }
                 Err(Refusal::Ending) => {
-                    let deadline = *deadline.get_or_insert_with(|| Instant::now() + MARKER_WAIT);
-                    match timeout_at(deadline, completed).await {
-                        Ok(()) if Instant::now() < deadline => continue,
-                        _ => return Err(ErrorCode::ConcurrentTransactions),
+                    let limit = limit.get_or_insert_with(|| Box::pin(tokio::time::sleep(MARKER_WAIT)));
+                    tokio::select! {
+                        biased;
+                        () = limit => return Err(ErrorCode::ConcurrentTransactions),
+                        () = completed => continue,
                     }
                 }
             };
@@ -136,23 +153,23 @@ impl TransactionCoordinator {
     }
 
     /// Whether this broker has still to finish `decision`.
-    pub(super) fn awaits(&self, decision: &Decision) -> bool {
+    pub fn awaits(&self, decision: &Decision) -> bool {
         self.runtime.read(self.runtime.partition_of(&decision.id), |shard| shard.awaits(decision)) == Ok(true)
     }
 
     /// Waits until `decision` is replicated.
-    pub(super) async fn confirm(&self, decision: &Decision) -> Result<(), ErrorCode> {
+    pub async fn confirm(&self, decision: &Decision) -> Result<(), ErrorCode> {
         let done = self.runtime.run(self.runtime.partition_of(&decision.id), |shard, _, _| shard.awaits(decision))?;
         let answer = if done.value { Ok(()) } else { Err(ErrorCode::NotCoordinator) };
         self.runtime.release(done.barrier, answer, |_, code| Err(code)).await
     }
 
     /// See [`TransactionShard::complete`]. Does not wait for replicas: the id's next request does.
-    pub(super) async fn complete(&self, broker: &Broker, decision: &Decision) -> Result<(), ErrorCode> {
+    pub async fn complete(&self, ids: &impl ProducerIdSource, decision: &Decision) -> Result<(), ErrorCode> {
         let partition = self.runtime.partition_of(&decision.id);
         let run = |id| self.runtime.run(partition, |shard, now, effects| shard.complete(now, decision, id, effects));
         if run(None)?.value == Err(Refusal::NeedsProducerId) {
-            run(Some(broker.fresh_producer_id().await?))?;
+            run(Some(ids.unused_id().await?))?;
         }
         self.wait_queue(partition).notify_waiters();
         Ok(())

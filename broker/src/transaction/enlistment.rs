@@ -81,7 +81,7 @@ impl Enlistment {
         let leader = broker.image().partition_by_name(shard.0, shard.1).ok_or(ErrorCode::NotCoordinator)?.leader;
         if leader != broker.id() {
             let (request, within) = (self.request(), MARKER_WAIT + REPLICATION_TIMEOUT);
-            return self.missing(&transactions.peers.ask(broker, (leader, shard), &request, within).await?);
+            return self.missing(&broker.transaction_peers.ask(broker, (leader, shard), &request, within).await?);
         }
         match self.version {
             TransactionVersion::One => transactions.verify(broker, holder, &self.partitions).await,

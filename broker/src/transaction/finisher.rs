@@ -35,8 +35,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Finishes every decision that the coordinator makes or finds. Runs until it is dropped.
 pub(crate) async fn finish_transactions(broker: Arc<Broker>, mut decisions: mpsc::UnboundedReceiver<Decided>) {
     while let Some((decision, leader_epoch)) = decisions.recv().await {
-        let Decision { producer, committed, raises_epoch, .. } = decision;
-        let marker = Marker { producer, committed, raises_epoch, coordinator_epoch: leader_epoch.get() };
+        let marker = decision.marker(leader_epoch);
         tokio::spawn(finish(broker.clone(), decision, marker));
     }
 }
@@ -124,8 +123,7 @@ struct Tried {
 
 impl Tried {
     fn note(&mut self, topic: &str, index: PartitionIndex, code: ErrorCode) {
-        // A partition that knows a later epoch of the producer has had this marker already.
-        if !matches!(code, ErrorCode::None | ErrorCode::InvalidProducerEpoch) {
+        if !Decision::is_marked(code) {
             self.left.insert(topic, index);
             self.error = Some(code);
         }
@@ -135,7 +133,7 @@ impl Tried {
 async fn send(broker: &Broker, leader: BrokerId, marker: Marker, partitions: Partitions) -> Tried {
     let Some(led) = partitions.iter().next() else { return Tried::default() };
     let request = request(marker, &partitions);
-    let response = match broker.transactions.peers.ask(broker, (leader, led), &request, MARKER_TIMEOUT).await {
+    let response = match broker.transaction_peers.ask(broker, (leader, led), &request, MARKER_TIMEOUT).await {
         Ok(response) => response,
         Err(code) => return Tried { left: partitions, error: Some(code) },
     };

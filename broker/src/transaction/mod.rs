@@ -28,7 +28,7 @@ pub mod shard;
 
 use weir_controller::image::{MetadataImage, TRANSACTION_VERSION_FEATURE};
 
-pub(crate) use coordinator::{Decided, TransactionCoordinator};
+pub use coordinator::{Decided, ProducerIdSource, TransactionCoordinator};
 pub(crate) use enlistment::Enlistment;
 pub(crate) use finisher::finish_transactions;
 pub(crate) use markers::append_marker;

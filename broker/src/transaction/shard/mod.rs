@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 
 use ahash::AHashMap;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{Offset, ProducerId};
+use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::messages::StrBytes;
 
 pub use end::End;
@@ -28,7 +28,9 @@ pub use init::Init;
 
 use super::{Partitions, Transaction, TransactionRecord, TransactionState, TransactionVersion};
 pub use crate::clock::Now;
-use crate::coordinator::{self, CoordinatorShard, InternalTopic, ParkedAnswer, Producer, TRANSACTION_STATE, Ticket};
+use crate::coordinator::{
+    self, CoordinatorShard, InternalTopic, Marker, ParkedAnswer, Producer, TRANSACTION_STATE, Ticket,
+};
 
 /// The effects that an operation returns to the runtime.
 pub type Effects = coordinator::Effects<TransactionShard>;
@@ -79,6 +81,20 @@ pub struct Decision {
     pub partitions: Partitions,
     /// The number of the shard that has made or found the decision. A later one finds it again.
     shard: u64,
+}
+
+impl Decision {
+    /// Its marker, as the coordinator of this leader epoch sends it.
+    pub fn marker(&self, coordinator_epoch: LeaderEpoch) -> Marker {
+        let Decision { producer, committed, raises_epoch, .. } = *self;
+        Marker { producer, committed, raises_epoch, coordinator_epoch: coordinator_epoch.get() }
+    }
+
+    /// Whether a partition that gives this answer to a marker has it. One that knows a later epoch of the producer has
+    /// had it before.
+    pub fn is_marked(answer: ErrorCode) -> bool {
+        matches!(answer, ErrorCode::None | ErrorCode::InvalidProducerEpoch)
+    }
 }
 
 /// The transactional ids of one partition.
