@@ -60,7 +60,7 @@ use crate::security_settings::{self, Dialled};
 use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::survey::{Leaders, Surveyor, Surveys};
 use crate::tls_settings::Certificates;
-use crate::transaction::{Peers, finish_transactions};
+use crate::transaction::{DiskThreads, Peers, finish_transactions};
 
 use controller::RunningController;
 pub use node::Node;
@@ -236,7 +236,8 @@ impl Server {
         let timers = RuntimeThread::spawn("weir-timers").map_err(StartError::Thread)?;
         broker.coordinators.spawn_timers(timers.handle());
         let markers = RuntimeThread::spawn("weir-markers").map_err(StartError::Thread)?;
-        markers.handle().spawn(finish_transactions(broker.clone(), decisions));
+        let disks = DiskThreads::spawn(&broker.logs).map_err(StartError::Thread)?;
+        markers.handle().spawn(finish_transactions(broker.clone(), disks, decisions));
         let audit = start_audit_topic(&broker, audit_peers, audit_events).map_err(StartError::Thread)?;
         let files = spawn_files_thread(broker.clone(), tasks)?;
         if let Some(controllers) = &controller_network {

@@ -1,4 +1,5 @@
-//! One of the two disks of a broker does not answer. The lag of the groups on the other disk is still told, and up to date.
+//! One of the two disks of a broker does not answer. The lag of the groups on the other disk is still told, and up to date,
+//! and transactions there end.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -9,9 +10,12 @@ use tokio::time::timeout;
 use weir_protocol::client::{
     Address, Admin, Client, ClientConfig, ClientError, CommittedOffsets, NewRecord, Producer, ProducerConfig,
 };
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_tests::cluster::{Cluster, Node, NodeOptions};
 use weir_tests::disk::{Disk, NoDisk};
+use weir_tests::transactional::{Protocol, Transactional};
+use weir_tests::wire::{self, NewTopic, Wire};
 
 const TOPIC: &str = "orders";
 /// Enough that both disks hold the offsets of some.
@@ -70,21 +74,27 @@ fn until_lags(node: &Node, is_wanted: impl Fn(&[f64]) -> bool) {
     }
 }
 
-#[test]
-fn a_disk_that_does_not_answer_withholds_the_lag_of_its_own_groups_alone() {
-    let dir = TempDir::new().expect("a directory");
+/// A node whose second disk can be frozen; `None` if this machine cannot make such a disk.
+fn start(dir: &TempDir, setting: &str) -> Option<(Cluster, Disk)> {
     let disk = match Disk::make(dir.path().join("disk.img"), dir.path().join("disk"), "loop") {
         Ok(disk) => disk,
         Err(NoDisk::Io(error)) => panic!("a disk: {error}"),
-        Err(reason) => return println!("skipped: {reason}"),
+        Err(reason) => {
+            println!("skipped: {reason}");
+            return None;
+        }
     };
-    let settings = ["offsets.topic.num.partitions=8".to_owned()];
-    let mut nodes = NodeOptions::combined(dir.path(), 1, &settings).expect("free ports");
+    let mut nodes = NodeOptions::combined(dir.path(), 1, &[setting.to_owned()]).expect("free ports");
     let log_dirs = [nodes[0].data_dir(), disk.path().join("data")].map(|dir| dir.display().to_string());
     nodes[0].settings.push(format!("log.dirs={}", log_dirs.join(",")));
-    let mut cluster = Cluster::of(nodes).expect("the node starts");
-    // Dropped before the cluster: a process that waits for a frozen disk cannot end.
-    let disk = disk;
+    Some((Cluster::of(nodes).expect("the node starts"), disk))
+}
+
+#[test]
+fn a_disk_that_does_not_answer_withholds_the_lag_of_its_own_groups_alone() {
+    let dir = TempDir::new().expect("a directory");
+    // The disk is dropped before the cluster: a process that waits for a frozen disk cannot end.
+    let Some((mut cluster, disk)) = start(&dir, "offsets.topic.num.partitions=8") else { return };
     let bootstrap = cluster.bootstrap();
     produce(&bootstrap);
     let written = Instant::now();
@@ -96,4 +106,40 @@ fn a_disk_that_does_not_answer_withholds_the_lag_of_its_own_groups_alone() {
     // The lag grows with the time, so it shows when it was computed.
     let frozen = written.elapsed().as_secs_f64();
     until_lags(cluster.node(0), |lags| !lags.is_empty() && lags.len() < GROUPS && lags.iter().all(|lag| *lag > frozen));
+}
+
+#[test]
+fn a_marker_that_waits_for_its_disk_holds_up_no_marker_on_another() {
+    let dir = TempDir::new().expect("a directory");
+    let Some((cluster, disk)) = start(&dir, "transaction.state.log.num.partitions=2") else { return };
+    let bootstrap = cluster.bootstrap();
+    let is_on_disk = |folder: &str| disk.path().join("data").join(folder).exists();
+    let start = |id| Transactional::start(&bootstrap, id, TOPIC, Protocol::TWO, PATIENCE * 2).expect("a producer");
+    // The hash of a letter is its code, so these are two ids of each shard.
+    let [even, odd] = [["b", "d"], ["a", "c"]].map(|ids| ids.map(start));
+    let mut producers = if is_on_disk("__transaction_state-0") { odd } else { even };
+    assert_ne!(is_on_disk("__transaction_state-0"), is_on_disk("__transaction_state-1"));
+    let mut wire = Wire::connect(&bootstrap).expect("connected");
+    wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 2, configs: &[] }]).expect("created");
+    for (partition, producer) in (0..).zip(&mut producers) {
+        producer.write(&[partition], b"x").expect("written");
+    }
+    let (held_up, free) = if is_on_disk("orders-0") { (0, 1) } else { (1, 0) };
+    assert!(is_on_disk(&format!("orders-{held_up}")) && !is_on_disk(&format!("orders-{free}")));
+
+    disk.freeze().expect("frozen");
+    for producer in [held_up, free] {
+        assert_eq!(producers[producer].end(true).expect("an answer"), ErrorCode::None);
+    }
+    let deadline = Instant::now() + PATIENCE;
+    let mut until_marked = |partition: usize| {
+        let request = wire::fetch_request(TOPIC, partition as i32, 0, 1 << 20).with_isolation_level(1);
+        while wire.call(&request, 12).expect("fetched").responses[0].partitions[0].last_stable_offset < 2 {
+            assert!(Instant::now() < deadline, "partition {partition} has no marker");
+            thread::sleep(Duration::from_millis(5));
+        }
+    };
+    until_marked(free);
+    disk.thaw().expect("thawed");
+    until_marked(held_up);
 }

@@ -21,9 +21,9 @@ use weir_protocol::private_api::RAISING_MARKER_TAG;
 use super::coordinator::Decided;
 use super::markers::MARKER_TIMEOUT;
 use super::shard::Decision;
-use super::{Partitions, append_marker};
+use super::{DiskThreads, Partitions, append_marker};
 use crate::broker::Broker;
-use crate::coordinator::Marker;
+use crate::coordinator::{Marker, Reply, TRANSACTION_STATE};
 
 /// Delay after the first failure; it doubles with each one. New metadata ends it.
 const FIRST_RETRY: Duration = Duration::from_millis(5);
@@ -33,74 +33,115 @@ const LAST_RETRY: Duration = Duration::from_millis(250);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Finishes every decision that the coordinator makes or finds. Runs until it is dropped.
-pub(crate) async fn finish_transactions(broker: Arc<Broker>, mut decisions: mpsc::UnboundedReceiver<Decided>) {
+pub(crate) async fn finish_transactions(
+    broker: Arc<Broker>,
+    disks: DiskThreads,
+    mut decisions: mpsc::UnboundedReceiver<Decided>,
+) {
+    let disks = Arc::new(disks);
     while let Some((decision, leader_epoch)) = decisions.recv().await {
         let marker = decision.marker(leader_epoch);
-        tokio::spawn(finish(broker.clone(), decision, marker));
+        let (broker, disks, decision) = (broker.clone(), disks.clone(), Arc::new(decision));
+        let finisher =
+            Finisher { broker, disks, decision, delay: FIRST_RETRY, warn_at: Instant::now() + WARNING_INTERVAL };
+        tokio::spawn(finisher.finish(marker));
     }
 }
 
-/// Returns `None` if the shard has ended first.
-async fn finish(broker: Arc<Broker>, decision: Decision, marker: Marker) -> Option<()> {
-    let mut retries = Retries { delay: FIRST_RETRY, warn_at: Instant::now() + WARNING_INTERVAL };
-    while let Err(code) = broker.transactions.confirm(&decision).await {
-        retries.pause(&broker, &decision, None, code).await?;
-    }
-    // Each leader has a try of its own, so that a slow one holds back no other partition.
-    let (mut tries, mut left) = (JoinSet::new(), decision.partitions.clone());
-    loop {
-        for (leader, partitions) in by_leader(&broker, &left) {
-            tries.spawn(deliver(broker.clone(), leader, marker, partitions));
-        }
-        let Some(tried) = tries.join_next().await else { break };
-        let tried: Tried = tried.ok()?;
-        left = tried.left;
-        if let Some(code) = tried.error {
-            let partition = left.iter().next().map(|(topic, index)| format!("{topic}-{index}"));
-            retries.pause(&broker, &decision, partition, code).await?;
-        }
-    }
-    while let Err(code) = broker.transactions.complete(&broker, &decision).await {
-        retries.pause(&broker, &decision, None, code).await?;
-    }
-    Some(())
-}
-
-struct Retries {
+/// The task of one decision.
+struct Finisher {
+    broker: Arc<Broker>,
+    disks: Arc<DiskThreads>,
+    decision: Arc<Decision>,
+    /// The delay after the next failure.
     delay: Duration,
     warn_at: Instant,
 }
 
-impl Retries {
+impl Finisher {
+    /// Returns `None` if the shard has ended first.
+    async fn finish(mut self, marker: Marker) -> Option<()> {
+        while let Err(code) = self.at_shard(|broker, it| async move { broker.transactions.confirm(&it).await }).await? {
+            self.pause(None, code).await?;
+        }
+        // Each leader has a try of its own, so that a slow one holds back no other partition.
+        let (mut tries, mut left) = (JoinSet::new(), self.decision.partitions.clone());
+        loop {
+            for (leader, partitions) in by_leader(&self.broker, &left) {
+                tries.spawn(deliver(self.broker.clone(), self.disks.clone(), leader, marker, partitions));
+            }
+            let Some(tried) = tries.join_next().await else { break };
+            let tried: Tried = tried.ok()?;
+            left = tried.left;
+            if let Some(code) = tried.error {
+                let partition = left.iter().next().map(|(topic, index)| format!("{topic}-{index}"));
+                self.pause(partition, code).await?;
+            }
+        }
+        let complete =
+            |broker: Arc<Broker>, it: Arc<Decision>| async move { broker.transactions.complete(&broker, &it).await };
+        while let Err(code) = self.at_shard(complete).await? {
+            self.pause(None, code).await?;
+        }
+        Some(())
+    }
+
+    /// Runs a step that locks the decision's shard, and so may wait for its disk. Returns `None` if the broker stops.
+    async fn at_shard<F>(&self, step: impl FnOnce(Arc<Broker>, Arc<Decision>) -> F) -> Option<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let shard = self.broker.transactions.runtime().partition_of(&self.decision.id);
+        let step = step(self.broker.clone(), self.decision.clone());
+        match self.disks.of(&self.broker, TRANSACTION_STATE.name, shard) {
+            Some(thread) => thread.spawn(step).await.ok(),
+            None => Some(step.await),
+        }
+    }
+
     /// Waits for the next try. Returns `None` if there is to be none.
-    async fn pause(
-        &mut self,
-        broker: &Broker,
-        decision: &Decision,
-        partition: Option<String>,
-        code: ErrorCode,
-    ) -> Option<()> {
+    async fn pause(&mut self, partition: Option<String>, code: ErrorCode) -> Option<()> {
         if Instant::now() >= self.warn_at {
             self.warn_at += WARNING_INTERVAL;
-            let id = decision.id.as_str();
+            let id = self.decision.id.as_str();
             tracing::warn!(id, partition, error = ?code, "a transaction cannot be finished yet; it is tried again");
         }
-        let _ = tokio::time::timeout(self.delay, broker.other_metadata_than(&broker.image())).await;
+        let _ = tokio::time::timeout(self.delay, self.broker.other_metadata_than(&self.broker.image())).await;
         self.delay = (self.delay * 2).min(LAST_RETRY);
-        broker.transactions.awaits(decision).then_some(())
+        self.at_shard(|broker, it| async move { broker.transactions.awaits(&it) }).await?.then_some(())
     }
 }
 
-async fn deliver(broker: Arc<Broker>, leader: BrokerId, marker: Marker, partitions: Partitions) -> Tried {
+async fn deliver(
+    broker: Arc<Broker>,
+    disks: Arc<DiskThreads>,
+    leader: BrokerId,
+    marker: Marker,
+    partitions: Partitions,
+) -> Tried {
     if leader != broker.id() {
         return send(&broker, leader, marker, partitions).await;
     }
-    let append = |(topic, index)| (topic, index, append_marker(&broker, marker, topic, index));
+    let append = |(topic, index)| (topic, index, append_at_disk(&broker, &disks, marker, topic, index));
     let (appended, mut tried) = (partitions.iter().map(append).collect::<Vec<_>>(), Tried::default());
     for (topic, index, reply) in appended {
         tried.note(topic, index, reply.await);
     }
     tried
+}
+
+/// [`append_marker`] on the thread of the partition's disk.
+fn append_at_disk(
+    broker: &Arc<Broker>,
+    disks: &DiskThreads,
+    marker: Marker,
+    topic: &str,
+    index: PartitionIndex,
+) -> Reply<ErrorCode> {
+    let Some(thread) = disks.of(broker, topic, index) else { return append_marker(broker, marker, topic, index) };
+    let (broker, topic) = (broker.clone(), topic.to_owned());
+    let appended = thread.spawn(async move { append_marker(&broker, marker, &topic, index).await });
+    Reply::Later(Box::pin(async move { appended.await.unwrap_or(ErrorCode::UnknownServerError) }))
 }
 
 /// Groups the partitions by their leaders. Those of deleted topics need no marker, and are left out.

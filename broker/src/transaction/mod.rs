@@ -10,7 +10,7 @@
 //! - `coordinator`: runs requests on the shards, and makes them wait for markers and for replicas.
 //! - `enlistment`: a partition's leader asks the coordinator before a transaction begins there.
 //! - `finisher`: brings the markers of each decided transaction to its partitions; `markers`: appends them.
-//! - `peers`: connections to other brokers.
+//! - `disk_threads`: keep a disk that does not answer from the finisher's thread; `peers`: connections to other brokers.
 //!
 //! Invariants:
 //! - A partition holds records of a transaction only if the coordinator's replicated state names the partition.
@@ -19,6 +19,7 @@
 //! - Whoever loads a shard finishes its decided transactions, and aborts the open ones at their timeout.
 
 mod coordinator;
+mod disk_threads;
 mod enlistment;
 mod finisher;
 mod markers;
@@ -29,6 +30,7 @@ pub mod shard;
 use weir_controller::image::{MetadataImage, TRANSACTION_VERSION_FEATURE};
 
 pub use coordinator::{Decided, ProducerIdSource, TransactionCoordinator};
+pub(crate) use disk_threads::DiskThreads;
 pub(crate) use enlistment::Enlistment;
 pub(crate) use finisher::finish_transactions;
 pub(crate) use markers::append_marker;
