@@ -5,6 +5,7 @@
 //! that do not exist.
 
 mod range;
+mod shares;
 #[cfg(test)]
 mod tests;
 mod uniform_mixed;
@@ -111,6 +112,11 @@ impl GroupSpec<'_> {
             }
         }
         owners
+    }
+
+    /// The partitions of a topic.
+    fn places(&self, topic: usize) -> impl Iterator<Item = shares::Place> {
+        (0..self.topics[topic].racks.len()).map(move |index| (topic, index))
     }
 
     /// For each topic, the members that subscribe to it, in the given order.

@@ -125,3 +125,57 @@ proptest! {
         prop_assert_eq!(moved(&before, &assign(members - 1, &before)), 0);
     }
 }
+
+/// Racks of members, and of the replicas of partitions, each taken in turn.
+type Racks = (Vec<Option<Rack>>, Vec<Vec<Rack>>);
+
+fn racks() -> impl Strategy<Value = Racks> {
+    (vec(proptest::option::weighted(0.8, 0..3usize), 8), vec(vec(0..3usize, 0..3), 1..30))
+}
+
+fn in_racks<'a>(mut spec: GroupSpec<'a>, (of_members, of_partitions): &Racks) -> GroupSpec<'a> {
+    spec.members.iter_mut().zip(of_members).for_each(|(member, rack)| member.rack = *rack);
+    let partitions = spec.topics.iter_mut().flat_map(|topic| &mut topic.racks);
+    partitions.zip(of_partitions.iter().cycle()).for_each(|(racks, given)| racks.clone_from(given));
+    spec
+}
+
+/// Groups whose members have the same topics, and others.
+fn any_groups() -> impl Strategy<Value = (Vec<usize>, Vec<Vec<usize>>)> {
+    let same = groups().prop_map(|(sizes, members)| (sizes, vec![vec![0, 1, 2, 3]; members.len()]));
+    prop_oneof![groups(), same]
+}
+
+fn sorted_loads(targets: &[Partitions]) -> Vec<usize> {
+    let mut loads: Vec<usize> = targets.iter().map(Partitions::len).collect();
+    loads.sort_unstable();
+    loads
+}
+
+proptest! {
+    #[test]
+    fn racks_change_no_balance_and_move_no_more((sizes, subscriptions) in any_groups(), (_, earlier) in groups(), racks in racks()) {
+        let previous = Assignor::Range.assign(&spec(&sizes, &earlier, &[]));
+        for assignor in [Assignor::Uniform, Assignor::Range] {
+            let without = assignor.assign(&spec(&sizes, &subscriptions, &previous));
+            let with = assignor.assign(&in_racks(spec(&sizes, &subscriptions, &previous), &racks));
+            prop_assert_eq!(sorted_loads(&with), sorted_loads(&without));
+            prop_assert!(moved(&previous, &with) <= moved(&previous, &without), "{with:?} {without:?}");
+            let all = |targets: &[Partitions]| targets.iter().flatten().copied().collect::<Partitions>();
+            prop_assert_eq!(all(&with), all(&without));
+            // An owner that does not subscribe would lose its partition here.
+            prop_assert_eq!(&assignor.assign(&in_racks(spec(&sizes, &subscriptions, &with), &racks)), &with);
+        }
+    }
+
+    #[test]
+    fn racks_of_members_alone_or_of_brokers_alone_change_nothing(
+        (sizes, subscriptions) in any_groups(), (_, earlier) in groups(), (of_members, of_partitions) in racks()
+    ) {
+        let previous = Assignor::Range.assign(&spec(&sizes, &earlier, &[]));
+        for racks in [(of_members, Vec::new()), (Vec::new(), of_partitions)] {
+            let with = Assignor::Uniform.assign(&in_racks(spec(&sizes, &subscriptions, &previous), &racks));
+            prop_assert_eq!(with, Assignor::Uniform.assign(&spec(&sizes, &subscriptions, &previous)));
+        }
+    }
+}

@@ -2,16 +2,17 @@
 //!
 //! Members keep what they may. Each free partition goes to the subscriber with the fewest. Then partitions move from the
 //! subscriber with the most to the one with the fewest, topic by topic, while those differ by two or more. Topics with many
-//! partitions for each subscriber come first: they leave the least choice. Racks decide between members with equally few.
+//! partitions for each subscriber come first: they leave the least choice.
+//!
+//! Racks have no say in that: another of two equal takers leads to other moves later, and to another balance. They only
+//! exchange partitions of one topic afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{GroupSpec, Owners};
+use super::{GroupSpec, Owners, shares};
 
 /// Most rounds over all topics, as in Kafka. Long chains of subscriptions may stay uneven until the next assignment.
 const MAX_ROUNDS: usize = 16;
-/// Most members with equally few partitions among which one in the right rack is sought.
-const MAX_TIES: usize = 16;
 
 /// Members by the number of their partitions over all topics.
 type ByLoad = BTreeSet<(usize, usize)>;
@@ -41,7 +42,25 @@ pub(super) fn assign(spec: &GroupSpec<'_>) -> Owners {
             break;
         }
     }
-    balance.owners
+    by_racks(spec, balance.owners, &subscribers)
+}
+
+/// Gives each member as many partitions of each topic as it has in `balanced`, and near ones where it has a choice.
+fn by_racks(spec: &GroupSpec<'_>, mut balanced: Owners, subscribers: &[Vec<usize>]) -> Owners {
+    let mut owners = spec.previous_owners();
+    for (topic, balanced) in balanced.iter_mut().enumerate() {
+        let has_racks = spec.topics[topic].racks.iter().any(|racks| !racks.is_empty())
+            && subscribers[topic].iter().any(|member| spec.members[*member].rack.is_some());
+        if !has_racks {
+            owners[topic] = std::mem::take(balanced);
+            continue;
+        }
+        let places: Vec<_> = spec.places(topic).collect();
+        let mut shares = shares::previous(spec, &places, &owners);
+        balanced.iter().flatten().for_each(|owner| shares.entry(*owner).or_default().size += 1);
+        shares::fill_all(spec, &places, &shares, &mut owners);
+    }
+    owners
 }
 
 impl Balance<'_> {
@@ -86,10 +105,7 @@ impl Balance<'_> {
 
     /// Gives a partition to a member with the fewest.
     fn give(&mut self, topic: usize, index: usize, takers: &mut ByLoad) {
-        let Some(&first @ (least, _)) = takers.first() else { return };
-        let mut ties = takers.iter().take(MAX_TIES).take_while(|(load, _)| *load == least);
-        let (_, taker) = *ties.find(|(_, member)| self.spec.is_near(*member, topic, index)).unwrap_or(&first);
-        takers.remove(&(least, taker));
+        let Some((least, taker)) = takers.pop_first() else { return };
         takers.insert((least + 1, taker));
         self.loads[taker] = least + 1;
         self.owners[topic][index] = Some(taker);
