@@ -13,6 +13,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::Offset;
 
@@ -138,6 +139,7 @@ impl Log {
         let _segments = self.lock_segments()?;
         let mut state = self.lock_as_it_is()?;
         let _change = self.context.changing();
+        self.replacements.fetch_add(1, Ordering::AcqRel);
         std::fs::rename(&state.dir, folder)?;
         (state.closed, state.abandoned, state.torn) = (true, true, None);
         state.move_to(folder);
@@ -151,6 +153,7 @@ impl Log {
         let _segments = self.lock_segments()?;
         let mut state = self.lock_answering()?;
         let _change = self.context.changing();
+        self.replacements.fetch_add(1, Ordering::AcqRel);
         std::fs::rename(&state.dir, folder)?;
         state.move_to(folder);
         Ok(())

@@ -97,7 +97,7 @@ pub struct Log {
     segments: Mutex<()>,
     state: Mutex<State>,
     offsets: PublishedOffsets,
-    /// Counter of changes of the files' names by replacements. Grows before the names change.
+    /// Counter of changes of the files' names, by replacements or with the folder. Grows before the names change.
     replacements: AtomicU32,
     /// Number of [`SegmentsKept`]. While there is one, no segment is replaced.
     segments_kept: AtomicU32,

@@ -165,14 +165,18 @@ impl Log {
         to: Offset,
         enough: usize,
     ) -> Result<(Vec<AbortedTransaction>, Offset), ReadError> {
-        let indexes = {
+        let (indexes, is_abandoned) = {
             let state = self.lock_to_read()?;
             let first = state.segment_index(from).min(state.sealed.len());
             let sealed = state.sealed[first..].iter().filter(|sealed| sealed.has_transaction_index);
             let path = |sealed: &SealedSegment| sealed.segment.path(&state.dir, SegmentFile::TransactionIndex);
             let sealed = sealed.map(|sealed| TransactionIndex::sealed(path(sealed)));
-            sealed.chain(state.active.transaction_index.as_deref().cloned()).collect::<Vec<_>>()
+            (sealed.chain(state.active.transaction_index.as_deref().cloned()).collect::<Vec<_>>(), state.abandoned)
         };
+        if is_abandoned && !indexes.is_empty() {
+            // Its files may be removed at any moment, and an index without a file looks empty.
+            return Err(io::Error::new(io::ErrorKind::NotFound, "the log was deleted or has moved").into());
+        }
         let (mut found, mut end) = (Vec::new(), to);
         let mut is_last = |entry: AbortedTransaction| {
             found.extend((entry.first_offset < to).then_some(entry));

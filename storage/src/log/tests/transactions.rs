@@ -186,3 +186,32 @@ fn a_compressed_marker_ends_its_transaction() {
     log.set_high_watermark(Offset(2));
     assert_eq!((log.last_stable_offset(), aborted(&log)), (Offset(2), vec![(7, 0)]));
 }
+
+#[test]
+fn a_search_that_the_folder_is_renamed_under_misses_no_aborted_transaction() {
+    let log = new_log(keep_all());
+    transaction(&log, 7, 0, false);
+    let (log, folder): (&Log, _) = (&log, log.dir());
+    std::thread::scope(|scope| {
+        let renames = scope.spawn(|| {
+            for name in [folder.with_extension("other"), folder.clone()].iter().cycle().take(2_000) {
+                log.rename_to(name).unwrap();
+                std::thread::yield_now();
+            }
+        });
+        while !renames.is_finished() {
+            assert_eq!(log.aborted_transactions(Offset(0), Offset(2)).unwrap().len(), 1);
+        }
+    });
+}
+
+#[test]
+fn a_log_that_has_moved_away_does_not_answer_from_an_index_that_is_gone() {
+    let log = new_log(keep_all());
+    transaction(&log, 7, 0, false);
+    let deleted = log.dir().with_extension("delete");
+    log.abandon_to(&deleted).unwrap();
+    fs::remove_file(index_path(&log, 0)).unwrap();
+    assert!(log.read_with_aborted(Offset(0), 1 << 20, ReadUpperBound(Offset(2)), true).is_err());
+    fs::remove_dir_all(deleted).unwrap();
+}
