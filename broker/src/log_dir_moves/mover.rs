@@ -114,6 +114,8 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
                     shared.pause(wait);
                 }
                 if unflushed >= FLUSH_BYTES {
+                    // Housekeeping does not visit copies.
+                    future.remove_expired_producers(now_ms());
                     future.flush(Offset(i64::MAX))?;
                     return Ok(false);
                 }
@@ -134,6 +136,7 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
             }
         }
         copy_offsets_and_epoch(future, original);
+        future.take_over_producers(original)?;
         future.flush(Offset(i64::MAX))?;
         shared.logs.finish_move(&name, future)?;
         Ok(Some(Arc::clone(future)))
@@ -148,6 +151,8 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
 /// Copies the next batches.
 fn copy_chunk(partition: &Partition, future: &Log, max_bytes: u32) -> Result<Copied, CopyError> {
     let Some(original) = partition.opened_log() else { return Ok(Copied::All) };
+    // Read before the truncation is, so that it covers no record that the copy has still to lose.
+    let high_watermark = original.high_watermark();
     if let Some(cut) = partition.take_truncation().filter(|cut| *cut < future.log_end_offset()) {
         // While its disk does not answer, the copy cannot be truncated: the truncation is noted again for later.
         future.truncate_to(cut, now_ms()).inspect_err(|_| partition.note_truncation(cut))?;
@@ -172,6 +177,8 @@ fn copy_chunk(partition: &Partition, future: &Log, max_bytes: u32) -> Result<Cop
         future.truncate_fully_and_start_at(start, now_ms())?;
         append()
     })?;
+    // A log keeps each transaction in memory until the high watermark has passed its marker.
+    future.set_high_watermark(high_watermark);
     Ok(Copied::Bytes(info.bytes))
 }
 

@@ -1,9 +1,15 @@
 //! Tests of a copy, step by step and without the thread.
 
+use weir_protocol::compression::Codec;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::records::BatchBuilder;
+use weir_storage::log::Admission;
 use weir_storage::manager::Moving;
 
 use super::super::LogDirMoves;
 use super::*;
+use crate::coordinator::{Marker, Producer};
+use crate::partition::ProduceOrigin;
 use crate::partition::tests::world::*;
 
 /// A world in which broker 1 has the only replica, and its `LogDirMoves`.
@@ -65,4 +71,77 @@ fn a_cut_that_the_copy_could_not_take_is_not_forgotten() {
     future.context().take_offline("a write", &io::Error::from_raw_os_error(5));
     assert!(copy_chunk(&partition, &future, CHUNK_BYTES).is_err());
     assert_eq!(partition.take_truncation(), Some(Offset(0)));
+}
+
+fn finish(world: &World, moves: &LogDirMoves, future: &Arc<Log>) {
+    assert!(copy(&moves.shared, &world.partition(1), future, &mut Rate::new(Instant::now())).unwrap());
+}
+
+/// Appends one record of a transaction.
+fn write(world: &World, producer: Producer, sequence: i32, admission: &Admission) -> Result<(), ErrorCode> {
+    let mut batch =
+        BatchBuilder::new(Codec::None).transactional(true).producer(producer.id.get(), producer.epoch.get(), sequence);
+    batch.append(1, None, Some(b"value"), &[]).unwrap();
+    let mut batch = batch.build().unwrap();
+    let appended = world.partition(1).append_admitted(&mut batch, ProduceOrigin::Client, admission, true, now_ms());
+    appended.map(drop).map_err(|error| error.code)
+}
+
+fn abort(world: &World, producer: Producer) {
+    let marker = Marker { producer, committed: false, coordinator_epoch: 0, raises_epoch: false };
+    let mut batch = marker.to_batch(now_ms()).unwrap();
+    world.partition(1).append(&mut batch, ProduceOrigin::Coordinator, true, now_ms()).unwrap();
+}
+
+#[test]
+fn open_and_aborted_transactions_move_with_their_replica() {
+    let ((world, moves), aborted, open) = (world(), Producer::new(7, 0), Producer::new(8, 0));
+    write(&world, aborted, 0, &Admission::Unchecked).unwrap();
+    let future = begin(&world);
+    copy_chunk(&world.partition(1), &future, CHUNK_BYTES).unwrap();
+    write(&world, open, 0, &Admission::Unchecked).unwrap();
+    abort(&world, aborted);
+    finish(&world, &moves, &future);
+    assert_eq!(future.last_stable_offset(), Offset(1));
+    write(&world, open, 1, &Admission::WhileOpen).unwrap();
+    abort(&world, open);
+    let found = future.aborted_transactions(Offset(0), Offset(5)).unwrap();
+    let found: Vec<_> = found.iter().map(|it| (it.producer_id, it.first_offset)).collect();
+    assert_eq!(found, [(aborted.id, Offset(0)), (open.id, Offset(1))]);
+    assert_eq!(future.last_stable_offset(), Offset(5));
+}
+
+#[test]
+fn a_copy_lets_go_of_each_transaction_once_it_has_its_marker() {
+    let ((world, _), producer) = (world(), Producer::new(7, 0));
+    write(&world, producer, 0, &Admission::Unchecked).unwrap();
+    abort(&world, producer);
+    let future = begin(&world);
+    while let Copied::Bytes(_) = copy_chunk(&world.partition(1), &future, CHUNK_BYTES).unwrap() {}
+    assert_eq!(future.last_stable_offset(), Offset(2));
+}
+
+#[test]
+fn the_answer_of_a_coordinator_counts_after_a_move_unless_a_marker_has_overtaken_it() {
+    let ((world, moves), waiting, ended) = (world(), Producer::new(7, 0), Producer::new(8, 0));
+    let admissions = [waiting, ended].map(|producer| world.partition(1).admission(producer, false).unwrap());
+    abort(&world, ended);
+    finish(&world, &moves, &begin(&world));
+    assert_eq!(write(&world, waiting, 0, &admissions[0]), Ok(()));
+    assert_eq!(write(&world, ended, 0, &admissions[1]), Err(ErrorCode::InvalidTxnState));
+}
+
+#[test]
+fn producers_whose_records_were_deleted_move_too() {
+    let ((world, moves), open, zombie) = (world(), Producer::new(7, 0), Producer::new(8, 0));
+    write(&world, open, 0, &Admission::Unchecked).unwrap();
+    abort(&world, Producer::new(8, 1));
+    world.produce(1, 1).unwrap();
+    world.partition(1).delete_records(Offset(2)).unwrap();
+    let future = begin(&world);
+    finish(&world, &moves, &future);
+    assert_eq!(future.last_stable_offset(), Offset(2));
+    assert!(future.dir().join("00000000000000000003.snapshot").exists(), "a restart finds them");
+    assert_eq!(write(&world, open, 1, &Admission::WhileOpen), Ok(()));
+    assert_eq!(write(&world, zombie, 0, &Admission::Unchecked), Err(ErrorCode::InvalidProducerEpoch));
 }

@@ -34,7 +34,7 @@ pub enum Admission {
 pub struct Verification(Arc<()>);
 
 /// The verifications that no marker has overtaken. There is at most one for each request that waits for a coordinator.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Verifications(Vec<(ProducerId, ProducerEpoch, Weak<()>)>);
 
 impl Verifications {

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::io;
+use std::sync::Arc;
 
 use parking_lot::MutexGuard;
 use weir_protocol::ids::{Offset, ProducerEpoch, ProducerId};
@@ -114,6 +115,26 @@ impl Log {
     pub fn remove_expired_producers(&self, now_ms: i64) -> usize {
         let expiration_ms = self.producer_id_expiration_ms.load(std::sync::atomic::Ordering::Relaxed);
         self.lock_answering().map_or(0, |mut state| state.producers.remove_expired(now_ms, expiration_ms))
+    }
+
+    /// Takes over the producers of the log that this one is a complete copy of. The batches alone do not show a producer
+    /// whose records were deleted, the time when it last wrote, or a transaction that its coordinator is being asked
+    /// about. Does nothing unless both logs end at the same offset.
+    pub fn take_over_producers(&self, original: &Log) -> Result<(), StorageError> {
+        let (producers, verifications, log_end) = {
+            let state = original.lock_answering()?;
+            (state.producers.clone(), state.verifications.clone(), state.log_end)
+        };
+        let mut state = self.lock_answering()?;
+        if state.log_end != log_end {
+            return Ok(());
+        }
+        let _change = self.context.changing();
+        state.verifications = verifications;
+        let dir = Arc::clone(&state.dir);
+        let stored = state.producers.take_over(producers, log_end, &dir);
+        self.publish(&state);
+        stored.or_else(|error| self.fail_unless_short("producer snapshot", error))
     }
 
     /// The aborted transactions with records in `from..to`, in the order of their first offsets (KIP-98). Fails if the log

@@ -31,7 +31,7 @@ pub use snapshot::{SnapshotError, decode_snapshot, encode_snapshot, snapshot_fil
 pub const DEFAULT_PRODUCER_ID_EXPIRATION_MS: i64 = 86_400_000;
 
 /// The producers of one partition.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ProducerState {
     /// `None` until a producer with an id writes.
     table: Option<Box<Table>>,
@@ -41,7 +41,7 @@ pub struct ProducerState {
     last_snapshot_offset: Offset,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Table {
     producers: HashMap<ProducerId, Box<ProducerStateEntry>>,
     /// Undecided transactions by first offset.
@@ -274,6 +274,15 @@ impl ProducerState {
         }
         self.last_snapshot_offset = self.end_offset;
         Ok(true)
+    }
+
+    /// Replaces the producers by those of `other`, which describes the same batches up to `log_end`, and writes a
+    /// snapshot of them.
+    pub(crate) fn take_over(&mut self, other: ProducerState, log_end: Offset, dir: &Path) -> io::Result<()> {
+        (self.table, self.end_offset) = (other.table, log_end);
+        // A snapshot at this offset has the producers from before.
+        self.last_snapshot_offset = self.last_snapshot_offset.min(log_end + -1);
+        self.take_snapshot(dir).map(drop)
     }
 
     /// Makes the newest snapshot durable.
