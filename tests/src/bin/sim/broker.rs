@@ -23,15 +23,16 @@ use weir_controller::record::MetadataRecord;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 
+use crate::coordination::records::Records;
 use crate::directories::{DIRECTORIES, Directory};
 use crate::group::coordinator::Groups;
-use crate::group::records::Records;
 use crate::message::{Address, Commit, Message};
 use crate::model_log::{Entry, ModelLog};
 use crate::planted::Bug;
 use crate::registration::Registration;
 use crate::replica::{Outbox, Replica, Role};
-use crate::topics::{GROUPS_PARTITION, PARTITIONS};
+use crate::topics::{COORDINATOR_PARTITION, PARTITIONS};
+use crate::transaction::node::{Surroundings, Transactions};
 
 pub(crate) use roles::PAST_CHANGES;
 
@@ -72,6 +73,8 @@ pub(crate) struct Broker {
     /// Whether this world has groups: even a coordinator that does nothing costs as much as a partition.
     has_groups: bool,
     pub(crate) groups: Groups,
+    /// Present if this world has transactions.
+    pub(crate) transactions: Option<Box<Transactions>>,
     next_fetch_id: u64,
     last_lag_check_ms: i64,
     last_checkpoint_ms: i64,
@@ -107,6 +110,7 @@ impl Broker {
             has_groups,
             groups: Groups::new(group_records.clone(), incarnation, bug),
             group_records,
+            transactions: None,
             next_fetch_id: 0,
             last_lag_check_ms: i64::MIN / 2,
             last_checkpoint_ms: i64::MIN / 2,
@@ -162,6 +166,7 @@ impl Broker {
     /// Sets the time of day by this much, until the process ends; leases and lags use another clock.
     pub(crate) fn set_time_of_day(&mut self, by_ms: i64) {
         self.groups.set_time_of_day(by_ms);
+        self.transactions.iter().for_each(|transactions| transactions.set_time_of_day(by_ms));
     }
 
     /// A disk does not answer for a while.
@@ -191,6 +196,7 @@ impl Broker {
         let log_state = if trusted { LogState::Intact } else { self.log_state };
         self.registration = Registration::new(self.id, incarnation, log_state, self.closed_by.take());
         self.groups = Groups::new(self.group_records.clone(), incarnation, self.bug);
+        self.transactions.iter_mut().for_each(|transactions| transactions.restart());
         self.directories.iter_mut().for_each(Directory::end_stall);
         self.roles_wait_until_ms = i64::MIN;
         for replica in &mut self.replicas {
@@ -209,7 +215,8 @@ impl Broker {
         self.registration.on_tick(now_ms, &self.image, self.applied, online, full.collect(), out);
         for (partition, replica) in self.replicas.iter_mut().enumerate() {
             // The partition of the groups is internal.
-            replica.log.is_full = partition != GROUPS_PARTITION && self.directories[replica.directory].is_full(now_ms);
+            replica.log.is_full =
+                partition != COORDINATOR_PARTITION && self.directories[replica.directory].is_full(now_ms);
         }
         out.push((Address::Controller, Message::MetadataFetch { broker: self.id, from: self.applied }));
         let is_due = |last_ms: &mut i64, interval_ms| {
@@ -243,10 +250,31 @@ impl Broker {
         if tell && now_ms >= self.roles_wait_until_ms && self.is_registered(&self.image) {
             self.report_logs(now_ms, out);
         }
-        if self.has_groups && self.answers(GROUPS_PARTITION, now_ms) {
-            self.groups.on_tick(&self.replicas[GROUPS_PARTITION], now_ms);
+        if self.has_groups && self.answers(COORDINATOR_PARTITION, now_ms) {
+            self.groups.on_tick(&self.replicas[COORDINATOR_PARTITION], now_ms);
         }
         self.settle_groups(now_ms, out);
+        self.with_transactions(now_ms, out, Transactions::on_tick);
+    }
+
+    fn with_transactions(
+        &mut self,
+        now_ms: i64,
+        out: &mut Outbox,
+        act: impl FnOnce(&mut Transactions, &mut Surroundings<'_>),
+    ) {
+        let Some(transactions) = &mut self.transactions else { return };
+        let answers =
+            std::array::from_fn(|partition| self.directories[self.replicas[partition].directory].answers(now_ms));
+        let ends: [_; PARTITIONS.len()] = std::array::from_fn(|it| self.replicas[it].log.log_end_offset());
+        let (id, image, replicas) = (self.id, &*self.image, &mut self.replicas[..]);
+        act(transactions, &mut Surroundings { id, now_ms, image, replicas, answers, out });
+        for (partition, replica) in self.replicas.iter().enumerate() {
+            if let Some(taken) = replica.taken.as_ref().filter(|_| replica.log.log_end_offset() > ends[partition]) {
+                let followers = taken.registration.replicas.iter().filter(|follower| **follower != id);
+                followers.for_each(|follower| out.push((Address::Broker(*follower), Message::Appended { partition })));
+            }
+        }
     }
 
     /// Reports replicas that lie in another directory than the metadata has, and the logs of leaderless partitions.
@@ -291,8 +319,8 @@ impl Broker {
     }
 
     fn settle_groups(&mut self, now_ms: i64, out: &mut Outbox) {
-        if self.has_groups && self.answers(GROUPS_PARTITION, now_ms) {
-            self.groups.settle(GROUPS_PARTITION, &mut self.replicas[GROUPS_PARTITION], now_ms, out);
+        if self.has_groups && self.answers(COORDINATOR_PARTITION, now_ms) {
+            self.groups.settle(COORDINATOR_PARTITION, &mut self.replicas[COORDINATOR_PARTITION], now_ms, out);
         }
     }
 
@@ -326,6 +354,7 @@ impl Broker {
             }
             Message::Metadata { from, commits } => self.apply(now_ms, from, &commits, out),
             Message::Fetch { partition, id, fetch } => self.on_fetch(now_ms, partition, id, &fetch, out),
+            Message::Appended { partition } => self.fetch(partition, now_ms, out),
             Message::Fetched { partition, id, epoch, answer, entries } => {
                 self.on_fetched(now_ms, partition, id, epoch, &answer, &entries, out);
             }
@@ -337,12 +366,16 @@ impl Broker {
                 }
             }
             Message::Produce { partition, value } => self.on_produce(now_ms, partition, value, out),
-            Message::AskGroups(question) if self.answers(GROUPS_PARTITION, now_ms) => {
-                self.groups.ask(&self.replicas[GROUPS_PARTITION], now_ms, question, out);
+            Message::AskGroups(question) if self.answers(COORDINATOR_PARTITION, now_ms) => {
+                self.groups.ask(&self.replicas[COORDINATOR_PARTITION], now_ms, question, out);
+            }
+            Message::AskTransactions(_) | Message::TransactionAnswered { .. } => {
+                self.with_transactions(now_ms, out, |transactions, at| transactions.on_message(&message, at));
             }
             _ => {}
         }
-        if partition.is_none_or(|partition| partition == GROUPS_PARTITION) {
+        self.with_transactions(now_ms, out, Transactions::settle);
+        if partition.is_none_or(|partition| partition == COORDINATOR_PARTITION) {
             self.settle_groups(now_ms, out);
         }
     }

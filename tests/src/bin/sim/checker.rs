@@ -13,7 +13,8 @@
 //! that no replica has any more are given up with the election, and claims of leaders of earlier epochs no longer
 //! count. Where unclean elections are allowed, the new leader's log counts, whatever the others have.
 //!
-//! The rules of the metadata are in [`crate::metadata_rules`], those of the groups in [`crate::group::rules`].
+//! The rules of the metadata are in [`crate::metadata_rules`], those of the groups in [`crate::group::rules`], and those
+//! of transactions in [`crate::transaction::rules`].
 
 use std::collections::BTreeMap;
 
@@ -23,12 +24,13 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 
 use crate::broker::Broker;
 use crate::controller::UncleanElection;
-use crate::group::records::Records;
+use crate::coordination::records::Records;
 use crate::group::rules::{GroupRules, Rule};
 use crate::model_log::ModelLog;
 use crate::planted::Bug;
 use crate::replica::Claim;
-use crate::topics::{GROUPS_PARTITION, PARTITIONS};
+use crate::topics::{COORDINATOR_PARTITION, PARTITIONS};
+use crate::transaction::rules::TransactionRules;
 
 /// The committed records of one partition.
 #[derive(Default)]
@@ -49,6 +51,8 @@ pub(crate) struct Checker {
     /// Committed records that were given up because no replica had them any more, or unclean elections were allowed.
     pub(crate) lost: usize,
     pub(crate) groups: GroupRules,
+    /// Present if this world has transactions.
+    pub(crate) transactions: Option<TransactionRules>,
     broken: Option<String>,
 }
 
@@ -60,12 +64,16 @@ impl Checker {
             acknowledged: 0,
             lost: 0,
             groups: GroupRules::new(records, bug.and_then(Bug::group_rule)),
+            transactions: None,
             broken: None,
         }
     }
 
     pub(crate) fn broken(&self) -> Option<&str> {
-        self.broken.as_deref().or(self.groups.broken.as_deref())
+        self.broken
+            .as_deref()
+            .or(self.groups.broken.as_deref())
+            .or_else(|| self.transactions.as_ref()?.broken.as_deref())
     }
 
     pub(crate) fn last_acknowledged(&self, partition: usize) -> Option<u64> {
@@ -85,8 +93,10 @@ impl Checker {
             self.check_epoch(broker.id, claim);
             self.commit(claim.partition, &broker.replicas[claim.partition].log, claim.high_watermark, broker.id);
         }
-        if claims.iter().any(|claim| claim.partition == GROUPS_PARTITION) {
-            self.groups.check_log(&self.committed[GROUPS_PARTITION].values);
+        if let Some(rules) = &mut self.transactions {
+            claims.iter().for_each(|claim| rules.check_log(claim.partition, &self.committed[claim.partition].values));
+        } else if claims.iter().any(|claim| claim.partition == COORDINATOR_PARTITION) {
+            self.groups.check_log(&self.committed[COORDINATOR_PARTITION].values);
         }
         if let Some(what) = broker.groups.differs.take() {
             let id = broker.id;
@@ -194,7 +204,7 @@ impl Checker {
         if lost > 0 {
             self.lost += lost;
             committed.values.truncate(kept);
-            if partition == GROUPS_PARTITION {
+            if partition == COORDINATOR_PARTITION {
                 self.groups.start_over(epoch, &committed.values);
             }
         }

@@ -26,6 +26,6 @@ fn place(address: Address) -> Option<usize> {
     match address {
         Address::Controller => Some(0),
         Address::Broker(id) => usize::try_from(id.get()).ok(),
-        Address::Client | Address::Member(_) | Address::Administrator => None,
+        Address::Client | Address::Member(_) | Address::Producer(_) | Address::Administrator => None,
     }
 }

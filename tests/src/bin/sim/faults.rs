@@ -21,7 +21,7 @@ use crate::directories::DIRECTORIES;
 use crate::message::Address;
 use crate::metadata_rules::{MIN_INSYNC, UNCLEAN_ELECTION, min_insync};
 use crate::topics::{ORDERS, PAIRS, PARTITIONS, Topic, number};
-use crate::world::{BROKERS, Event, Machine, World, fresh_id};
+use crate::world::{BROKERS, Event, Load, Machine, World, fresh_id};
 
 const INTERVAL_MS: i64 = 600;
 /// How long a fault lasts, at most.
@@ -88,30 +88,45 @@ impl Fault {
         use Fault::{Crash, CutLink, Freeze, Isolate, LoseMessages, LosePower};
         matches!(self, Crash | Freeze | CutLink | LoseMessages | Isolate | LosePower)
     }
+
+    /// Whether every committed record survives the fault, together with any others of this kind.
+    fn loses_nothing(self) -> bool {
+        use Fault::{Crash, CutLink, Freeze, HoldUpRoles, Isolate, LoseMessages, Move, StallDisk, StepClock, Stop};
+        matches!(
+            self,
+            Crash | Stop | Freeze | CutLink | LoseMessages | Isolate | StallDisk | HoldUpRoles | Move | StepClock
+        )
+    }
 }
 
 /// The faults of one seed.
 pub(crate) struct Faults {
     /// Each kind as many times as its weight.
     kinds: Vec<Fault>,
+    /// The factor by which faults are rarer than at the full rate. Lost and late messages are rarer by its square.
+    pub(crate) rarity: u32,
     pub(crate) count: u64,
     /// Whether an operator is electing leaders even where that loses records.
     pub(crate) elects_by_hand: bool,
 }
 
 impl Faults {
-    /// Draws the kinds of faults; with groups, only those that replace leaders.
-    pub(crate) fn new(random: &mut SmallRng, has_groups: bool) -> Self {
-        let is_chosen = |(fault, _): &&(Fault, u32)| match has_groups {
-            true => fault.deposes(),
-            false => random.random_range(0..3) > 0,
+    /// Draws the kinds of faults; with groups, only those that replace leaders. No rule of transactions holds once
+    /// committed records are lost.
+    pub(crate) fn new(random: &mut SmallRng, load: Load) -> Self {
+        let is_chosen = |(fault, _): &&(Fault, u32)| match load {
+            Load::Groups => fault.deposes(),
+            Load::Transactions => fault.loses_nothing() && random.random_range(0..4) > 0,
+            Load::Records => random.random_range(0..3) > 0,
         };
         let chosen = ALL.iter().filter(is_chosen);
         let mut kinds: Vec<_> = chosen.flat_map(|(fault, weight)| vec![*fault; *weight as usize]).collect();
         if kinds.is_empty() {
             kinds.push(Fault::Crash);
         }
-        Self { kinds, count: 0, elects_by_hand: false }
+        // A transaction needs several partitions at once. Few would end if every seed had its faults at the full rate.
+        let rarity = if load == Load::Transactions { random.random_range(1..=4) } else { 1 };
+        Self { kinds, rarity, count: 0, elects_by_hand: false }
     }
 
     fn has(&self, fault: Fault) -> bool {
@@ -127,7 +142,7 @@ impl World {
         let index = self.random.random_range(0..self.machines.len());
         let for_ms = self.random.random_range(50..MAX_DURATION_MS);
         self.strike(fault, index, for_ms);
-        INTERVAL_MS / 2 + self.random.random_range(0..INTERVAL_MS)
+        (INTERVAL_MS / 2 + self.random.random_range(0..INTERVAL_MS)) * i64::from(self.faults.rarity)
     }
 
     fn strike(&mut self, fault: Fault, index: usize, for_ms: i64) {
@@ -148,7 +163,7 @@ impl World {
                     self.cuts.cut(to, from, self.now_ms + for_ms);
                 }
             }
-            Fault::LoseMessages => self.loss_percent = self.random.random_range(0..30),
+            Fault::LoseMessages => self.loss_percent = self.random.random_range(0..30) / self.faults.rarity.pow(2),
             Fault::Isolate => {
                 let others = (1..=BROKERS).map(|other| Address::Broker(BrokerId(other)));
                 for other in others.chain([Address::Controller]) {

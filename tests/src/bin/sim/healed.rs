@@ -4,7 +4,7 @@ use crate::broker::Broker;
 use crate::group::member::Member;
 use crate::group::{LONER, MODERN, TOPIC_PARTITIONS, WORKERS};
 use crate::metadata_rules;
-use crate::topics::{GROUPS_PARTITION, PARTITIONS};
+use crate::topics::{COORDINATOR_PARTITION, PARTITIONS};
 use crate::world::{FAULTS_MS, Machine, World};
 
 /// In a healed group, every member that owns partitions has had a commit acknowledged within this time.
@@ -18,6 +18,7 @@ pub(crate) enum Unhealed {
     /// It acknowledges nothing.
     Silent(usize),
     Group(&'static str),
+    Transactions(String),
 }
 
 impl World {
@@ -50,7 +51,7 @@ impl World {
                 return Err(Unhealed::Partition(partition));
             }
             let are_enough = replicas.count() >= metadata_rules::min_insync(&self.controller.image, partition);
-            if partition == GROUPS_PARTITION || !are_enough {
+            if partition == COORDINATOR_PARTITION || !are_enough || self.checker.transactions.is_some() {
                 continue;
             }
             let late = self.checker.last_acknowledged(partition);
@@ -58,6 +59,9 @@ impl World {
             if late.is_none_or(|value| value <= least) {
                 return Err(Unhealed::Silent(partition));
             }
+        }
+        if let Some(rules) = &self.checker.transactions {
+            return self.check_healed_transactions(rules).map_err(Unhealed::Transactions);
         }
         // Where a bug is planted for a rule of the groups, that rule has to find it.
         if self.checker.groups.is_planted() || self.members.is_empty() {
@@ -96,6 +100,7 @@ impl World {
                 let last = self.checker.last_acknowledged(*partition);
                 format!("partition {partition} acknowledges nothing: {last:?} of {}", self.next_value)
             }
+            Unhealed::Transactions(ailing) => ailing.clone(),
             Unhealed::Group(group) => {
                 let members: Vec<&Member> = self.members.iter().filter(|member| member.group == *group).collect();
                 let coordinators = of_brokers(&|broker| broker.groups.describe());

@@ -1,16 +1,18 @@
-//! The simulator: the cores of replication and of the controller, and the group coordinator, under a seeded scheduler
+//! The simulator: the cores of replication and of the controller, and both coordinators, under a seeded scheduler
 //! that causes faults of every kind.
 //!
 //! `sim [--seeds N] [--first SEED]` runs seeds and reports each that breaks a rule; a seed replays to the byte. Then it
 //! plants bugs, one for each rule, and fails if one of them is not found; `sim --plant BUG` plants only that one. The
 //! real log, the network and the Raft quorum are not in this world: they have suites of their own.
 //!
-//! [`cleaning`] is another world, which has real logs and their cleaner; `--scene` runs only one of the two.
+//! [`transaction`] is the same world with other clients, and with real logs at the leaders. [`cleaning`] is another world,
+//! which has real logs and their cleaner. `--scene` runs only one of the three.
 
 mod broker;
 mod checker;
 mod cleaning;
 mod controller;
+mod coordination;
 mod cuts;
 mod directories;
 mod faults;
@@ -23,7 +25,9 @@ mod planted;
 mod registration;
 mod replica;
 mod schedule;
+mod scratch;
 mod topics;
+mod transaction;
 mod world;
 
 use std::num::NonZero;
@@ -37,14 +41,17 @@ use crate::planted::Bug;
 
 /// Number of seeds within which a planted bug must be found.
 const SEEDS_FOR_A_BUG: u64 = 300;
-/// Where both worlds run, the one of logs has this part of the time.
+/// Where all worlds run, those of logs and of transactions have these parts of the time.
 const SECONDS_PER_CLEANING_SECOND: u64 = 6;
+const SECONDS_PER_TRANSACTIONS_SECOND: u64 = 11;
 
 /// One of the simulated worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Scene {
     /// Brokers, a controller and groups, with faults of every kind.
     Cluster,
+    /// Brokers, a controller and transactions, with the faults that lose no committed record.
+    Transactions,
     /// Replicas of real logs that are cleaned at different times.
     Cleaning,
 }
@@ -91,23 +98,24 @@ fn main() -> ExitCode {
 fn trace(options: &Options) -> Result<(), String> {
     match options.scene {
         Some(Scene::Cleaning) => cleaning::trace(options.first).map(drop),
-        Some(Scene::Cluster) | None => in_runtime(|| world::trace(options.first)).map(drop),
+        scene => in_runtime(|| world::trace(scene.unwrap_or(Scene::Cluster), options.first)).map(drop),
     }
 }
 
 /// Runs seeds of a world, checks that they replay, and plants its bugs.
 fn run_scene(scene: Scene, options: &Options, tally: &mut Tally) {
     match scene {
-        Scene::Cluster => {
-            let (how, outcomes) = run_seeds(scene, options, |seed| world::run(seed, None), tally);
+        Scene::Cluster | Scene::Transactions => {
+            let (how, outcomes) = run_seeds(scene, options, |seed| world::run(scene, seed, None), tally);
             let mut sum = world::Outcome::default();
             outcomes.iter().for_each(|outcome| sum.add(outcome));
-            let world::Outcome { events, acknowledged, answered, faults, .. } = sum;
-            println!(
-                "{how}: {faults} faults, {events} events, {acknowledged} records acknowledged and kept, {answered} answers \
-                 to groups"
-            );
-            tally.count(in_runtime(|| replays(options.first, |seed| world::run(seed, None))));
+            let world::Outcome { events, acknowledged, answered, ended, faults, .. } = sum;
+            let work = match scene {
+                Scene::Transactions => format!("{ended} transactions ended"),
+                _ => format!("{acknowledged} records acknowledged and kept, {answered} answers to groups"),
+            };
+            println!("{how}: {faults} faults, {events} events, {work}");
+            tally.count(in_runtime(|| replays(options.first, |seed| world::run(scene, seed, None))));
         }
         Scene::Cleaning => {
             let (how, outcomes) = run_seeds(scene, options, |seed| cleaning::run(seed, None), tally);
@@ -123,7 +131,7 @@ fn run_scene(scene: Scene, options: &Options, tally: &mut Tally) {
     }
 }
 
-/// Runs `act` in a runtime with timers, which the group coordinator needs for its limits on waiting. The limits are in
+/// Runs `act` in a runtime with timers, which the coordinators need for their limits on waiting. The limits are in
 /// real time, and never expire because nothing drives the runtime.
 fn in_runtime<T>(act: impl FnOnce() -> T) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
@@ -160,6 +168,7 @@ fn run_seeds<T: Send>(
 ) -> (String, Vec<T>) {
     let seconds = match (options.scene, scene) {
         (None, Scene::Cleaning) => options.seconds / SECONDS_PER_CLEANING_SECOND,
+        (None, Scene::Transactions) => options.seconds / SECONDS_PER_TRANSACTIONS_SECOND,
         _ => options.seconds,
     };
     let (started, next) = (Instant::now(), AtomicU64::new(options.first));
@@ -203,7 +212,7 @@ fn replays<T: PartialEq + std::fmt::Debug>(seed: u64, run: impl Fn(u64) -> T) ->
 /// Checks that a planted bug is found within a few seeds.
 fn find(bug: Bug) -> Result<(), String> {
     let run = |seed| match bug.scene() {
-        Scene::Cluster => world::run(seed, Some(bug)).map(drop),
+        scene @ (Scene::Cluster | Scene::Transactions) => world::run(scene, seed, Some(bug)).map(drop),
         Scene::Cleaning => cleaning::run(seed, Some(bug)).map(drop),
     };
     for seed in 1..=SEEDS_FOR_A_BUG {

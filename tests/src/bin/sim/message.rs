@@ -14,6 +14,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEp
 use crate::group::wire::{GroupAnswer, Question};
 use crate::model_log::Entry;
 use crate::registration::Applicant;
+use crate::transaction::wire::{Answer, Call};
 
 /// Sender or receiver of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,6 +24,8 @@ pub(crate) enum Address {
     Client,
     /// A member of a group.
     Member(usize),
+    /// The producers of a transactional id.
+    Producer(usize),
     /// The administrator's client, which belongs to no group.
     Administrator,
 }
@@ -58,6 +61,11 @@ pub(crate) enum Message {
         partition: usize,
         id: u64,
         fetch: FollowerFetch,
+    },
+    /// A leader has appended. In a world with transactions, which wait for replicas at every step, this stands for the
+    /// fetch that waits at the leader: without it a follower asks with its next tick.
+    Appended {
+        partition: usize,
     },
     Fetched {
         partition: usize,
@@ -98,6 +106,11 @@ pub(crate) enum Message {
         question: Question,
         answer: Arc<GroupAnswer>,
     },
+    AskTransactions(Call),
+    TransactionAnswered {
+        call: Call,
+        answer: Answer,
+    },
 }
 
 impl Message {
@@ -105,11 +118,13 @@ impl Message {
     pub(crate) fn partition(&self) -> Option<usize> {
         match self {
             Self::Fetch { partition, .. }
+            | Self::Appended { partition }
             | Self::Fetched { partition, .. }
             | Self::AlterPartition { partition, .. }
             | Self::Altered { partition, .. }
             | Self::Produce { partition, .. }
             | Self::Produced { partition, .. } => Some(*partition),
+            Self::AskTransactions(call) => Some(call.partition()),
             _ => None,
         }
     }

@@ -4,6 +4,7 @@ use clap::ValueEnum;
 
 use crate::Scene;
 use crate::group::rules::Rule;
+use crate::transaction::rules::Rule as TransactionRule;
 
 /// A bug that breaks a rule on purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -52,6 +53,18 @@ pub(crate) enum Bug {
     LoadNoAssignments,
     /// It reads a consumer group from its log without its epochs.
     LoadNoEpochs,
+    /// The transaction coordinator takes a partition's refusal of a marker for success.
+    LoseMarker,
+    /// It reads its log without the epochs that InitProducerId has given out.
+    ReuseEpoch,
+    /// It sends markers as soon as the decision is in its own log.
+    MarkBeforeReplication,
+    /// It answers an EndTxn as soon as the decision is in its own log.
+    AnswerEndOnAppend,
+    /// It looks at timeouts only when a request comes.
+    IgnoreTimeouts,
+    /// A leader appends a marker of version 2 that has the epoch of the open transaction.
+    TakeLateMarkers,
     /// A cleaner removes tombstones and markers that other replicas still need.
     CleanAlone,
     /// It removes them before `delete.retention.ms` is over.
@@ -71,7 +84,20 @@ impl Bug {
     pub(crate) fn scene(self) -> Scene {
         match self {
             Bug::CleanAlone | Bug::IgnoreHorizons | Bug::DropEpochStarts | Bug::DropLastSequences => Scene::Cleaning,
+            _ if self.transaction_rule().is_some() => Scene::Transactions,
             _ => Scene::Cluster,
+        }
+    }
+
+    /// The rule of transactions that finds the bug; the others do not count then.
+    pub(crate) fn transaction_rule(self) -> Option<TransactionRule> {
+        match self {
+            Bug::LoseMarker | Bug::TakeLateMarkers => Some(TransactionRule::OneOutcome),
+            Bug::ReuseEpoch => Some(TransactionRule::EpochsAreUnique),
+            Bug::MarkBeforeReplication => Some(TransactionRule::DecisionComesFirst),
+            Bug::AnswerEndOnAppend => Some(TransactionRule::AsAcknowledged),
+            Bug::IgnoreTimeouts => Some(TransactionRule::NothingStaysOpen),
+            _ => None,
         }
     }
 

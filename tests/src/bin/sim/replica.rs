@@ -34,6 +34,14 @@ impl Replica {
         let directory = partition % DIRECTORIES;
         Self { log: ModelLog::default(), role: Role::Idle, directory, is_role_late: false, taken: None, min_insync: 1 }
     }
+
+    /// The epoch in which it leads, if it does.
+    pub(crate) fn leads(&self) -> Option<LeaderEpoch> {
+        match &self.role {
+            Role::Leader { state, .. } => Some(state.leader_epoch()),
+            _ => None,
+        }
+    }
 }
 
 /// A high watermark that a leader has reached.

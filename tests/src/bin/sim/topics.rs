@@ -33,8 +33,9 @@ const fn partition(topic: &'static Topic, index: i32) -> Partition {
 pub(crate) const PARTITIONS: [Partition; 4] =
     [partition(&ORDERS, 0), partition(&PAIRS, 0), partition(&PAIRS, 1), partition(&OFFSETS, 0)];
 
-/// The partition of `__consumer_offsets`; clients produce to those before it.
-pub(crate) const GROUPS_PARTITION: usize = PARTITIONS.len() - 1;
+/// The partition of `__consumer_offsets`, which stands for that of `__transaction_state` in a world with transactions.
+/// Clients produce to those before it.
+pub(crate) const COORDINATOR_PARTITION: usize = PARTITIONS.len() - 1;
 
 /// The number of a partition in the metadata.
 pub(crate) fn number(topic: TopicId, index: PartitionIndex) -> usize {

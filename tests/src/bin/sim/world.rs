@@ -16,14 +16,15 @@ use weir_broker::config::catalog::Catalog;
 use weir_controller::image::DIRECTORY_UNASSIGNED;
 use weir_protocol::ids::BrokerId;
 
+use crate::Scene;
 use crate::broker::Broker;
 use crate::checker::Checker;
 use crate::controller::Controller;
+use crate::coordination::records::Records;
 use crate::cuts::Cuts;
 use crate::directories::DIRECTORIES;
 use crate::faults::Faults;
 use crate::group::member::Member;
-use crate::group::records::Records;
 use crate::group::wire::{GroupRequest, Question};
 use crate::group::{MEMBERS, administrator};
 use crate::message::{Address, Message};
@@ -31,7 +32,10 @@ use crate::metadata_rules;
 use crate::planted::Bug;
 use crate::replica::Outbox;
 use crate::schedule::Schedule;
-use crate::topics::{GROUPS_PARTITION, PARTITIONS};
+use crate::topics::{COORDINATOR_PARTITION, PARTITIONS};
+use crate::transaction::ledger::Ledger;
+use crate::transaction::producer::Producers;
+use crate::transaction::rules::TransactionRules;
 
 pub(crate) const BROKERS: i32 = 3;
 /// How long faults happen, and how long the world then has to recover.
@@ -54,6 +58,17 @@ const MAX_SKEW_MS: i64 = 3_600_000;
 /// Clocks run fast or slow by up to this much.
 const MAX_DRIFT_PERCENT: i64 = 3;
 
+/// What the clients of a world do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Load {
+    /// They produce.
+    Records,
+    /// They produce, and are members of groups.
+    Groups,
+    /// They produce in transactions.
+    Transactions,
+}
+
 pub(crate) enum Event {
     Deliver {
         from: Address,
@@ -66,6 +81,7 @@ pub(crate) enum Event {
     Produce,
     Member(usize),
     Administrate,
+    Producers,
     Fault,
     Restart(usize),
     /// An operator unregisters a broker that is gone for good.
@@ -103,6 +119,8 @@ pub(crate) struct Outcome {
     pub(crate) lost: usize,
     /// Answers to groups' members and administrators that reported committed state.
     pub(crate) answered: u64,
+    /// Transactions that markers have ended.
+    pub(crate) ended: usize,
     pub(crate) faults: u64,
 }
 
@@ -112,6 +130,7 @@ impl Outcome {
         self.acknowledged += other.acknowledged;
         self.lost += other.lost;
         self.answered += other.answered;
+        self.ended += other.ended;
         self.faults += other.faults;
     }
 }
@@ -130,6 +149,8 @@ pub(crate) struct World {
     pub(crate) checker: Checker,
     bug: Option<Bug>,
     pub(crate) members: Vec<Member>,
+    pub(crate) producers: Vec<Producers>,
+    pub(crate) ledger: Ledger,
     administrator_requests: u64,
     /// The last offset that a client wanted to commit.
     next_offset: i64,
@@ -143,13 +164,13 @@ pub(crate) struct World {
 }
 
 /// Runs one seed to its end, or to the first broken rule.
-pub(crate) fn run(seed: u64, bug: Option<Bug>) -> Result<Outcome, String> {
-    run_in(World::new(seed, bug))
+pub(crate) fn run(scene: Scene, seed: u64, bug: Option<Bug>) -> Result<Outcome, String> {
+    run_in(World::new(scene, seed, bug))
 }
 
 /// The same, printing each fault and the metadata records that follow.
-pub(crate) fn trace(seed: u64) -> Result<Outcome, String> {
-    run_in(World { is_traced: true, ..World::new(seed, None) })
+pub(crate) fn trace(scene: Scene, seed: u64) -> Result<Outcome, String> {
+    run_in(World { is_traced: true, ..World::new(scene, seed, None) })
 }
 
 fn run_in(mut world: World) -> Result<Outcome, String> {
@@ -171,9 +192,11 @@ fn run_in(mut world: World) -> Result<Outcome, String> {
     }
     world.check_all()?;
     world.check_healed().map_err(|ailing| world.describe(&ailing))?;
+    world.check_indexes()?;
+    let ended = world.checker.transactions.as_ref().map_or(0, TransactionRules::ended);
     let Checker { acknowledged, lost, .. } = world.checker;
     let answered = world.checker.groups.answered;
-    Ok(Outcome { digest: world.digest, events, acknowledged, lost, answered, faults: world.faults.count })
+    Ok(Outcome { digest: world.digest, events, acknowledged, lost, answered, ended, faults: world.faults.count })
 }
 
 /// The settings of a cluster of several nodes, whose topics get three replicas.
@@ -183,9 +206,14 @@ static CATALOG: LazyLock<Arc<Catalog>> = LazyLock::new(|| {
 });
 
 impl World {
-    fn new(seed: u64, bug: Option<Bug>) -> Self {
+    fn new(scene: Scene, seed: u64, bug: Option<Bug>) -> Self {
         let mut random = SmallRng::seed_from_u64(seed);
-        let has_groups = seed % SEEDS_PER_GROUPS == 1 || bug.and_then(Bug::group_rule).is_some();
+        let load = match scene {
+            Scene::Transactions => Load::Transactions,
+            _ if seed % SEEDS_PER_GROUPS == 1 || bug.and_then(Bug::group_rule).is_some() => Load::Groups,
+            _ => Load::Records,
+        };
+        let has_groups = load == Load::Groups;
         let members: &[_] = if has_groups { &MEMBERS } else { &[] };
         let records = Records::default();
         let mut all_directories = BTreeMap::new();
@@ -203,7 +231,7 @@ impl World {
             }
         };
         let machines: Vec<_> = (1..=BROKERS).map(BrokerId).map(machine).collect();
-        let faults = Faults::new(&mut random, has_groups);
+        let faults = Faults::new(&mut random, load);
         let mut world = Self {
             random,
             now_ms: 0,
@@ -221,6 +249,8 @@ impl World {
                 .enumerate()
                 .map(|(number, (group, instance))| Member::new(number, group, *instance))
                 .collect(),
+            producers: Vec::new(),
+            ledger: Ledger::default(),
             administrator_requests: 0,
             next_offset: 0,
             next_value: 0,
@@ -238,7 +268,10 @@ impl World {
             world.schedule(index as i64, Event::BrokerTick(index));
         }
         world.schedule(0, Event::ControllerTick);
-        world.schedule(2_000, Event::Produce);
+        match load {
+            Load::Transactions => world.begin_transactions(bug),
+            Load::Records | Load::Groups => world.schedule(2_000, Event::Produce),
+        }
         for index in 0..world.members.len() {
             world.schedule(1_500 + index as i64, Event::Member(index));
         }
@@ -299,6 +332,7 @@ impl World {
                 self.ask_groups(Address::Administrator, self.administrator_requests, request);
                 self.schedule(ADMINISTRATE_INTERVAL_MS, Event::Administrate);
             }
+            Event::Producers => self.run_producers(),
             Event::Fault if self.goes_wrong() => {
                 let after_ms = self.go_wrong();
                 self.schedule(after_ms, Event::Fault);
@@ -384,7 +418,13 @@ impl World {
         self.outbox = out;
     }
 
-    fn send(&mut self, from: Address, to: Address, message: Box<Message>) {
+    pub(crate) fn send(&mut self, from: Address, to: Address, message: Box<Message>) {
+        if let Some(rules) = &mut self.checker.transactions {
+            rules.check_message(&message);
+            if matches!(*message, Message::AskTransactions(_) | Message::TransactionAnswered { .. }) {
+                self.trace(|| format!("{from:?} to {to:?}: {message:?}"));
+            }
+        }
         let cut = self.cuts.is_cut(from, to, self.now_ms);
         let lost = self.goes_wrong() && self.random.random_range(0..100) < self.loss_percent;
         if cut || lost {
@@ -394,7 +434,7 @@ impl World {
             let late_ms = self.random.random_range(0..2_000);
             self.schedule(late_ms, Event::Deliver { from, to, message: message.clone() });
         }
-        let late = self.goes_wrong() && self.random.random_range(0..100) < 5;
+        let late = self.goes_wrong() && self.random.random_range(0..100 * self.faults.rarity.pow(2) as i32) < 5;
         let after_ms = self.random.random_range(0..if late { 800 } else { 4 });
         self.schedule(after_ms, Event::Deliver { from, to, message });
     }
@@ -418,6 +458,12 @@ impl World {
                     self.note(question.id);
                 }
             }
+            Address::Producer(_) => {
+                if let Message::TransactionAnswered { call, answer } = *message {
+                    self.answer_producer(call, answer);
+                    self.note(call.number);
+                }
+            }
             // The rules have checked the answer already.
             Address::Administrator => {}
             Address::Broker(id) => {
@@ -427,7 +473,10 @@ impl World {
                     let jitter_ms = self.random.random_range(0..20);
                     return self.schedule(wait_ms + jitter_ms, Event::Deliver { from, to, message });
                 }
-                self.hand_over(index, *message);
+                if !matches!(&*message, Message::AskTransactions(call) if self.is_spared(call, &self.machines[index].broker))
+                {
+                    self.hand_over(index, *message);
+                }
             }
         }
     }
@@ -445,7 +494,7 @@ impl World {
     }
 
     /// The broker that a client takes for the leader: mostly the right one.
-    fn leader_for_client(&mut self, partition: usize) -> BrokerId {
+    pub(crate) fn leader_for_client(&mut self, partition: usize) -> BrokerId {
         let somebody = BrokerId(self.random.random_range(1..=BROKERS));
         let wrong = self.random.random_range(0..10) == 0;
         self.controller.leader_of(partition).filter(|_| !wrong).unwrap_or(somebody)
@@ -469,14 +518,14 @@ impl World {
     }
 
     fn ask_groups(&mut self, from: Address, id: u64, request: GroupRequest) {
-        let leader = self.leader_for_client(GROUPS_PARTITION);
+        let leader = self.leader_for_client(COORDINATOR_PARTITION);
         let reported = self.checker.groups.reported();
         let question = Question { from, id, reported, coordinator: None, request: request.into() };
         self.send(from, Address::Broker(leader), Message::AskGroups(question).into());
     }
 
     fn produce(&mut self) {
-        let partition = self.random.random_range(0..GROUPS_PARTITION);
+        let partition = self.random.random_range(0..COORDINATOR_PARTITION);
         let leader = self.leader_for_client(partition);
         self.next_value += 1;
         let message = Message::Produce { partition, value: self.next_value };
@@ -523,7 +572,7 @@ mod tests {
     #[test]
     fn a_broker_may_learn_at_once_that_it_led_and_that_its_replica_is_gone() {
         crate::in_runtime(|| {
-            let mut world = World::new(2, None);
+            let mut world = World::new(Scene::Cluster, 2, None);
             let index = loop {
                 let event = world.schedule.next().expect("the brokers' ticks go on");
                 world.now_ms = world.schedule.now_ms();

@@ -17,7 +17,7 @@ use super::{Broker, MAX_LAG_MS};
 use crate::model_log::ModelLog;
 use crate::planted::Bug;
 use crate::replica::{Outbox, Role, without_eligible};
-use crate::topics::{GROUPS_PARTITION, PARTITIONS};
+use crate::topics::{COORDINATOR_PARTITION, PARTITIONS};
 
 /// The number of past changes that a broker may get to again.
 pub(crate) const PAST_CHANGES: usize = 64;
@@ -57,7 +57,7 @@ impl Broker {
     }
 
     pub(super) fn note_role(&mut self, partition: usize) {
-        if self.has_groups && partition == GROUPS_PARTITION {
+        if self.has_groups && partition == COORDINATOR_PARTITION {
             self.groups.note_role(&self.replicas[partition]);
         }
     }

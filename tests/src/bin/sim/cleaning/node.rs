@@ -26,6 +26,7 @@ use super::history::{History, Written};
 use super::metadata::{INDEX, Metadata, TOPIC, partition, registration};
 use super::question::Question;
 use super::reader::Reader;
+use crate::scratch;
 
 /// `min.insync.replicas`: a leader commits alone while the others are away.
 const MIN_INSYNC: usize = 1;
@@ -73,7 +74,7 @@ pub(super) struct Answer {
 impl Node {
     /// A broker with an empty directory, not started yet.
     pub(super) fn new(id: BrokerId, clock: &Arc<AtomicI64>, config: &Arc<LogConfig>) -> Self {
-        let dir = directory();
+        let dir = scratch::directory();
         let others_cleaned = Arc::new(Mutex::new(Err("nothing was asked".to_owned())));
         let mut manager = LogManagerConfig::new(vec![dir.path().join("data")], id);
         let time = Arc::clone(clock);
@@ -393,10 +394,4 @@ impl Node {
         }
         manager.clean_due(now_ms);
     }
-}
-
-/// A directory in memory, if there is one and no other is asked for: the logs are small, and fsynced all the time.
-fn directory() -> TempDir {
-    let in_memory = std::env::var_os("TMPDIR").is_none().then(|| TempDir::new_in("/dev/shm").ok()).flatten();
-    in_memory.unwrap_or_else(|| TempDir::new().expect("a temporary directory"))
 }

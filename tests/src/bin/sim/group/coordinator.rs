@@ -6,12 +6,11 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Bytes, BytesMut};
 use uuid::Uuid;
-use weir_broker::clock::{Clock, Now};
 use weir_broker::coordinator::{CoordinatorShard, Pending, Reply};
 use weir_broker::group::{
     ConsumerRecord, CoordinatorRecord, GroupConfig, GroupCoordinator, GroupCoordinatorShard, RequestContext,
@@ -21,36 +20,17 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 
 use super::cluster::OneTopic;
-use super::log::{GroupLog, ReplicaState};
-use super::records::{Records, Stored};
 use super::wire::{GroupAnswer, GroupRequest, Question, group_id};
 use super::{LONER, MODERN, WORKERS};
+use crate::coordination::clock::MachineClock;
+use crate::coordination::log::ReplicaLog;
+use crate::coordination::records::{Records, Stored};
 use crate::message::Message;
 use crate::planted::Bug;
-use crate::replica::{Outbox, Replica, Role};
+use crate::replica::{Outbox, Replica};
 
 /// The only partition of `__consumer_offsets`.
 const PARTITION: PartitionIndex = PartitionIndex(0);
-/// Wall-clock time at which this world begins.
-const WALL_MS: i64 = 1_700_000_000_000;
-
-/// A machine's clocks, as they were when its broker last did something.
-#[derive(Clone, Default)]
-struct MachineClock(Arc<Times>);
-
-#[derive(Default)]
-struct Times {
-    monotonic_ms: AtomicI64,
-    /// Milliseconds by which the time of day was changed.
-    set_by_ms: AtomicI64,
-}
-
-impl Clock for MachineClock {
-    fn now(&self) -> Now {
-        let monotonic_ms = self.0.monotonic_ms.load(Ordering::Relaxed);
-        Now { monotonic_ms, wall_ms: WALL_MS + monotonic_ms + self.0.set_by_ms.load(Ordering::Relaxed) }
-    }
-}
 
 /// Work that other threads have still to do on the coordinator.
 enum Task {
@@ -68,7 +48,7 @@ struct Shadow {
 
 pub(crate) struct Groups {
     coordinator: GroupCoordinator,
-    log: Arc<GroupLog>,
+    log: Arc<ReplicaLog<CoordinatorRecord>>,
     records: Records,
     clock: MachineClock,
     bug: Option<Bug>,
@@ -87,7 +67,7 @@ pub(crate) struct Groups {
 
 impl Groups {
     pub(crate) fn new(records: Records, incarnation: Uuid, bug: Option<Bug>) -> Self {
-        let log = Arc::new(GroupLog::new(records.clone(), bug));
+        let log = Arc::new(ReplicaLog::new(records.clone(), bug));
         let clock = MachineClock::default();
         let count = AtomicU64::new(0);
         let random = move || {
@@ -122,7 +102,7 @@ impl Groups {
     }
 
     pub(crate) fn set_time_of_day(&mut self, by_ms: i64) {
-        self.clock.0.set_by_ms.store(by_ms, Ordering::Relaxed);
+        self.clock.set_time_of_day(by_ms);
     }
 
     fn plants(&self, bug: Bug) -> bool {
@@ -130,13 +110,13 @@ impl Groups {
     }
 
     fn enter(&self, replica: &Replica, now_ms: i64) {
-        self.clock.0.monotonic_ms.store(now_ms, Ordering::Relaxed);
-        self.log.set_replica_state(replica_state(replica));
+        self.clock.advance_to(now_ms);
+        self.log.see(replica);
     }
 
     /// Leaves work for the threads if the replica has changed its role.
     pub(crate) fn note_role(&mut self, replica: &Replica) {
-        let leads = replica_state(replica).leads;
+        let leads = replica.leads();
         match (self.leads, leads) {
             (before, now) if before == now => return,
             (_, Some(epoch)) => self.tasks.push(Task::BeginLoad(epoch)),
@@ -174,7 +154,7 @@ impl Groups {
     }
 
     fn load(&mut self, replica: &Replica, epoch: LeaderEpoch) {
-        let Some(leads) = replica_state(replica).leads else { return self.unload(epoch) };
+        let Some(leads) = replica.leads() else { return self.unload(epoch) };
         if !self.coordinator.runtime().begin_load(PARTITION, leads) {
             return;
         }
@@ -261,20 +241,7 @@ impl Groups {
             return;
         }
         self.enter(replica, now_ms);
-        loop {
-            let appended = self.log.take_appended();
-            if let (false, Role::Leader { state, .. }) = (appended.is_empty(), &mut replica.role) {
-                replica.log.append(&appended);
-                let moved = state.on_append(replica.log.log_end_offset(), now_ms);
-                replica.advance(partition, moved, out);
-            }
-            self.log.set_replica_state(replica_state(replica));
-            let done = self.log.take_done();
-            if done.is_empty() && appended.is_empty() {
-                break;
-            }
-            done.into_iter().for_each(|(callback, outcome)| callback(outcome));
-        }
+        self.log.settle(partition, replica, now_ms, out);
         if let Some(epoch) = self.log.take_load_request() {
             self.loaded = None;
             self.tasks.push(Task::Load(epoch));
@@ -295,7 +262,7 @@ impl Groups {
 
     /// Checks that the coordinator's state is the one that replaying its log gives.
     fn compare(&mut self, replica: &Replica) {
-        let Some(epoch) = self.loaded.filter(|loaded| replica_state(replica).leads == Some(*loaded)) else { return };
+        let Some(epoch) = self.loaded.filter(|loaded| replica.leads() == Some(*loaded)) else { return };
         let fresh = || Shadow { epoch, next: 0, shard: GroupCoordinatorShard::new(Arc::new(config())) };
         let mut shadow = self.shadow.take().filter(|shadow| shadow.epoch == epoch).unwrap_or_else(fresh);
         let is_news = shadow.next == 0 || shadow.next < replica.log.entries().len();
@@ -322,15 +289,6 @@ fn config() -> GroupConfig {
         offsets_retention_check_interval_ms: 1_000,
         ..GroupConfig::default()
     }
-}
-
-fn replica_state(replica: &Replica) -> ReplicaState {
-    let (leads, is_under_min_isr) = match &replica.role {
-        Role::Leader { state, .. } => (Some(state.leader_epoch()), state.is_under_min_isr()),
-        _ => (None, false),
-    };
-    let (log_end, high_watermark) = (replica.log.log_end_offset(), replica.log.high_watermark());
-    ReplicaState { leads, log_end, high_watermark, is_under_min_isr }
 }
 
 fn hand_over(coordinator: &GroupCoordinator, request: &GroupRequest) -> Reply<GroupAnswer> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use weir_broker::group::{CoordinatorRecord, GroupMetadataValue};
 
-use super::records::Stored;
+use crate::coordination::records::Stored;
 
 /// A moment: the number of records that were committed by then.
 pub(super) type Moment = usize;

@@ -1,7 +1,7 @@
 //! The group coordinator in the simulated world: one partition of `__consumer_offsets`, replicated as the others are, whose leader runs
 //! the broker's own [`GroupCoordinator`](weir_broker::group::GroupCoordinator), shell and shard; members and an administrator that ask it.
 //!
-//! The surroundings of the coordinator are simulated (`log`: appends, replication, leadership; `coordinator`: the
+//! The surroundings of the coordinator are simulated (`coordination`: appends, replication, leadership; `coordinator`: the
 //! threads that load and unload it), and so are its clients (`member`, `administrator`). `rules` and `consumer_rules` check
 //! their answers against the committed log of the partition.
 
@@ -10,9 +10,7 @@ mod cluster;
 mod consumer_rules;
 pub(crate) mod coordinator;
 mod history;
-mod log;
 pub(crate) mod member;
-pub(crate) mod records;
 pub(crate) mod rules;
 pub(crate) mod wire;
 

@@ -24,8 +24,8 @@ use weir_protocol::messages::{OffsetCommitRequest, OffsetFetchResponse, SyncGrou
 
 use super::consumer_rules::{Breach, ConsumerRules};
 use super::history::{GroupHistory, History, Moment};
-use super::records::{Records, Stored};
 use super::wire::{GroupAnswer, GroupRequest, Question, assigned, code};
+use crate::coordination::records::{Records, Stored};
 
 /// A rule, by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! The records of the simulated `__consumer_offsets`: each is kept once here, and replicas hold only its number.
+//! The records of a coordinator's partition: each is kept once here, and replicas hold only its number.
 
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -13,13 +13,13 @@ pub(crate) const MAX_BATCH_BYTES: usize = 1_048_588;
 
 /// A record, and a batch with this record alone, which is made when the log is first read.
 #[derive(Debug)]
-pub(crate) struct Stored {
-    pub(crate) record: CoordinatorRecord,
+pub(crate) struct Stored<R = CoordinatorRecord> {
+    pub(crate) record: R,
     batch: OnceLock<Bytes>,
 }
 
-impl Stored {
-    pub(crate) fn new(record: CoordinatorRecord) -> Self {
+impl<R: LogRecord> Stored<R> {
+    pub(crate) fn new(record: R) -> Self {
         Self { record, batch: OnceLock::new() }
     }
 
@@ -42,24 +42,34 @@ impl Stored {
 }
 
 /// All records that any coordinator has written, by number.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Records(Arc<Mutex<Vec<Arc<Stored>>>>);
+#[derive(Clone, Debug)]
+pub(crate) struct Records<R = CoordinatorRecord>(Arc<Mutex<Vec<Arc<Stored<R>>>>>);
 
-impl Records {
+impl<R> Default for Records<R> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<R: LogRecord> Records<R> {
+    /// Keeps a record, and returns its number.
+    pub(crate) fn add(&self, record: R) -> u64 {
+        let mut kept = self.0.lock().expect("nobody panics holding it");
+        kept.push(Arc::new(Stored::new(record)));
+        kept.len() as u64 - 1
+    }
+
     /// Keeps the records of a batch, read from its bytes; returns their numbers.
     pub(crate) fn keep(&self, batch: Bytes) -> Vec<u64> {
-        let mut kept = self.0.lock().expect("nobody panics holding it");
         let read = RecordIter::new(batch, MAX_BATCH_BYTES).expect("the coordinator writes batches");
         let numbers = read.map(|record| {
             let record = record.expect("of whole records");
-            let record = CoordinatorRecord::decode(record.key, record.value).expect("that can be read");
-            kept.push(Arc::new(Stored::new(record)));
-            kept.len() as u64 - 1
+            self.add(R::decode(record.key, record.value).expect("that can be read"))
         });
         numbers.collect()
     }
 
-    pub(crate) fn get(&self, number: u64) -> Arc<Stored> {
+    pub(crate) fn get(&self, number: u64) -> Arc<Stored<R>> {
         self.0.lock().expect("nobody panics holding it")[number as usize].clone()
     }
 }

@@ -1,4 +1,4 @@
-//! The partition of `__consumer_offsets` as the coordinator sees it: the counterpart of the broker's
+//! The partition of an internal topic as its coordinator sees it: the counterpart of the broker's
 //! `partition_log`, over a simulated replica.
 //!
 //! The replica belongs to its broker. The broker reports the replica's state here before it calls the coordinator, and
@@ -8,22 +8,24 @@
 use std::sync::Mutex;
 
 use bytes::BytesMut;
-use weir_broker::coordinator::{CoordinatorLog, ReplicatedCallback};
+use weir_broker::coordinator::{CoordinatorLog, LogRecord, ReplicatedCallback};
+use weir_broker::replication::LocalLog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 
 use super::records::{MAX_BATCH_BYTES, Records};
 use crate::model_log::Entry;
 use crate::planted::Bug;
+use crate::replica::{Outbox, Replica, Role};
 
 /// State of the replica, as far as the coordinator may know it.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct ReplicaState {
+struct ReplicaState {
     /// The epoch in which it leads, if it does.
-    pub(super) leads: Option<LeaderEpoch>,
-    pub(super) log_end: Offset,
-    pub(super) high_watermark: Offset,
-    pub(super) is_under_min_isr: bool,
+    leads: Option<LeaderEpoch>,
+    log_end: Offset,
+    high_watermark: Offset,
+    is_under_min_isr: bool,
 }
 
 struct Waiting {
@@ -41,14 +43,14 @@ struct State {
     says_all_is_replicated: bool,
 }
 
-pub(super) struct GroupLog {
-    records: Records,
+pub(crate) struct ReplicaLog<R> {
+    records: Records<R>,
     bug: Option<Bug>,
     state: Mutex<State>,
 }
 
-impl GroupLog {
-    pub(super) fn new(records: Records, bug: Option<Bug>) -> Self {
+impl<R> ReplicaLog<R> {
+    pub(crate) fn new(records: Records<R>, bug: Option<Bug>) -> Self {
         Self { records, bug, state: Mutex::default() }
     }
 
@@ -56,31 +58,53 @@ impl GroupLog {
         self.state.lock().expect("nobody panics holding it")
     }
 
-    pub(super) fn set_replica_state(&self, replica_state: ReplicaState) {
-        self.state().replica_state = replica_state;
+    /// Notes the state of the replica.
+    pub(crate) fn see(&self, replica: &Replica) {
+        let is_under_min_isr = matches!(&replica.role, Role::Leader { state, .. } if state.is_under_min_isr());
+        let (log_end, high_watermark) = (replica.log.log_end_offset(), replica.log.high_watermark());
+        self.state().replica_state = ReplicaState { leads: replica.leads(), log_end, high_watermark, is_under_min_isr };
     }
 
     /// Makes every record count as replicated, for planted bugs.
-    pub(super) fn say_all_is_replicated(&self, yes: bool) {
+    pub(crate) fn say_all_is_replicated(&self, yes: bool) {
         self.state().says_all_is_replicated = yes;
     }
 
     /// Whether nothing was appended or asked for, and nothing waits.
-    pub(super) fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         let state = self.state();
         state.appended.is_empty() && state.waiting.is_empty() && state.load_requested.is_none()
     }
 
-    pub(super) fn take_appended(&self) -> Vec<Entry> {
-        std::mem::take(&mut self.state().appended)
+    /// Whether the replica lacks records that the coordinator has written.
+    pub(crate) fn has_appended(&self) -> bool {
+        !self.state().appended.is_empty()
     }
 
-    pub(super) fn take_load_request(&self) -> Option<LeaderEpoch> {
+    /// Appends the records that the coordinator has written, and tells it which waits for replicas are over.
+    pub(crate) fn settle(&self, partition: usize, replica: &mut Replica, now_ms: i64, out: &mut Outbox) {
+        loop {
+            let appended = std::mem::take(&mut self.state().appended);
+            if let (false, Role::Leader { state, .. }) = (appended.is_empty(), &mut replica.role) {
+                replica.log.append(&appended);
+                let moved = state.on_append(replica.log.log_end_offset(), now_ms);
+                replica.advance(partition, moved, out);
+            }
+            self.see(replica);
+            let done = self.take_done();
+            if done.is_empty() && appended.is_empty() {
+                break;
+            }
+            done.into_iter().for_each(|(callback, outcome)| callback(outcome));
+        }
+    }
+
+    pub(crate) fn take_load_request(&self) -> Option<LeaderEpoch> {
         self.state().load_requested.take()
     }
 
     /// Takes the callbacks whose wait is over, each with its outcome.
-    pub(super) fn take_done(&self) -> Vec<(ReplicatedCallback, Result<(), ErrorCode>)> {
+    fn take_done(&self) -> Vec<(ReplicatedCallback, Result<(), ErrorCode>)> {
         let mut state = self.state();
         if state.waiting.is_empty() {
             return Vec::new();
@@ -115,7 +139,7 @@ impl Waiting {
     }
 }
 
-impl CoordinatorLog for GroupLog {
+impl<R: LogRecord + Sync> CoordinatorLog for ReplicaLog<R> {
     fn partition_count(&self) -> usize {
         1
     }

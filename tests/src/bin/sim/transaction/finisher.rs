@@ -1,0 +1,93 @@
+//! Brings the markers of one decision to its partitions: the counterpart of the broker's `finisher`, in simulated time.
+
+use std::sync::Arc;
+
+use weir_broker::coordinator::{Marker, Pending};
+use weir_broker::transaction::TransactionCoordinator;
+use weir_broker::transaction::shard::Decision;
+use weir_protocol::error_code::ErrorCode;
+
+use super::IDS;
+use super::coordinator::poll;
+use super::ledger::Ledger;
+use super::node::Surroundings;
+use super::wire::Request;
+use crate::topics::PARTITIONS;
+
+/// Time between two tries.
+const RETRY_MS: i64 = 200;
+
+pub(super) struct Finisher {
+    /// The number of its requests.
+    pub(super) number: u64,
+    decision: Decision,
+    /// The number of the decision's record.
+    record: u64,
+    marker: Marker,
+    /// Whether the coordinator has said that the decision is replicated.
+    pub(super) is_confirmed: bool,
+    /// The partitions that lack their marker.
+    left: Vec<usize>,
+    /// The call of the coordinator that is under way.
+    step: Option<Pending<Result<(), ErrorCode>>>,
+    /// Time of the next try; `None` if nothing has failed since the last success.
+    retry_ms: Option<i64>,
+}
+
+impl Finisher {
+    pub(super) fn new(number: u64, decision: Decision, record: u64, marker: Marker) -> Self {
+        let is_named = |it: &usize| decision.partitions.contains(PARTITIONS[*it].topic.name, PARTITIONS[*it].index);
+        let left = (0..PARTITIONS.len()).filter(is_named).collect();
+        Self { number, decision, record, marker, is_confirmed: false, left, step: None, retry_ms: None }
+    }
+
+    /// Notes that a partition has the marker.
+    pub(super) fn on_marked(&mut self, partition: usize, ledger: &Ledger) {
+        self.left.retain(|left| *left != partition);
+        if self.left.is_empty() {
+            ledger.note_delivered(self.number);
+            self.retry_ms = None;
+        }
+    }
+
+    /// Does what can be done now. Returns whether anything is left to do.
+    pub(super) fn go_on(
+        &mut self,
+        coordinator: &Arc<TransactionCoordinator>,
+        ledger: &Ledger,
+        at: &mut Surroundings<'_>,
+    ) -> bool {
+        loop {
+            if let Some(step) = &mut self.step {
+                match poll(step) {
+                    None => return true,
+                    Some(Ok(())) if self.is_confirmed => return false,
+                    Some(Ok(())) => (self.is_confirmed, self.retry_ms) = (true, None),
+                    Some(Err(_)) => self.retry_ms = Some(at.now_ms + RETRY_MS),
+                }
+                self.step = None;
+            }
+            match self.retry_ms {
+                Some(retry_ms) if at.now_ms < retry_ms => return true,
+                Some(_) if !coordinator.awaits(&self.decision) => return false,
+                _ => {}
+            }
+            let (coordinator, decision, ledger) = (coordinator.clone(), self.decision.clone(), ledger.clone());
+            if !self.is_confirmed {
+                self.step = Some(Box::pin(async move { coordinator.confirm(&decision).await }));
+            } else if self.left.is_empty() {
+                self.step = Some(Box::pin(async move { coordinator.complete(&ledger, &decision).await }));
+            } else {
+                self.send(at);
+            }
+        }
+    }
+
+    fn send(&mut self, at: &mut Surroundings<'_>) {
+        let id = IDS.iter().position(|id| *id == self.decision.id.as_str()).expect("an id of this world");
+        for &partition in &self.left {
+            at.send(self.number, id, Request::Marker { partition, marker: self.marker, decision: self.record });
+        }
+        self.retry_ms = Some(at.now_ms + RETRY_MS);
+    }
+}

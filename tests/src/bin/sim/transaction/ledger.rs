@@ -1,0 +1,74 @@
+//! What all machines of a world share: the content of the records, of which replicas hold only numbers, and a counter.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use bytes::Bytes;
+use weir_broker::coordinator::Marker;
+use weir_broker::transaction::{ProducerIdSource, TransactionRecord};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::ProducerId;
+
+use super::wire::Write;
+use crate::coordination::records::Records;
+
+/// The content of a batch in a partition that producers write to.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Content {
+    Write(Write),
+    Marker(Marker),
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Ledger {
+    /// The records of the coordinator's partition.
+    pub(super) states: Records<TransactionRecord>,
+    rest: Arc<Mutex<Rest>>,
+}
+
+#[derive(Default)]
+struct Rest {
+    /// The batches of the other partitions, each as its leader has stored it.
+    batches: Vec<(Content, Bytes)>,
+    last_number: u64,
+    /// The numbers of the requests for markers that every partition has answered.
+    delivered: BTreeSet<u64>,
+}
+
+impl Ledger {
+    fn rest(&self) -> MutexGuard<'_, Rest> {
+        self.rest.lock().expect("no holder panics")
+    }
+
+    /// A number that nothing else has.
+    pub(super) fn number(&self) -> u64 {
+        let mut rest = self.rest();
+        rest.last_number += 1;
+        rest.last_number
+    }
+
+    /// Keeps a batch, and returns the value of its entry in the replicas.
+    pub(super) fn keep(&self, content: Content, bytes: Bytes) -> u64 {
+        let mut rest = self.rest();
+        rest.batches.push((content, bytes));
+        rest.batches.len() as u64 - 1
+    }
+
+    pub(super) fn batch(&self, value: u64) -> (Content, Bytes) {
+        self.rest().batches[value as usize].clone()
+    }
+
+    pub(super) fn note_delivered(&self, number: u64) {
+        self.rest().delivered.insert(number);
+    }
+
+    pub(super) fn is_delivered(&self, number: u64) -> bool {
+        self.rest().delivered.contains(&number)
+    }
+}
+
+impl ProducerIdSource for Ledger {
+    async fn unused_id(&self) -> Result<ProducerId, ErrorCode> {
+        Ok(ProducerId(self.number() as i64))
+    }
+}
