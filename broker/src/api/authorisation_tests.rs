@@ -3,6 +3,7 @@
 //! A node runs with an authoriser that denies what the case names. Each request is sent at several versions.
 
 mod cases;
+mod security_cases;
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
@@ -16,7 +17,7 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 use weir_controller::image::Acls;
 use weir_protocol::api::ApiKey;
-use weir_protocol::messages::{Request, RequestKind, ResponseKind};
+use weir_protocol::messages::{Request, RequestKind, ResponseKind, SaslAuthenticateRequest, SaslHandshakeRequest};
 use weir_protocol::newer_versions;
 
 use super::table::{ListenerKind, TABLE};
@@ -66,7 +67,7 @@ fn case<R: Request + Into<RequestKind>>(
     Case { key, request: request.into(), versions, listener: ListenerKind::Broker, denied, answer }
 }
 
-/// Denies anonymous clients what it holds.
+/// Denies what it holds to every principal but that of the node.
 #[derive(Debug, Default)]
 struct Denies(Mutex<Denied>);
 
@@ -92,7 +93,12 @@ impl Bench {
         let dir = tempfile::tempdir().unwrap();
         let named_address = TcpListener::bind("127.0.0.1:0").unwrap();
         let settings = [
-            "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0".to_owned(),
+            "listeners=CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:0".to_owned(),
+            "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
+            "sasl.enabled.mechanisms=PLAIN".to_owned(),
+            "sasl.mechanism.inter.broker.protocol=PLAIN".to_owned(),
+            "listener.name.clients.plain.sasl.jaas.config=M required username=node password=p user_node=p user_alice=p;".to_owned(),
+            "delegation.token.secret.key=key".to_owned(),
             "controller.listener.names=CONTROLLER".to_owned(),
             format!("controller.quorum.voters=1@{}", named_address.local_addr().unwrap()),
             format!("log.dirs={}", dir.path().display()),
@@ -104,14 +110,17 @@ impl Bench {
         let mut config = BrokerConfig::new(Settings::load(None, std::iter::empty(), &settings).unwrap().0).unwrap();
         config.authoriser = Some(authoriser.clone());
         let node = Node::start(config, &StartInterrupt::default()).unwrap();
-        let connect = |name: &str| {
-            let (_, address) = node.addresses().iter().find(|(listener, _)| **listener == *name).unwrap();
-            let stream = TcpStream::connect(address).unwrap();
-            stream.set_read_timeout(Some(PATIENCE)).unwrap();
-            stream
-        };
-        let (client, controller_client) = (connect("PLAINTEXT"), connect("CONTROLLER"));
+        let (client, controller_client) = (connect(&node, "CLIENTS"), connect(&node, "CONTROLLER"));
         Self { authoriser, node, client, controller_client, _dir: dir, _named_address: named_address }
+    }
+
+    /// Replaces the connection to the broker by one of `user`.
+    fn log_in(&mut self, user: &str) {
+        self.client = connect(&self.node, "CLIENTS");
+        let handshake = SaslHandshakeRequest::default().with_mechanism("PLAIN".into());
+        let password = SaslAuthenticateRequest::default().with_auth_bytes(format!("\0{user}\0p").into());
+        self.ask_until_done(&case(1..=1, handshake, &[], Answer::Shows("")));
+        self.ask_until_done(&case(2..=2, password, &[], Answer::Shows("")));
     }
 
     /// Sends a request and returns the response.
@@ -181,6 +190,13 @@ impl Bench {
     }
 }
 
+fn connect(node: &Node, name: &str) -> TcpStream {
+    let (_, address) = node.addresses().iter().find(|(listener, _)| **listener == *name).unwrap();
+    let stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream
+}
+
 /// Every error code in a response.
 fn errors(response: &ResponseKind) -> BTreeSet<i16> {
     let text = format!("{response:?}");
@@ -190,7 +206,10 @@ fn errors(response: &ResponseKind) -> BTreeSet<i16> {
 
 #[test]
 fn a_client_that_is_denied_an_operation_gets_kafkas_error() {
-    let bench = Bench::start();
+    let mut bench = Bench::start();
+    bench.log_in("node");
+    bench.ask_until_done(&security_cases::token_creation());
+    bench.log_in("alice");
     let ResponseKind::CreateTopics(created) = bench.ask_until_done(&cases::creation()) else { panic!() };
     let topic_id: Uuid = created.topics[0].topic_id;
     bench.ask_until_done(&cases::look_for_coordinator());
@@ -200,7 +219,8 @@ fn a_client_that_is_denied_an_operation_gets_kafkas_error() {
         panic!()
     };
     bench.ask_until_done(&cases::open_transaction(&producer));
-    let cases = cases::all(topic_id);
+    let mut cases = cases::all(topic_id);
+    cases.extend(security_cases::all());
     for case in &cases {
         bench.check(case);
     }

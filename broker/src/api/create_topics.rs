@@ -34,7 +34,9 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsReques
             Ok(ControllerResponse::CreateTopics(response)) => {
                 if !validate_only {
                     let created = response.topics.iter().filter(|topic| topic.outcome.is_ok());
-                    call.node.warn_of_zones(created.map(|topic| &*topic.name));
+                    let created = created.map(|topic| &*topic.name);
+                    created.clone().for_each(|name| call.access().note_change(|| format!("created the topic {name}")));
+                    call.node.warn_of_zones(created);
                 }
                 response.topics.into_iter().map(|result| answer(&call, result)).collect()
             }

@@ -43,6 +43,9 @@ pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -
             Ok(_) => topics.iter().map(|topic| refused(topic, ErrorCode::UnknownServerError)).collect(),
             Err(code) => topics.iter().map(|topic| refused(topic, code)).collect(),
         };
+        for name in responses.iter().filter(|topic| topic.error_code == 0).filter_map(|topic| topic.name.as_ref()) {
+            call.access().note_change(|| format!("deleted the topic {}", name.0));
+        }
         responses.extend(denied);
         DeleteTopicsResponse::default().with_responses(responses)
     })

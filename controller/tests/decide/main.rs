@@ -27,5 +27,6 @@ mod power_cuts;
 mod preferred_leaders;
 mod register_broker;
 mod report_logs;
+mod security;
 mod unregister_broker;
 mod update_features;

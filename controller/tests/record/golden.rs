@@ -9,7 +9,7 @@ use weir_controller::record::{
 };
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionIndex, ProducerId};
 
-fn id(low: u64) -> Uuid {
+pub(crate) fn id(low: u64) -> Uuid {
     Uuid::from_u64_pair(0x0102_0304_0506_0708, low)
 }
 
@@ -26,7 +26,7 @@ fn reads_as(hex: &str, record: MetadataRecord) {
     assert_eq!(MetadataRecord::decode(&bytes(hex)), Ok(record));
 }
 
-fn is(hex: &str, record: MetadataRecord) {
+pub(crate) fn is(hex: &str, record: MetadataRecord) {
     assert_eq!(record.encode(), Ok(bytes(hex)), "{record:?}");
     reads_as(hex, record);
 }

@@ -1,4 +1,5 @@
 //! Metadata records: their bytes against Kafka's, and hostile bytes.
 
 mod golden;
+mod golden_security;
 mod hostile;

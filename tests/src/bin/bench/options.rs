@@ -85,6 +85,10 @@ pub(crate) enum Scenario {
     /// One topic of 1,000 partitions, and 1,000 topics: time until all have leaders, and until all have acknowledged a
     /// record.
     Topics,
+    /// 1,000 logins/s with SCRAM, and records beside them.
+    Logins,
+    /// 100,000 ACLs and quotas against neither.
+    Acls,
     /// Memory of a partition.
     Partitions,
     /// Memory of an idle connection.

@@ -81,6 +81,15 @@ impl Subject {
         Ok((subject, bootstrap, authority))
     }
 
+    /// Starts Weir with another listener beside the plaintext one.
+    pub(crate) fn start_with_listener(work_dir: &Path, listener: &str, settings: &[&str]) -> io::Result<Subject> {
+        let dir = new_dir(work_dir)?;
+        let mut options = WeirOptions::new(&dir)?;
+        options.settings.push(format!("listeners=PLAINTEXT://127.0.0.1:{},{listener}", options.port));
+        options.settings.extend(settings.iter().map(|setting| (*setting).to_owned()));
+        Stopped { options: StoppedOptions::Weir(options), dir }.start()
+    }
+
     /// Time from the start of the process to the first metadata answer.
     pub(crate) fn started_in(&self) -> Duration {
         self.started_in

@@ -1,5 +1,6 @@
 //! The scenarios: each starts what it needs, measures, adds to the sheet, and leaves nothing behind.
 
+mod access;
 mod catch_up;
 mod cleaner;
 mod cluster;
@@ -37,12 +38,14 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 23] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 25] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
     (Scenario::Tls, "produce over TLS", tls::measure, false),
     (Scenario::Topics, "creating topics", topics::measure, true),
+    (Scenario::Logins, "1,000 logins/s", access::logins::measure, false),
+    (Scenario::Acls, "100,000 ACLs, and quotas", access::acls::measure, false),
     (Scenario::Partitions, "memory of a partition", partitions::measure, false),
     (Scenario::Connections, "memory of an idle connection", connections::measure, false),
     (Scenario::Restart, "restart after kill -9", restart::measure, false),

@@ -1,0 +1,33 @@
+//! Logins, rights and the audit log at real nodes: the course of a login on one, and all that must hold on three.
+
+mod one_node;
+mod three_nodes;
+
+use std::io::{self, Read};
+use std::time::Duration;
+
+use kafka_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
+use kafka_protocol::protocol::StrBytes;
+use weir_tests::wire::Wire;
+
+/// Longest wait, on a machine that others use too.
+const PATIENCE: Duration = Duration::from_secs(60);
+const AUTHORISER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+fn handshake(mechanism: &'static str) -> SaslHandshakeRequest {
+    SaslHandshakeRequest::default().with_mechanism(StrBytes::from_static_str(mechanism))
+}
+
+/// Logs in with PLAIN, or tries to. Each user's password is its name and `-secret`.
+fn log_in(wire: &mut Wire, user: &str) -> io::Result<SaslAuthenticateResponse> {
+    assert_eq!(wire.call(&handshake("PLAIN"), 1)?.error_code, 0);
+    wire.call(&SaslAuthenticateRequest::default().with_auth_bytes(format!("\0{user}\0{user}-secret").into()), 2)
+}
+
+/// Whether the node closes the connection without another byte.
+fn is_closed(wire: &mut Wire) -> bool {
+    match wire.stream().read(&mut [0]) {
+        Ok(bytes) => bytes == 0,
+        Err(error) => error.kind() == io::ErrorKind::ConnectionReset,
+    }
+}
