@@ -50,11 +50,16 @@ impl Access<'_> {
         // A right to write to all topics must not include the audit log.
         let reads = || matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
         match resource {
-            Resource::Topic(name) if self.security.audit.topic() == Some(name) && !reads() => {
+            Resource::Topic(name) if self.is_audit_topic(name) && !reads() => {
                 allows(Operation::ClusterAction, Resource::Cluster)
             }
             _ => allows(operation, resource),
         }
+    }
+
+    /// Whether this is the topic of the audit log. A right on the whole cluster does not suffice to change it.
+    pub(crate) fn is_audit_topic(&self, name: &str) -> bool {
+        self.security.audit.topic() == Some(name)
     }
 
     /// Records a decision. A denial is logged once for each connection, operation and resource.

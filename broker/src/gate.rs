@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use weir_controller::image::MetadataImage;
 use weir_protocol::api::ApiKey;
 use weir_protocol::error_code::ErrorCode;
@@ -34,6 +34,8 @@ use crate::security::{Expiry, Principal, Progress, Security};
 
 /// The least time between two renewals of a session, as in Kafka.
 const MIN_RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+/// The longest time from a handshake to its last message. A credential is looked up once, at the first.
+const MAX_EXCHANGE: Duration = Duration::from_secs(30);
 /// The longest session that is limited.
 const MAX_SESSION: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
@@ -80,13 +82,20 @@ impl<H: Gated> Handler for Gate<H> {
                 progress.replace(passes);
                 self.inner.dispatch(connection, frame)
             }
-            Progress::Exchanging { exchange, is_bare: true } => self.step(connection, exchange, None, frame.share()),
-            Progress::Exchanging { exchange, is_bare: false } => match decode(&mut frame, ApiKey::SaslAuthenticate) {
-                Some((header, RequestKind::SaslAuthenticate(request))) => {
-                    self.step(connection, exchange, Some(header), request.auth_bytes)
+            Progress::Exchanging { began, .. } if began.elapsed() > MAX_EXCHANGE => {
+                close(connection, "its login took too long")
+            }
+            Progress::Exchanging { exchange, is_bare: true, began } => {
+                self.step(connection, (exchange, began), None, frame.as_slice())
+            }
+            Progress::Exchanging { exchange, is_bare: false, began } => {
+                match decode(&mut frame, ApiKey::SaslAuthenticate) {
+                    Some((header, RequestKind::SaslAuthenticate(request))) => {
+                        self.step(connection, (exchange, began), Some(header), &request.auth_bytes)
+                    }
+                    _ => close(connection, "the client sent another request in the middle of its login"),
                 }
-                _ => close(connection, "the client sent another request in the middle of its login"),
-            },
+            }
             Progress::Stopped => Dispatch::Close,
         }
     }
@@ -119,7 +128,7 @@ impl<H: Gated> Gate<H> {
         let chosen = Mechanism::from_name(&request.mechanism).filter(|chosen| listener.offers(*chosen));
         if let Some(mechanism) = chosen.filter(|chosen| earlier.is_none_or(|earlier| earlier == *chosen)) {
             let (exchange, is_bare) = (Box::new(Exchange::new(mechanism)), header.api_version == 0);
-            connection.session.progress.replace(Progress::Exchanging { exchange, is_bare });
+            connection.session.progress.replace(Progress::Exchanging { exchange, is_bare, began: Instant::now() });
             return Dispatch::Ready(encode(&header, &response));
         }
         let reason = match (chosen, &*request.mechanism) {
@@ -144,10 +153,15 @@ impl<H: Gated> Gate<H> {
     fn step(
         &self,
         connection: &Rc<ConnectionContext>,
-        mut exchange: Box<Exchange>,
+        (mut exchange, began): (Box<Exchange>, Instant),
         header: Option<RequestHeader>,
-        message: Bytes,
+        message: &[u8],
     ) -> Dispatch {
+        // Nothing that waits keeps the frame, which may be large.
+        let message = (message.len() <= exchange.max_message_bytes()).then(|| message.to_vec());
+        let header = header.map(|header| RequestHeader { client_id: None, ..header });
+        // The delay counts from here, so that the time of the check does not show in it.
+        let refuse_at = Instant::now() + self.security.logins.failure_delay;
         let (security, image, connection) = (self.security.clone(), self.inner.image(), connection.clone());
         let hold = connection.hold_later_requests();
         Dispatch::Waiting(Box::pin(async move {
@@ -157,9 +171,17 @@ impl<H: Gated> Gate<H> {
             let attempt =
                 Attempt { logins, listener, listener_name, local_address, image: image.as_deref(), now_ms: now_ms() };
             let is_renewal = !connection.session.awaits_login();
-            let outcome = match exchange.step(&attempt, &message).await {
+            let step = match message {
+                Some(message) => exchange.step(&attempt, &message).await,
+                None => Err(Refusal::new(format!("the message has more than {} bytes", exchange.max_message_bytes()))),
+            };
+            let outcome = match step {
                 Ok(Step::Continue(answer)) => {
-                    connection.session.progress.replace(Progress::Exchanging { exchange, is_bare: header.is_none() });
+                    connection.session.progress.replace(Progress::Exchanging {
+                        exchange,
+                        is_bare: header.is_none(),
+                        began,
+                    });
                     Ok((answer, None))
                 }
                 Ok(Step::Done(answer, identity)) => {
@@ -174,7 +196,7 @@ impl<H: Gated> Gate<H> {
                 Ok((answer, session)) => accepted(header.as_ref(), answer.into(), session),
                 Err(refusal) => {
                     note_login(&security, &connection, mechanism.name(), Err(&refusal));
-                    sleep(logins.failure_delay).await;
+                    sleep_until(refuse_at).await;
                     header.map_or_else(Response::close, |header| refused(&header, refusal, mechanism, is_renewal))
                 }
             }

@@ -333,6 +333,36 @@ fn echo(client: &mut TcpStream) {
     assert_eq!(read_frame(client), b"in");
 }
 
+/// A listener with SASL. The toy handler logs no client in.
+fn awaiting_logins(config: NetworkConfig) -> Server {
+    Server::start_listeners(
+        config,
+        vec![ListenerConfig { uses_sasl: true, ..listener("TOY", ListenerSecurity::Plaintext) }],
+    )
+}
+
+#[test]
+fn a_client_that_talks_and_does_not_log_in_is_closed() {
+    let server =
+        awaiting_logins(NetworkConfig { login_timeout: Duration::from_millis(200), ..NetworkConfig::default() });
+    let (mut client, deadline) = (server.connect(), Instant::now() + Duration::from_secs(20));
+    while client.write_all(&request("echo in")).is_ok() && client.read_exact(&mut [0; 6]).is_ok() {
+        assert!(Instant::now() < deadline);
+    }
+}
+
+#[test]
+fn the_oldest_connection_without_a_login_makes_room_for_a_new_one() {
+    let server = awaiting_logins(NetworkConfig { max_pending_logins: 2, ..NetworkConfig::default() });
+    let [mut oldest, mut older, _newest] = [(); 3].map(|()| {
+        let mut client = server.connect();
+        echo(&mut client);
+        client
+    });
+    assert!(is_closed(&mut oldest));
+    echo(&mut older);
+}
+
 #[test]
 fn at_max_connections_every_listener_takes_the_next_once_there_is_room() {
     let server = two_listeners(false);

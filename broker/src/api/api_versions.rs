@@ -14,6 +14,8 @@ use crate::net::{ClientSoftware, Dispatch};
 const FIRST_VERSION_WITH_LEVEL_ZERO: i16 = 4;
 /// First version in which a client names its software.
 const FIRST_VERSION_WITH_SOFTWARE: i16 = 3;
+/// The most characters of that name which its connection keeps. The client need not have logged in.
+const MAX_KEPT_NAME_CHARS: usize = 256;
 
 pub(super) fn handle(call: Call<Administration>, request: ApiVersionsRequest) -> Dispatch {
     if call.version() >= FIRST_VERSION_WITH_SOFTWARE {
@@ -21,9 +23,10 @@ pub(super) fn handle(call: Call<Administration>, request: ApiVersionsRequest) ->
             let refused = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
             return call.ready(&refused);
         }
+        let kept = |name: &str| name.chars().take(MAX_KEPT_NAME_CHARS).collect();
         let software = ClientSoftware {
-            name: request.client_software_name.to_string(),
-            version: request.client_software_version.to_string(),
+            name: kept(&request.client_software_name),
+            version: kept(&request.client_software_version),
         };
         // A client may send ApiVersions twice; the first name is kept.
         let _ = call.connection.client_software.set(software);

@@ -20,11 +20,12 @@ use crate::security::{Operation, Resource};
 const FIRST_VERSION_WITH_DETAILS: i16 = 5;
 
 pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsRequest) -> Dispatch {
-    let may_create = |topic: &str| call.authorise(Operation::Create, Resource::Topic(topic)).is_ok();
-    let denied: Vec<_> = match call.may(Operation::Create, Resource::Cluster) {
-        true => Vec::new(),
-        false => request.topics.extract_if(.., |topic| !may_create(&topic.name)).collect(),
+    let may_create_all = call.may(Operation::Create, Resource::Cluster);
+    let may_create = |topic: &str| {
+        (may_create_all && !call.access().is_audit_topic(topic))
+            || call.authorise(Operation::Create, Resource::Topic(topic)).is_ok()
     };
+    let denied: Vec<_> = request.topics.extract_if(.., |topic| !may_create(&topic.name)).collect();
     let names: Vec<_> = request.topics.iter().map(|topic| owned(&topic.name.0)).collect();
     let decide =
         Decide { topics: request.topics.iter().map(new_topic).collect(), validate_only: request.validate_only };
@@ -43,7 +44,10 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsReques
             Ok(_) => names.iter().map(|name| refused(name, ErrorCode::UnknownServerError)).collect(),
             Err(code) => names.iter().map(|name| refused(name, code)).collect(),
         };
-        topics.extend(denied.iter().map(|topic| refused(&topic.name, ErrorCode::TopicAuthorizationFailed)));
+        topics.extend(denied.iter().map(|topic| {
+            refused(&topic.name, ErrorCode::TopicAuthorizationFailed)
+                .with_error_message(Some("Authorization failed.".into()))
+        }));
         CreateTopicsResponse::default().with_topics(topics)
     })
 }

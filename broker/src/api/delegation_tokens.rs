@@ -3,10 +3,12 @@
 //!
 //! Only a client that has proved its identity by other means than a token may use them.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Bytes;
+use tokio::sync::Semaphore;
 use uuid::Uuid;
 use weir_controller::decide::{ControllerResponse, DelegationTokenRequest};
 use weir_controller::record::DelegationTokenRecord;
@@ -31,6 +33,9 @@ use crate::security::{DelegationTokens, Operation, Principal, Resource};
 const NO_TIME: i64 = -1;
 /// First version that names the requester of a token.
 const FIRST_VERSION_WITH_REQUESTER: i16 = 3;
+
+/// Lets one thread at a time search for the token of an HMAC.
+static SEARCH: Semaphore = Semaphore::const_new(1);
 
 pub(super) fn create(call: Call<Administration>, request: CreateDelegationTokenRequest) -> Dispatch {
     let requester: Arc<str> = call.principal().as_str().into();
@@ -118,7 +123,12 @@ async fn extend(call: &Call<Administration>, hmac: &[u8], period_ms: i64, is_ren
         let (tokens, image, hmac) = (enabled(call)?.clone(), call.image(), Secret::new(hmac));
         // The metadata holds no HMAC, so all are computed: up to some milliseconds.
         let search = move || image.accounts().tokens().find(|it| tokens.hmac(&it.id) == hmac).map(|it| it.id.clone());
-        let id = tokio::task::spawn_blocking(search).await.ok().flatten().ok_or(ErrorCode::DelegationTokenNotFound)?;
+        let turn = SEARCH.acquire().await;
+        let id = tokio::task::spawn_blocking(move || (search(), drop(turn)).0)
+            .await
+            .ok()
+            .flatten()
+            .ok_or(ErrorCode::DelegationTokenNotFound)?;
         let (principal, now_ms) = (call.principal().as_str().into(), call.now_ms());
         let request = DelegationTokenRequest::Extend { id: id.clone(), principal, now_ms, period_ms, is_renewal };
         let expiry_ms = submit(call, request).await?;
@@ -136,7 +146,7 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeDelegationTo
     };
     let owners =
         request.owners.map(|it| it.into_iter().map(|it| format!("{}:{}", it.principal_type, it.principal_name)));
-    let owners: Option<std::collections::HashSet<String>> = owners.map(Iterator::collect);
+    let owners: Option<HashSet<String>> = owners.map(Iterator::collect);
     let (image, sweep_before_ms) = (call.image(), call.now_ms().saturating_sub(tokens.kept_after_expiry_ms));
     let described = image.accounts().tokens().filter(|token| {
         let people = || [&token.owner, &token.requester].into_iter().chain(&token.renewers);

@@ -29,14 +29,14 @@ pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -
         }
     };
     let mut denied = Vec::new();
-    if !call.may(Operation::Delete, Resource::Cluster) {
-        let image = call.image();
-        topics.retain(|topic| {
-            let refusal = refusal(&call, &image, topic);
-            denied.extend(refusal.map(|code| refused(topic, code)));
-            refusal.is_none()
-        });
-    }
+    let (may_delete_all, image) = (call.may(Operation::Delete, Resource::Cluster), call.image());
+    topics.retain(|topic| {
+        let name = topic.name.as_ref().or_else(|| Some(&image.topic(topic.topic_id)?.name));
+        let needs_right = !may_delete_all || name.is_some_and(|name| call.access().is_audit_topic(name));
+        let refusal = needs_right.then(|| refusal(&call, &image, topic)).flatten();
+        denied.extend(refusal.map(|code| refused(topic, code)));
+        refusal.is_none()
+    });
     call.later(async move |call| {
         let mut responses: Vec<_> = match call.node.submit(Decide { topics: topics.clone() }).await {
             Ok(ControllerResponse::DeleteTopics(response)) => response.topics.into_iter().map(answer).collect(),

@@ -22,6 +22,7 @@ use crate::net::{Dispatch, Response};
 use crate::partition::{Isolation, PartitionKey, Reader};
 use crate::purgatory::{Wake, Watch};
 use crate::replication::NO_RECORDS;
+use crate::security::{Operation, Resource};
 use answer::{answer, refuse};
 use read_partitions::{FetchResults, read_partitions};
 
@@ -101,7 +102,8 @@ pub(super) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let params = FetchParams::new(&call, &request);
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
     let session = session_request(&call, request, params.by_id);
-    let sessions = if params.is_follower() { &call.node.follower_sessions } else { &call.node.sessions };
+    let is_broker = params.is_follower() && call.allows(Operation::ClusterAction, Resource::Cluster);
+    let sessions = if is_broker { &call.node.follower_sessions } else { &call.node.sessions };
     let plan = match sessions.begin(session, call.now_ms(), || call.node.random_id()) {
         Ok(plan) => plan,
         Err(code) => return Dispatch::Ready(refuse(&call, code)),
@@ -194,7 +196,7 @@ fn session_request(call: &Call, request: FetchRequest, uses_topic_ids: bool) -> 
         forgotten.extend(topic.partitions.iter().map(|&index| (name.clone(), topic.topic_id, PartitionIndex(index))));
     }
     let (session_id, epoch) = (request.session_id, request.session_epoch);
-    SessionRequest { session_id, epoch, uses_topic_ids, partitions, forgotten }
+    SessionRequest { owner: call.principal().clone(), session_id, epoch, uses_topic_ids, partitions, forgotten }
 }
 
 /// The topic name to keep in the session, shared with the metadata if the topic is known. If ids identify topics, the

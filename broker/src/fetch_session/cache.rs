@@ -9,10 +9,13 @@ use weir_protocol::ids::{PartitionIndex, TopicId};
 use super::session::{FetchPartition, FetchSession, next_epoch};
 use super::slots::Slots;
 use super::{FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION};
+use crate::security::Principal;
 
 /// The part of a Fetch request that concerns its session.
 #[derive(Debug)]
 pub struct SessionRequest {
+    /// The client. A session of another principal is as one that does not exist: it holds the names of topics.
+    pub(crate) owner: Principal,
     /// The id of the request's session, or [`NO_SESSION`].
     pub session_id: i32,
     /// The epoch of the request within its session.
@@ -72,7 +75,7 @@ impl FetchSessionCache {
         let mut sessions = self.sessions.lock();
         match request.epoch {
             FINAL_EPOCH | INITIAL_EPOCH => {
-                if request.session_id != NO_SESSION {
+                if Self::find(&sessions, &request).is_some() {
                     sessions.remove(request.session_id);
                 }
                 let wants_session = request.epoch == INITIAL_EPOCH;
@@ -101,14 +104,19 @@ impl FetchSessionCache {
         let id = std::iter::repeat_with(|| fresh_id() & i32::MAX)
             .find(|id| *id != NO_SESSION && !sessions.contains(*id))
             .expect("ids do not run out before slots");
-        let session = FetchSession::new(request.uses_topic_ids, request.partitions.clone(), now_ms);
+        let session =
+            FetchSession::new(request.owner.clone(), request.uses_topic_ids, request.partitions.clone(), now_ms);
         let session = Arc::new(Mutex::new(session));
         sessions.insert(id, session.clone(), now_ms);
         Some((id, session))
     }
 
+    fn find(sessions: &Slots, request: &SessionRequest) -> Option<Arc<Mutex<FetchSession>>> {
+        sessions.get(request.session_id).filter(|session| session.lock().owner == request.owner).cloned()
+    }
+
     fn resume(sessions: &mut Slots, request: SessionRequest, now_ms: i64) -> Result<FetchPlan, ErrorCode> {
-        let session = sessions.get(request.session_id).ok_or(ErrorCode::FetchSessionIdNotFound)?.clone();
+        let session = Self::find(sessions, &request).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         let partitions = {
             let mut held = session.lock();
             if held.epoch != request.epoch {
@@ -155,7 +163,14 @@ mod tests {
     }
 
     fn request(session_id: i32, epoch: i32, partitions: Vec<FetchPartition>) -> SessionRequest {
-        SessionRequest { session_id, epoch, uses_topic_ids: false, partitions, forgotten: vec![] }
+        SessionRequest {
+            owner: Principal::user("alice"),
+            session_id,
+            epoch,
+            uses_topic_ids: false,
+            partitions,
+            forgotten: vec![],
+        }
     }
 
     fn answer(high_watermark: i64, records_bytes: usize) -> PartitionAnswer {
@@ -204,6 +219,15 @@ mod tests {
     fn a_session_does_not_change_from_names_to_ids() {
         let changed = SessionRequest { uses_topic_ids: true, ..request(7, 1, vec![]) };
         assert_eq!(started(1).begin(changed, 0, || 0).unwrap_err(), ErrorCode::FetchSessionTopicIdError);
+    }
+
+    #[test]
+    fn another_principal_neither_resumes_nor_ends_a_session() {
+        let (cache, of_bob) =
+            (started(1), |epoch| SessionRequest { owner: Principal::user("bob"), ..request(7, epoch, vec![]) });
+        assert_eq!(cache.begin(of_bob(1), 0, || 0).unwrap_err(), ErrorCode::FetchSessionIdNotFound);
+        cache.begin(of_bob(FINAL_EPOCH), 0, || 0).unwrap();
+        assert_eq!(cache.len(), 1);
     }
 
     #[test]

@@ -7,6 +7,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use super::INITIAL_EPOCH;
+use crate::security::Principal;
 
 /// One partition in a fetch request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +60,7 @@ struct Cached {
 /// The state of one session.
 #[derive(Debug)]
 pub struct FetchSession {
+    pub(super) owner: Principal,
     pub(super) uses_topic_ids: bool,
     pub(super) epoch: i32,
     pub(super) last_used_ms: i64,
@@ -67,8 +69,9 @@ pub struct FetchSession {
 }
 
 impl FetchSession {
-    pub(super) fn new(uses_topic_ids: bool, partitions: Vec<FetchPartition>, now_ms: i64) -> Self {
+    pub(super) fn new(owner: Principal, uses_topic_ids: bool, partitions: Vec<FetchPartition>, now_ms: i64) -> Self {
         let mut session = Self {
+            owner,
             uses_topic_ids,
             epoch: next_epoch(INITIAL_EPOCH),
             last_used_ms: now_ms,

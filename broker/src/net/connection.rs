@@ -76,6 +76,8 @@ pub(super) enum CloseReason {
     MemoryStalled(Duration),
     #[error("the client did not log in within {0:?}")]
     NoLogin(Duration),
+    #[error("it was the oldest of too many connections that have not logged in")]
+    Displaced,
     #[error("{0}")]
     Io(#[from] io::Error),
     #[error("the broker stops")]
@@ -162,6 +164,9 @@ impl<H: Handler> Connection<H> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<CloseReason> {
         if self.usage.makes_way() {
             return Poll::Ready(CloseReason::MakesWay);
+        }
+        if self.usage.is_displaced() {
+            return Poll::Ready(CloseReason::Displaced);
         }
         let now = Instant::now();
         let mut turn = Turn::default();
@@ -316,7 +321,8 @@ impl<H: Handler> Connection<H> {
                 return Poll::Ready(reason);
             }
             let muted_until = self.answers.muted_until(now);
-            if self.is_pipeline_full() {
+            // A password may wait long for its turn to be hashed.
+            if self.is_pipeline_full() || (self.login.is_some() && self.context.is_held.get()) {
                 if now >= self.looked_at + HANG_UP_LOOK {
                     if self.transport.is_hung_up() {
                         return Poll::Ready(CloseReason::PeerClosed);

@@ -15,14 +15,20 @@ pub(super) struct ConnectionUse {
     /// Microseconds after `epoch`.
     last_used_us: AtomicU64,
     makes_way: AtomicBool,
+    is_displaced: AtomicBool,
     /// Wakes the connection's task; set once the task has begun.
     waker: OnceLock<Waker>,
 }
 
 impl ConnectionUse {
     pub(super) fn new(epoch: Instant, now: Instant) -> Self {
-        let it =
-            Self { epoch, last_used_us: AtomicU64::new(0), makes_way: AtomicBool::new(false), waker: OnceLock::new() };
+        let it = Self {
+            epoch,
+            last_used_us: AtomicU64::new(0),
+            makes_way: AtomicBool::new(false),
+            is_displaced: AtomicBool::new(false),
+            waker: OnceLock::new(),
+        };
         it.note(now);
         it
     }
@@ -55,6 +61,17 @@ impl ConnectionUse {
     /// Whether the connection must end to make room for others.
     pub(super) fn makes_way(&self) -> bool {
         self.makes_way.load(Ordering::Acquire)
+    }
+
+    /// Whether the connection must end because it is the oldest of too many that have not logged in.
+    pub(super) fn is_displaced(&self) -> bool {
+        self.is_displaced.load(Ordering::Acquire)
+    }
+
+    /// Ends the connection for that reason. Its task has begun.
+    pub(super) fn displace(&self) {
+        self.is_displaced.store(true, Ordering::Release);
+        self.wake();
     }
 
     /// Ends the connection to make room for others.

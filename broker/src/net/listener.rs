@@ -150,8 +150,14 @@ mod tests {
 
     fn listener(host: &str, port: u16) -> Result<Listener, BindError> {
         let security = ListenerSecurity::Plaintext;
-        let config =
-            ListenerConfig { name: Arc::from("PLAINTEXT"), host: host.to_owned(), port, security, is_protected: false };
+        let config = ListenerConfig {
+            name: Arc::from("PLAINTEXT"),
+            host: host.to_owned(),
+            port,
+            security,
+            uses_sasl: false,
+            is_protected: false,
+        };
         Listener::bind(config, &NetworkConfig::default())
     }
 

@@ -190,17 +190,10 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
     let usage = Arc::clone(slot.usage());
     usage.begins(poll_fn(|context| Poll::Ready(context.waker().clone())).await);
     let _membership = Membership::enter(Rc::clone(&thread), Arc::clone(&listener), Arc::clone(&usage));
-    let (login, mut reader) = match listener.pending_logins.as_ref().map(|pending| pending.admit(&thread.config)) {
-        None => (None, FrameReader::new(thread.config.socket_request_max_bytes, thread.reservation())),
-        Some(Some(login)) => {
-            let reader = login.reader(&thread.config);
-            (Some(login), reader)
-        }
-        Some(None) => {
-            tracing::info!(listener = &*listener.name, peer = %peer_address, "closed: too many connections have not logged in");
-            // The entry of the socket must not outlive it.
-            return drop(socket);
-        }
+    let login = listener.pending_logins.as_ref().map(|pending| pending.admit(id, &usage, &thread.config));
+    let mut reader = match &login {
+        Some(login) => login.reader(&thread.config),
+        None => FrameReader::new(thread.config.socket_request_max_bytes, thread.reservation()),
     };
     let local_address = stream.local_addr().unwrap_or(listener.local_address);
     // `from_std` closes the socket if it fails, so its entry must be dropped before.
@@ -264,7 +257,7 @@ async fn establish(
     let handshake = poll_fn(|context| {
         if thread.draining.get() {
             Poll::Ready(Err(HandshakeError::BrokerStops))
-        } else if usage.makes_way() {
+        } else if usage.makes_way() || usage.is_displaced() {
             Poll::Ready(Err(HandshakeError::MakesWay))
         } else {
             transport.poll_handshake(context, reader)
@@ -299,6 +292,7 @@ fn log_closed(context: &ConnectionContext, reason: &CloseReason) {
         | CloseReason::WriteStalled(_)
         | CloseReason::MemoryStalled(_)
         | CloseReason::NoLogin(_)
+        | CloseReason::Displaced
         | CloseReason::MakesWay => {
             tracing::info!(listener, %peer, %reason, "closed");
         }

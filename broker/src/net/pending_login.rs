@@ -1,14 +1,17 @@
 //! The limits of connections that have not logged in yet, on a listener with SASL.
 //!
 //! Their frames are small, and take their memory from a budget of their own, so that they cannot starve the clients that
-//! are known. Their time and their number are bounded too.
+//! are known. Their time is bounded, and so is their number: the oldest makes room for a new one, so that silent
+//! connections keep no client out.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::config::NetworkConfig;
+use super::connection_use::ConnectionUse;
 use super::frame_reader::FrameReader;
 use super::memory_budget::{MemoryBudget, Reservation};
 
@@ -18,7 +21,8 @@ const MAX_FRAME_MEMORY_BYTES: u64 = 32 << 20;
 /// The connections of one listener that have not logged in.
 #[derive(Debug)]
 pub(super) struct PendingLogins {
-    count: AtomicUsize,
+    /// By the connections' ids, which ascend.
+    connections: Mutex<BTreeMap<u64, Arc<ConnectionUse>>>,
     memory: Arc<MemoryBudget>,
 }
 
@@ -26,20 +30,26 @@ pub(super) struct PendingLogins {
 #[derive(Debug)]
 pub(super) struct PendingLogin {
     all: Arc<PendingLogins>,
+    id: u64,
     /// The time at which the connection is closed.
     pub(super) deadline: Instant,
 }
 
 impl PendingLogins {
     pub(super) fn new() -> Arc<Self> {
-        Arc::new(Self { count: AtomicUsize::new(0), memory: Arc::new(MemoryBudget::new(MAX_FRAME_MEMORY_BYTES)) })
+        Arc::new(Self { connections: Mutex::default(), memory: Arc::new(MemoryBudget::new(MAX_FRAME_MEMORY_BYTES)) })
     }
 
-    /// Counts a new connection; `None` if there are too many.
-    pub(super) fn admit(self: &Arc<Self>, config: &NetworkConfig) -> Option<PendingLogin> {
-        let earlier = self.count.fetch_add(1, Ordering::Relaxed);
-        let login = PendingLogin { all: self.clone(), deadline: Instant::now() + config.login_timeout };
-        (earlier < config.max_pending_logins).then_some(login)
+    /// Counts a new connection, and ends the oldest if there are too many.
+    pub(super) fn admit(self: &Arc<Self>, id: u64, usage: &Arc<ConnectionUse>, config: &NetworkConfig) -> PendingLogin {
+        let mut connections = self.connections.lock();
+        if connections.len() >= config.max_pending_logins
+            && let Some((_, oldest)) = connections.pop_first()
+        {
+            oldest.displace();
+        }
+        connections.insert(id, usage.clone());
+        PendingLogin { all: self.clone(), id, deadline: Instant::now() + config.login_timeout }
     }
 }
 
@@ -53,6 +63,6 @@ impl PendingLogin {
 
 impl Drop for PendingLogin {
     fn drop(&mut self) {
-        self.all.count.fetch_sub(1, Ordering::Relaxed);
+        self.all.connections.lock().remove(&self.id);
     }
 }

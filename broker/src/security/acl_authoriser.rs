@@ -33,12 +33,11 @@ pub(crate) struct AclAuthoriser {
 impl Authoriser for AclAuthoriser {
     fn allows(&self, acls: Option<&Arc<Acls>>, asker: Asker<'_>, operation: Operation, resource: Resource<'_>) -> bool {
         let Some(acls) = acls else { return self.is_super_user(asker.principal) };
-        let resource_type = resource.resource_type();
-        let Some(name) = resource.name() else {
-            return self.decide(acls, asker, operation, resource_type, SAMPLE_TOPIC)
-                || allows_any(acls, asker, operation, resource_type);
+        let (resource_type, name) = (resource.resource_type(), resource.name());
+        let decide = || {
+            self.decide(acls, asker, operation, resource_type, name.unwrap_or(SAMPLE_TOPIC))
+                || (name.is_none() && allows_any(acls, asker, operation, resource_type))
         };
-        let decide = || self.decide(acls, asker, operation, resource_type, name);
         match asker.decisions {
             Some(decisions) => decisions.get_or_decide(acls, (operation, resource_type, name), decide),
             None => decide(),

@@ -25,6 +25,8 @@ struct Kept {
     /// The ACLs that decided. The weak reference keeps their address from being used by later ones.
     acls: Weak<Acls>,
     by_name: AHashMap<Box<str>, Outcomes>,
+    /// Of the questions about any resource of a type.
+    of_any: Outcomes,
     bytes: usize,
 }
 
@@ -40,18 +42,25 @@ impl Decisions {
     pub(super) fn get_or_decide(
         &self,
         acls: &Arc<Acls>,
-        (operation, resource_type, name): (Operation, ResourceType, &str),
+        (operation, resource_type, name): (Operation, ResourceType, Option<&str>),
         decide: impl FnOnce() -> bool,
     ) -> bool {
         let mut kept = self.0.borrow_mut();
         kept.take_if(|kept| kept.acls.as_ptr() != Arc::as_ptr(acls));
-        let kept = kept
-            .get_or_insert_with(|| Box::new(Kept { acls: Arc::downgrade(acls), by_name: AHashMap::new(), bytes: 0 }));
+        let kept = kept.get_or_insert_with(|| {
+            Box::new(Kept {
+                acls: Arc::downgrade(acls),
+                by_name: AHashMap::new(),
+                of_any: Outcomes::default(),
+                bytes: 0,
+            })
+        });
         let (index, bit) = ((resource_type.code() - ResourceType::Topic.code()) as usize, 1 << operation.code());
-        let outcomes = match kept.by_name.get_mut(name) {
-            Some(outcomes) => outcomes,
-            None if kept.bytes + name.len() + ENTRY_BYTES > MAX_BYTES => return decide(),
-            None => {
+        let outcomes = match (name, name.and_then(|name| kept.by_name.get_mut(name))) {
+            (None, _) => &mut kept.of_any,
+            (_, Some(outcomes)) => outcomes,
+            (Some(name), None) if kept.bytes + name.len() + ENTRY_BYTES > MAX_BYTES => return decide(),
+            (Some(name), None) => {
                 kept.bytes += name.len() + ENTRY_BYTES;
                 kept.by_name.entry(name.into()).or_default()
             }

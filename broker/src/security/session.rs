@@ -39,6 +39,8 @@ pub(crate) enum Progress {
         exchange: Box<Exchange>,
         /// Whether messages are bare frames (SaslHandshake version 0), rather than SaslAuthenticate requests.
         is_bare: bool,
+        /// The time of the handshake.
+        began: Instant,
     },
     /// A message is being checked, or the login has failed. No request is taken.
     Stopped,

@@ -7,9 +7,11 @@ use weir_controller::image::MetadataImage;
 use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};
 use crate::config::{BrokerConfig, ConfigError, Settings};
+use crate::coordinator::CONSUMER_OFFSETS;
 use crate::net::SecurityProtocol;
 use crate::security::{AclAuthoriser, Asker, Authoriser, Operation, Principal, Resource, Security};
 use crate::start::StartError;
+use crate::tls_settings;
 
 const CLASS: &str = "authorizer.class.name";
 const SUPER_USERS: &str = "super.users";
@@ -18,10 +20,25 @@ const SUPER_USERS: &str = "super.users";
 const KAFKAS: [&str; 2] =
     ["org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"];
 
-pub(super) fn read(settings: &Settings) -> Result<Option<Arc<dyn Authoriser>>, ConfigError> {
+/// The rights of a node. The topic stands for all, whose offsets followers ask for.
+const NEEDED: [(Operation, Resource<'_>); 3] = [
+    (Operation::ClusterAction, Resource::Cluster),
+    (Operation::Describe, Resource::Cluster),
+    (Operation::Describe, Resource::Topic(CONSUMER_OFFSETS.name)),
+];
+
+/// Another class stops a node that `has_logins`. Any other node starts, as it did before there were ACLs.
+pub(super) fn read(settings: &Settings, has_logins: bool) -> Result<Option<Arc<dyn Authoriser>>, ConfigError> {
     let Some(class) = non_empty(settings, CLASS) else { return Ok(None) };
     if !KAFKAS.contains(&class) {
         let kafkas = KAFKAS[0];
+        if has_logins {
+            return Err(wrong(
+                settings,
+                CLASS,
+                format!("Java classes cannot be loaded: name {kafkas}, or remove the key"),
+            ));
+        }
         tracing::warn!(
             "{CLASS}={class} cannot be loaded, so EVERY client may do EVERYTHING; ACLs need {CLASS}={kafkas}"
         );
@@ -86,7 +103,8 @@ fn check(
     let (Some((listener, protocol)), settings) = (dialled.listener(config), &config.settings) else { return Ok(()) };
     let principal = match protocol {
         SecurityProtocol::Plaintext => Principal::ANONYMOUS.clone(),
-        SecurityProtocol::Ssl => return Ok(()),
+        SecurityProtocol::Ssl => tls_settings::own_name(settings, listener)?
+            .map_or_else(|| Principal::ANONYMOUS.clone(), |name| Principal::user(&name)),
         _ => match own_login(config, dialled)?.as_ref().and_then(|login| login.user()) {
             Some(user) => Principal::user(user),
             // The user of a token is known only to the node that checks it.
@@ -97,11 +115,11 @@ fn check(
     let own_hosts =
         image.into_iter().flat_map(|image| image.acls().iter()).filter(|it| *it.acl.principal == *principal.as_str());
     let mut hosts = own_hosts.filter_map(|it| it.acl.host.parse().ok()).chain([[0, 0, 0, 0].into()]);
-    let may = |host, operation| {
+    let may = |host, (operation, resource)| {
         let asker = Asker { principal: &principal, host, decisions: None };
-        authoriser.allows(image.map(MetadataImage::acls), asker, operation, Resource::Cluster)
+        authoriser.allows(image.map(MetadataImage::acls), asker, operation, resource)
     };
-    if hosts.any(|host| may(host, Operation::ClusterAction) && may(host, Operation::Describe)) {
+    if hosts.any(|host| NEEDED.into_iter().all(|right| may(host, right))) {
         return Ok(());
     }
     let line: Vec<&str> = super_users(settings).chain([principal.as_str()]).collect();

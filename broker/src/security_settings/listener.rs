@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Uri;
-use weir_protocol::client::{Login, TlsConfig};
+use weir_protocol::client::{Login, SslKeys, TlsConfig};
 use weir_protocol::sasl::jaas::{self, LoginModule};
 use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret};
 
@@ -248,17 +248,24 @@ impl<'a> Keys<'a> {
         }
     }
 
-    /// Trusts the store that the JAAS line names, as Kafka does, or else the system's authorities.
+    /// Follows the `ssl.*` options of the JAAS line, as Kafka does. Without a trust store there, the system's counts.
     fn provider_tls(&self) -> Result<TlsConfig, ConfigError> {
-        let named =
-            self.jaas()?.options.remove("ssl.truststore.location").or_else(|| std::env::var("SSL_CERT_FILE").ok());
-        let path = named.as_deref().or_else(|| SYSTEM_AUTHORITIES.into_iter().find(|path| Path::new(path).exists()));
-        let failed = |cause: String| {
-            let jaas = self.own_name(JAAS);
-            self.wrong(KEYS_URL, format!("No authority for its certificate: {cause}; name a PEM file as the option ssl.truststore.location of {jaas}"))
+        const TRUST_STORE: &str = "ssl.truststore.location";
+        let mut options = self.jaas()?.options;
+        let of_system = || {
+            let found = || SYSTEM_AUTHORITIES.into_iter().find(|path| Path::new(path).exists()).map(str::to_owned);
+            std::env::var("SSL_CERT_FILE").ok().or_else(found)
         };
-        let path = path.ok_or_else(|| failed("this system has no list of authorities".into()))?;
-        let authorities = std::fs::read(path).map_err(|error| failed(format!("{path}: {error}")))?;
-        TlsConfig::with_ca_pem(&authorities).map_err(|error| failed(format!("{path}: {error}")))
+        let keys = SslKeys::new(|key| options.remove(key).or_else(|| (key == TRUST_STORE).then(of_system).flatten()));
+        let failed = |cause: &dyn std::fmt::Display| {
+            let jaas = self.own_name(JAAS);
+            self.wrong(
+                KEYS_URL,
+                format!("Its certificate cannot be checked: {cause}; see the option {TRUST_STORE} of {jaas}"),
+            )
+        };
+        let store = keys.trust_store().map_err(|error| failed(&error))?;
+        let store = store.ok_or_else(|| failed(&"this system has no list of authorities"))?;
+        keys.identity().and_then(|identity| keys.dialling(store, identity.as_ref())).map_err(|error| failed(&error))
     }
 }

@@ -54,7 +54,7 @@ pub(crate) fn security(config: &BrokerConfig) -> Result<(Security, Option<Receiv
     };
     let authoriser = match &config.authoriser {
         Some(given) => Some(given.clone()),
-        None => authoriser::read(settings)?,
+        None => authoriser::read(settings, !logins.listeners.is_empty())?,
     };
     let (audit, events) = audit(config)?;
     Ok((Security { authoriser, logins, audit, counters: Default::default() }, events))
@@ -97,8 +97,8 @@ fn audit(config: &BrokerConfig) -> Result<(Audit, Option<Receiver<Bytes>>), Conf
         kinds: kinds.collect::<Result<_, _>>()?,
         max_events_per_second: settings.number("audit.log.max.events.per.second") as u32,
         file: non_empty(settings, "audit.log.file").map(|path| (path.into(), max_bytes)),
-        // A node that is only a controller has no way to a partition.
-        topic: topic.filter(|_| config.roles.broker).map(str::to_owned),
+        topic: topic.map(str::to_owned),
+        writes_topic: config.roles.broker,
     };
     Audit::open(audit).map_err(|error| wrong(settings, "audit.log.file", format!("The file cannot be opened: {error}")))
 }

@@ -70,6 +70,7 @@ fn a_node_that_would_lock_itself_out_names_the_missing_line() {
     refused(&node("super.users=User:ANONYMOUS"), "set super.users=User:ANONYMOUS;User:node");
     refused(&node("super.users=admin"), "User:NAME");
     assert!(started(&node("super.users=User:ANONYMOUS; User:node")).is_ok());
+    refused(&[SASL, "sasl.enabled.mechanisms=PLAIN", "authorizer.class.name=a.Typo"], "or remove the key");
     refused(&[AUTHORISER], "no client may do anything");
     assert!(started(&[AUTHORISER, "allow.everyone.if.no.acl.found=true"]).unwrap().authoriser.is_some());
 }

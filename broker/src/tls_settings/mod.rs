@@ -42,6 +42,13 @@ const SETTLE_TIME: Duration = Duration::from_millis(100);
 /// Interval at which the warning about a certificate is repeated.
 const WARNING_INTERVAL_SECONDS: u64 = 24 * 3600;
 
+/// The name by which other nodes with these settings know this node on their SSL `listener`; `None` if it asks for no
+/// certificate.
+pub(crate) fn own_name(settings: &Settings, listener: &str) -> Result<Option<String>, TlsSettingsError> {
+    let name = Source::of(Layers::of_settings(settings), listener, false).own_name();
+    name.map_err(|fault| TlsSettingsError { listener: listener.to_owned(), fault })
+}
+
 /// The TLS settings of all listeners of a node, and of its connections to other nodes.
 pub(crate) struct Certificates {
     settings: Settings,

@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 
+use weir_protocol::client::x509::Certificate;
 use weir_protocol::client::{self, SslKeys, StoreFault, TlsConfig, TrustStore};
 
 use super::error::Fault;
@@ -109,6 +110,14 @@ impl Source {
         let trust_store = self.trust_store()?.ok_or(Fault::NoTrustStore)?;
         let expiries = Expiries::of(identity.as_ref(), Some(&trust_store), now_seconds);
         Ok((self.keys.dialling(trust_store, identity.as_ref())?, expiries))
+    }
+
+    /// The name that a listener with these settings gives this node; `None` if it asks for no certificate.
+    pub(super) fn own_name(&self) -> Result<Option<String>, Fault> {
+        let identity = self.keys.identity()?.filter(|_| self.client_auth != ClientAuth::None);
+        let name = identity.and_then(|it| Certificate::parse(it.chain().first()?).ok()?.subject_name().ok());
+        let rules = self.rules()?;
+        Ok(name.map(|name| rules.apply(&name).unwrap_or(name)))
     }
 
     fn trust_store(&self) -> Result<Option<TrustStore>, client::TlsConfigError> {

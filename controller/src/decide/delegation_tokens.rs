@@ -16,8 +16,11 @@ use crate::record::{DelegationTokenRecord, MetadataRecord, RemoveDelegationToken
 /// The most tokens of a cluster. Every user that has logged in may create tokens.
 pub const MAX_DELEGATION_TOKENS: usize = 10_000;
 
+/// The most tokens that one principal has asked for, so that no user can take them all.
+const MAX_TOKENS_PER_REQUESTER: usize = 1000;
+
 /// The most bytes in the names of a token's renewers.
-const MAX_RENEWERS_BYTES: usize = 8 * 1024;
+const MAX_RENEWERS_BYTES: usize = 2 * 1024;
 
 /// A change of one token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,6 +92,13 @@ fn create(
     let mut records: Vec<_> = swept.map(|token| removal(token)).collect();
     if image.accounts().tokens().len() - records.len() >= MAX_DELEGATION_TOKENS {
         let message = format!("The cluster has {MAX_DELEGATION_TOKENS} delegation tokens. Expire some first.");
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
+    let of_requester =
+        image.accounts().tokens().filter(|it| it.requester == token.requester && !it.is_expired(sweep_before_ms));
+    if of_requester.count() >= MAX_TOKENS_PER_REQUESTER {
+        let message =
+            format!("{} has {MAX_TOKENS_PER_REQUESTER} delegation tokens. Expire some first.", token.requester);
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }
     records.push(token.clone().into());

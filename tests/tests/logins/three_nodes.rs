@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use weir_protocol::acl::{Operation, PatternType, Permission, ResourceType};
 use weir_protocol::client::{
     Address, Admin, Client, ClientConfig, ClientError, Connection, Consumer, ConsumerConfig, Login, NewRecord,
-    NewTopic, Producer, ProducerConfig,
+    NewTopic, Producer, ProducerConfig, TopicSelector,
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
@@ -91,7 +91,8 @@ async fn prepare(admin: &Client) {
     Admin::new(admin.clone()).create_topics(&[topic], false).await.unwrap();
 }
 
-async fn allow_writing_everywhere(admin: &Client) {
+/// Lets `alice` write to all topics and delete them.
+async fn allow_alice(admin: &Client) {
     let acl = AclCreation::default()
         .with_resource_type(ResourceType::Topic.code())
         .with_resource_name("*".into())
@@ -100,7 +101,10 @@ async fn allow_writing_everywhere(admin: &Client) {
         .with_host("127.0.0.1".into())
         .with_operation(Operation::Write.code())
         .with_permission_type(Permission::Allow.code());
-    let created = admin.ask_any(&CreateAclsRequest::default().with_creations(vec![acl])).await.unwrap();
+    let on_cluster =
+        acl.clone().with_resource_type(ResourceType::Cluster.code()).with_resource_name("kafka-cluster".into());
+    let acls = vec![acl, on_cluster.with_operation(Operation::Delete.code())];
+    let created = admin.ask_any(&CreateAclsRequest::default().with_creations(acls)).await.unwrap();
     assert_eq!(created.results[0].error_code, 0);
 }
 
@@ -140,11 +144,15 @@ async fn users_rights_and_tokens_hold_on_every_node_and_outlive_a_restart_of_all
     prepare(&admin).await;
 
     let alice = until(async || Client::connect(config(&brokers[1], "alice")).await.ok()).await;
-    assert_eq!(send(&alice, TOPIC).await, Err(Some(ErrorCode::TopicAuthorizationFailed)));
-    allow_writing_everywhere(&admin).await;
+    // A producer that may write nowhere gets no producer id.
+    assert_eq!(send(&alice, TOPIC).await, Err(Some(ErrorCode::ClusterAuthorizationFailed)));
+    allow_alice(&admin).await;
     until(async || send(&alice, TOPIC).await.ok()).await;
     read_audit_topic(&admin).await;
     assert_eq!(send(&alice, AUDIT).await, Err(Some(ErrorCode::TopicAuthorizationFailed)));
+
+    let deletion = Admin::new(alice.clone()).delete_topics(&[TopicSelector::Name(AUDIT.into())]).await.unwrap();
+    assert!(deletion[0].1.is_err(), "{deletion:?}");
 
     // A user that is no node may not send the calls of nodes, which would change the metadata unchecked.
     let controller = cluster.node(0).options().controller().unwrap();

@@ -100,10 +100,9 @@ pub(super) fn read_partitions(call: &Call, plan: &FetchPlan, params: &FetchParam
     for wanted in &plan.partitions {
         let left = params.max_bytes.saturating_sub(results.bytes);
         let max_bytes = (wanted.max_bytes.max(0) as usize).min(left) as u32;
-        let partition = if waits_for_presence {
-            Err(failed(ErrorCode::NotLeaderOrFollower))
-        } else {
-            find(call, &image, wanted, params)
+        let partition = match find(call, &image, wanted, params) {
+            Ok(_) if waits_for_presence => Err(failed(ErrorCode::NotLeaderOrFollower)),
+            found => found,
         };
         let takes_records = params.takes_records(wanted);
         let mut throttling = Throttling::None;

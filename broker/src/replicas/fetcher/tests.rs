@@ -104,7 +104,7 @@ impl Bench {
         image.apply(&registered.into()).unwrap();
         let image = Arc::new(image);
         let shared = Shared {
-            settings: ReplicaSettings::new(&Settings::default(), "PLAINTEXT".to_owned(), None),
+            settings: ReplicaSettings::new(&Settings::default(), "PLAINTEXT".to_owned(), None, None),
             local: world.broker(2).table.local().clone(),
             image: Arc::new(move || image.clone()),
             tasks: std::sync::mpsc::channel().0,

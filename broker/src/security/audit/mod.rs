@@ -24,7 +24,7 @@ use super::Operation;
 pub(crate) use file::AuditFile;
 
 /// The most events that wait for one destination.
-pub(crate) const MAX_QUEUED_EVENTS: usize = 4096;
+pub(crate) const MAX_QUEUED_EVENTS: usize = 16_384;
 /// The most bytes of one text in an event. Clients choose these texts.
 const MAX_TEXT_BYTES: usize = 512;
 /// The most events that a connection remembers. At that number all are forgotten.
@@ -84,8 +84,9 @@ pub(crate) struct Audit {
     rates: [Option<Mutex<Rate>>; Kind::ALL.len()],
     max_events_per_second: u32,
     file: Option<AuditFile>,
-    /// `audit.log.topic`, and the queue of its writer.
-    topic: Option<(String, mpsc::Sender<Bytes>)>,
+    /// `audit.log.topic`.
+    topic: Option<String>,
+    topic_queue: Option<mpsc::Sender<Bytes>>,
     /// Events that did not reach a destination.
     pub(crate) dropped: Arc<AtomicU64>,
 }
@@ -107,19 +108,21 @@ pub(crate) struct AuditSettings {
     /// The file, and its largest size in bytes.
     pub(crate) file: Option<(std::path::PathBuf, u64)>,
     pub(crate) topic: Option<String>,
+    /// False on a node that is only a controller: it guards the topic, and has no way to its partitions.
+    pub(crate) writes_topic: bool,
 }
 
 impl Audit {
     /// Opens the file. Also returns the events for the topic, which the broker writes.
     pub(crate) fn open(settings: AuditSettings) -> std::io::Result<(Self, Option<mpsc::Receiver<Bytes>>)> {
-        let AuditSettings { node, kinds, max_events_per_second, file, topic } = settings;
-        let has_destination = file.is_some() || topic.is_some();
+        let AuditSettings { node, kinds, max_events_per_second, file, topic, writes_topic } = settings;
+        let (topic_queue, events) = (topic.is_some() && writes_topic).then(|| mpsc::channel(MAX_QUEUED_EVENTS)).unzip();
+        let has_destination = file.is_some() || topic_queue.is_some();
         let rate = || Mutex::new(Rate { second_began: Instant::now(), events: 0, unreported: 0 });
         let rates = Kind::ALL.map(|(kind, _)| (has_destination && kinds.contains(&kind)).then(rate));
         let dropped = Arc::new(AtomicU64::new(0));
         let file = file.map(|(path, max_bytes)| AuditFile::open(path, max_bytes, dropped.clone())).transpose()?;
-        let (sender, events) = topic.as_ref().map(|_| mpsc::channel(MAX_QUEUED_EVENTS)).unzip();
-        Ok((Self { node, rates, max_events_per_second, file, topic: topic.zip(sender), dropped }, events))
+        Ok((Self { node, rates, max_events_per_second, file, topic, topic_queue, dropped }, events))
     }
 
     /// Whether events of this kind are recorded.
@@ -129,19 +132,22 @@ impl Audit {
 
     /// The topic of the events, which only nodes may change.
     pub(crate) fn topic(&self) -> Option<&str> {
-        self.topic.as_ref().map(|(name, _)| name.as_str())
+        self.topic.as_deref()
     }
 
     /// Records an event, or counts it as dropped.
     pub(crate) fn record(&self, kind: Kind, event: &Event<'_>) {
         let Some(rate) = &self.rates[kind as usize] else { return };
-        let Some(unreported) = rate.lock().admit(self.max_events_per_second, Instant::now()) else {
+        // The controller limits the changes that are really made, and no flood of requests may hide one.
+        let is_made = kind == Kind::Change && event.detail.is_some();
+        let per_second = if is_made { u32::MAX } else { self.max_events_per_second };
+        let Some(unreported) = rate.lock().admit(per_second, Instant::now()) else {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             return;
         };
         let line = self.line(kind, event, unreported);
         let in_file = self.file.as_ref().is_none_or(|file| file.append(line.clone()));
-        let in_topic = self.topic.as_ref().is_none_or(|(_, queue)| queue.try_send(line).is_ok());
+        let in_topic = self.topic_queue.as_ref().is_none_or(|queue| queue.try_send(line).is_ok());
         if !(in_file && in_topic) {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             rate.lock().unreported += unreported + 1;
@@ -219,7 +225,8 @@ mod tests {
     #[test]
     fn a_flood_of_one_kind_is_counted_and_hides_no_other_kind() {
         let (kinds, topic) = (vec![Kind::Login, Kind::Change], Some("audit".to_owned()));
-        let settings = AuditSettings { node: BrokerId(3), kinds, max_events_per_second: 2, file: None, topic };
+        let settings =
+            AuditSettings { node: BrokerId(3), kinds, max_events_per_second: 2, file: None, topic, writes_topic: true };
         let (audit, events) = Audit::open(settings).unwrap();
         let name = format!("a\"\n{}", "é".repeat(1 << 20));
         for kind in [Kind::Login, Kind::Login, Kind::Login, Kind::Login, Kind::Access, Kind::Change] {

@@ -165,6 +165,14 @@ impl Exchange {
         Self { mechanism, stage: Stage::First }
     }
 
+    /// The longest message. It is kept while it is checked, or until the next one arrives.
+    pub(crate) fn max_message_bytes(&self) -> usize {
+        match self.mechanism {
+            Mechanism::Plain | Mechanism::Scram(_) => 4 * 1024,
+            Mechanism::OAuthBearer | Mechanism::AwsMskIam => 32 * 1024,
+        }
+    }
+
     /// Takes the client's next message.
     pub(crate) async fn step(&mut self, attempt: &Attempt<'_>, message: &[u8]) -> Result<Step, Refusal> {
         let stage = std::mem::replace(&mut self.stage, Stage::First);

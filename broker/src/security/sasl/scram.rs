@@ -16,9 +16,6 @@ use weir_protocol::sasl::{ScramCredential, ScramMechanism, scram};
 
 use super::{Attempt, Identity, Refusal, Step};
 
-/// The longest first message. It is kept until the second arrives, and holds a name and a nonce.
-const MAX_FIRST_MESSAGE_BYTES: usize = 4096;
-
 /// An exchange between its two messages.
 #[derive(Debug)]
 pub(super) struct Challenge {
@@ -70,8 +67,8 @@ impl Challenge {
         mechanism: ScramMechanism,
         message: &str,
     ) -> Result<Self, Refusal> {
-        let first = First::parse(message).filter(|_| message.len() <= MAX_FIRST_MESSAGE_BYTES);
-        let first = first.ok_or_else(|| Refusal::new("the first message is not one of SCRAM, or is too long"))?;
+        let first = First::parse(message);
+        let first = first.ok_or_else(|| Refusal::new("the first message is not one of SCRAM"))?;
         if first.acts_as.is_some_and(|other| other != first.user) {
             return Err(Refusal::other_identity());
         }
@@ -108,7 +105,9 @@ impl Challenge {
         if nonce != self.nonce && nonce.strip_prefix(&self.client_nonce) != Some(&self.nonce) {
             return Err(Refusal::new("the nonce is not that of this exchange"));
         }
-        if binding != BASE64_STANDARD.encode(&self.header) {
+        // franz-go leaves the authorisation id out here. It can only have been the user's own name.
+        if ![&*self.header, &format!("{},,", &self.header[..1])].iter().any(|it| binding == BASE64_STANDARD.encode(it))
+        {
             return Err(Refusal::new("the second message does not repeat the start of the first"));
         }
         let signed = format!("{},{},{without_proof}", self.client_first, self.server_first);
