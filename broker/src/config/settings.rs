@@ -214,6 +214,11 @@ impl Settings {
             match definition_of(&key) {
                 Some(definition) => {
                     if let Some(provider) = provider_of(&value).filter(|_| definition.effect == Effect::Acts) {
+                        // PEM files need no password. A store that needs this one stops the start by itself.
+                        if definition.name.starts_with("ssl.") && definition.name.ends_with(".password") {
+                            without_effect.entry("Weir looks no value up at a config provider").or_default().push(key);
+                            continue;
+                        }
                         return Err(SettingsError::Reference { key, provider: provider.to_owned() });
                     }
                     let allowed = definition.kind;
