@@ -91,6 +91,8 @@ impl TlsServerConfig {
         let mut config = builder.with_cert_resolver(identity.resolver());
         // Clients keep their own sessions, so any number of them can resume at no cost in memory.
         config.ticketer = Ticketer::new().map_err(TlsConfigError::Tickets)?;
+        // A resumed session gets a new ticket, so one is enough, and each costs a part of the handshake's time.
+        config.send_tls13_tickets = 1;
         let handshakes = Handshakes { config: Arc::new(config), trust_store, rules };
         Ok(TlsServerConfig { current: ArcSwap::from_pointee(handshakes) })
     }
