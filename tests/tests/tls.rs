@@ -254,6 +254,25 @@ fn stores_of_keytool_serve_a_broker_and_the_command_line() {
 }
 
 #[test]
+fn a_dialled_broker_must_have_the_dialled_name_and_not_be_revoked() {
+    let broker = Broker::start(&["ssl.client.auth=none"]);
+    let (dir, own) = (broker.dir.path(), broker.authority.issue("broker").unwrap());
+    broker.rewrite("keystore", &own.pem);
+    fs::write(dir.join("revoked"), broker.authority.revoke(&[&own.serial_number]).unwrap()).unwrap();
+    let complaint = |host: &str, line: &str| {
+        fs::write(dir.join("client.properties"), format!("ssl.truststore.location=truststore\n{line}\n")).unwrap();
+        let mut command = Command::new(paths::weir_binary());
+        command.args(["topic", "list", "--tls-config", "client.properties", "--bootstrap"]);
+        let output = command.arg(format!("{host}:{}", broker.port)).current_dir(dir).output().unwrap();
+        (!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned())
+    };
+    assert_eq!(complaint("127.0.0.1", ""), None);
+    assert!(complaint("localhost", "").unwrap().contains("not valid for name \"localhost\""));
+    assert_eq!(complaint("localhost", "ssl.endpoint.identification.algorithm="), None);
+    assert!(complaint("127.0.0.1", "ssl.crl.location=revoked").unwrap().contains("Revoked"));
+}
+
+#[test]
 fn a_node_that_is_only_a_controller_reloads_its_certificate_and_one_without_tls_has_no_thread_for_it() {
     let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
     let (key_store, trust_store) = (dir.path().join("own.pem"), dir.path().join("ca.pem"));
