@@ -80,8 +80,10 @@ pub(crate) enum Scenario {
     Throughput,
     /// 1,000 records/s one at a time, produced and consumed.
     Paced,
-    /// Produce over TLS against produce over plaintext.
+    /// Produce and fetch over TLS against plaintext.
     Tls,
+    /// Mutual TLS handshakes for each second of the broker's CPU.
+    Handshakes,
     /// One topic of 1,000 partitions, and 1,000 topics: time until all have leaders, and until all have acknowledged a
     /// record.
     Topics,

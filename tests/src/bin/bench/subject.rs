@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use weir_tests::apache_kafka::{ApacheKafka, ApacheKafkaOptions};
 use weir_tests::certificates::Certificates;
-use weir_tests::usage;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{self, NewTopic, Wire};
+use weir_tests::{ports, usage};
 
 use crate::load::{Load, Work};
 use crate::report::Measured;
@@ -68,17 +68,33 @@ impl Subject {
         Stopped { options, dir }.start()
     }
 
-    /// Starts Weir with a TLS listener beside the plaintext one; also returns that listener's address and the
+    /// Starts a broker with a TLS listener beside the plaintext one; also returns that listener's port and the
     /// certificate that its clients trust.
-    pub(crate) fn start_with_tls(work_dir: &Path) -> io::Result<(Subject, String, PathBuf)> {
+    pub(crate) fn start_with_tls(
+        measured: Measured,
+        work_dir: &Path,
+        settings: &[String],
+    ) -> io::Result<(Subject, u16, PathBuf)> {
         let dir = new_dir(work_dir)?;
         let certificates = Certificates::make(&dir.join("certificates"))?;
         let authority = certificates.authority().to_path_buf();
-        let options = WeirOptions::new(&dir)?.with_ssl(certificates)?;
-        let subject = Stopped { options: StoppedOptions::Weir(options), dir }.start()?;
-        let Running::Weir(weir) = &subject.running else { return Err(io::Error::other("not Weir")) };
-        let bootstrap = weir.ssl_bootstrap().ok_or_else(|| io::Error::other("no TLS listener"))?;
-        Ok((subject, bootstrap, authority))
+        let (options, port) = match measured {
+            Measured::Weir => {
+                let mut options = WeirOptions::new(&dir)?.with_ssl(certificates)?;
+                options.settings.extend_from_slice(settings);
+                let port = options.ssl.as_ref().map_or(0, |(port, _)| *port);
+                (StoppedOptions::Weir(options), port)
+            }
+            Measured::ApacheKafka => {
+                let options = ApacheKafkaOptions::new(&dir)?.with_jvm_flags(&KAFKA_JVM_FLAGS);
+                let [port] = ports::free_ports()?;
+                let mut options = options.with_ssl(port, &certificates);
+                options.settings.extend_from_slice(settings);
+                (StoppedOptions::ApacheKafka(options), port)
+            }
+            Measured::Loop => return Err(io::Error::other("a loop is no broker")),
+        };
+        Ok((Stopped { options, dir }.start()?, port, authority))
     }
 
     /// Starts Weir with another listener beside the plaintext one.

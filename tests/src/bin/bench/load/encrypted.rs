@@ -1,4 +1,4 @@
-//! Produces prepared batches as fast as possible with Weir's own client, over TLS or plaintext: the two differ in
+//! Produces prepared batches and fetches them, as fast as possible with Weir's own client, over TLS or plaintext: the two differ in
 //! nothing else.
 
 use std::error::Error;
@@ -15,12 +15,17 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::task::JoinSet;
 use weir_protocol::client::{Address, Connection, TlsConfig};
 use weir_protocol::compression::Codec;
-use weir_protocol::records::BatchBuilder;
+use weir_protocol::records::{BatchBuilder, batches};
+use weir_tests::wire::fetch_request;
 
 use super::{Both, Load, LoadRun, VALUE_BYTES, values};
 
 /// A version that both brokers answer, with topics by name.
 const PRODUCE: i16 = 9;
+/// The same for Fetch.
+const FETCH: i16 = 12;
+/// Bytes of one fetch: the default of clients for a partition.
+const FETCH_BYTES: i32 = 1 << 20;
 /// Requests in flight for each partition.
 const IN_FLIGHT: u32 = 2;
 /// How long the broker may take over one request.
@@ -46,10 +51,7 @@ async fn produce(
     bytes: u64,
     authority: Option<&Path>,
 ) -> Result<LoadRun, Box<dyn Error>> {
-    let address = Address::parse_list(&load.bootstrap)?.into_iter().next().ok_or("no address")?;
-    let tls = authority.map(fs::read).transpose()?.map(|pem| TlsConfig::with_ca_pem(&pem)).transpose()?;
-    let connection = Arc::new(Connection::connect(address, tls).await?);
-    connection.negotiate().await?;
+    let connection = Arc::new(connect(load, authority).await?);
     let (batch, values_bytes) = batch(batch_bytes)?;
     let batches = bytes / values_bytes;
     let sent = Arc::new(AtomicU64::new(0));
@@ -74,6 +76,47 @@ async fn produce(
         sender??;
     }
     Ok(before.until_now(&load.broker_pids, started.elapsed().as_secs_f64(), batches * values_bytes)?)
+}
+
+pub(super) fn run_fetch(
+    load: &Load,
+    topic: &str,
+    (partitions, passes): (u32, u32),
+    authority: Option<&Path>,
+) -> Result<LoadRun, Box<dyn Error>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let connection = runtime.block_on(connect(load, authority))?;
+    let before = Both::now(&load.broker_pids)?;
+    let (started, mut records) = (Instant::now(), 0);
+    for index in 0..partitions * passes {
+        records += runtime.block_on(fetch_all(&connection, topic, i32::try_from(index % partitions)?))?;
+    }
+    Ok(before.until_now(&load.broker_pids, started.elapsed().as_secs_f64(), records * VALUE_BYTES as u64)?)
+}
+
+/// Fetches a partition from its beginning to its end, and returns the number of its records.
+async fn fetch_all(connection: &Connection, topic: &str, partition: i32) -> Result<u64, Box<dyn Error>> {
+    let mut offset = 0;
+    loop {
+        let response = connection.call(&fetch_request(topic, partition, offset, FETCH_BYTES), FETCH).await?;
+        let answer = response.responses.first().and_then(|topic| topic.partitions.first()).ok_or("an empty answer")?;
+        if answer.error_code != 0 {
+            return Err(format!("fetch was refused with error {}", answer.error_code).into());
+        }
+        let last = batches(answer.records.as_deref().unwrap_or_default()).map_while(Result::ok).last();
+        offset = last.map_or(offset, |(header, _)| header.base_offset + i64::from(header.last_offset_delta) + 1);
+        if offset >= answer.high_watermark {
+            return Ok(offset.unsigned_abs());
+        }
+    }
+}
+
+async fn connect(load: &Load, authority: Option<&Path>) -> Result<Connection, Box<dyn Error>> {
+    let address = Address::parse_list(&load.bootstrap)?.into_iter().next().ok_or("no address")?;
+    let tls = authority.map(fs::read).transpose()?.map(|pem| TlsConfig::with_ca_pem(&pem)).transpose()?;
+    let connection = Connection::connect(address, tls).await?;
+    connection.negotiate().await?;
+    Ok(connection)
 }
 
 /// A batch of about this size, and how many bytes of values it holds.

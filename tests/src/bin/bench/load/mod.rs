@@ -57,6 +57,8 @@ pub(crate) enum Work {
     /// Produce prepared batches as fast as possible, over TLS where an authority is given. Uses Weir's own client,
     /// because librdkafka is built without TLS.
     Encrypted { topic: String, partitions: u32, batch_bytes: u32, bytes: u64, authority: Option<PathBuf> },
+    /// Fetch every partition from its beginning to its end as fast as possible, with the same client.
+    EncryptedFetch { topic: String, partitions: u32, passes: u32, authority: Option<PathBuf> },
 }
 
 /// Measurements of the client.
@@ -109,6 +111,9 @@ pub(crate) fn work(task: &str) -> Result<(), Box<dyn Error>> {
         Work::FirstRecords { prefix, topics, partitions } => first_records::run(&load, prefix, *topics, *partitions)?,
         Work::Encrypted { topic, partitions, batch_bytes, bytes, authority } => {
             encrypted::run(&load, topic, *partitions, *batch_bytes, *bytes, authority.as_deref())?
+        }
+        Work::EncryptedFetch { topic, partitions, passes, authority } => {
+            encrypted::run_fetch(&load, topic, (*partitions, *passes), authority.as_deref())?
         }
     };
     child::say(&run)?;

@@ -33,6 +33,7 @@ const fn more_is_better(key: &'static str, title: &'static str, unit: &'static s
 
 const CPU_PER_GB: &str = "CPU-s/GB";
 const MB_PER_SECOND: &str = "MB/s";
+const PER_CPU_SECOND: &str = "1/CPU-s";
 const OF_A_CORE: &str = "% of a core";
 
 /// The rows.
@@ -51,7 +52,18 @@ pub(crate) static FIGURES: &[Figure] = &[
     more_is_better("consume.rate", "  the same", MB_PER_SECOND),
     with_bar("memory.after", "memory after the produce and consume runs", "MB", Bar::AtMost(40.0)),
     without_bar("tls.plain.cpu", "produce 64 KiB batches made up by our client, plaintext", CPU_PER_GB),
-    with_bar("tls.cpu", "the same over TLS 1.3", CPU_PER_GB, Bar::TimesFigure("tls.plain.cpu", 1.5)),
+    with_bar("tls.cpu", "the same over TLS 1.3", CPU_PER_GB, Bar::TimesFigure("tls.plain.cpu", 1.3)),
+    with_bar("tls.cpu.kafka", "  the same", CPU_PER_GB, Bar::TimesKafka(0.33)),
+    without_bar("tls.plain.fetch.cpu", "fetch with our client, plaintext", CPU_PER_GB),
+    with_bar("tls.fetch.cpu", "the same over TLS 1.3", CPU_PER_GB, Bar::TimesFigure("tls.plain.fetch.cpu", 3.0)),
+    with_bar("tls.fetch.cpu.kafka", "  the same", CPU_PER_GB, Bar::TimesKafka(0.33)),
+    // The bars are 2,000, 700 and 4,000 handshakes a second a core.
+    with_bar("handshakes.p256.cpu", "mutual TLS handshake, P-256: CPU of each", "µs", Bar::AtMost(500.0)),
+    more_is_better("handshakes.p256.rate", "  the same", PER_CPU_SECOND),
+    with_bar("handshakes.rsa.cpu", "mutual TLS handshake, RSA-2048: CPU of each", "µs", Bar::AtMost(1428.0)),
+    more_is_better("handshakes.rsa.rate", "  the same", PER_CPU_SECOND),
+    with_bar("handshakes.resumed.cpu", "mutual TLS handshake, resumed: CPU of each", "µs", Bar::AtMost(250.0)),
+    more_is_better("handshakes.resumed.rate", "  the same", PER_CPU_SECOND),
     with_bar("paced.cpu", "1,000 records/s one at a time, produced and consumed: CPU", OF_A_CORE, Bar::AtMost(8.0)),
     with_bar("paced.ack.p50", "  acknowledgement p50", "ms", Bar::TimesKafka(0.8)),
     with_bar("paced.ack.p99", "  acknowledgement p99", "ms", Bar::TimesKafka(0.5)),

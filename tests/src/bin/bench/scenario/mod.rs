@@ -10,6 +10,7 @@ mod failover;
 mod fsync;
 mod full_load;
 mod groups;
+mod handshakes;
 mod idle;
 mod paced;
 mod partitions;
@@ -38,11 +39,12 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 25] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 26] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
-    (Scenario::Tls, "produce over TLS", tls::measure, false),
+    (Scenario::Tls, "produce and fetch over TLS", tls::measure, true),
+    (Scenario::Handshakes, "mutual TLS handshakes", handshakes::measure, false),
     (Scenario::Topics, "creating topics", topics::measure, true),
     (Scenario::Logins, "1,000 logins/s", access::logins::measure, false),
     (Scenario::Acls, "100,000 ACLs, and quotas", access::acls::measure, false),
