@@ -6,7 +6,7 @@
 
 use weir_protocol::client::pem::is_key_material;
 
-use super::broker_keys::is_inapplicable;
+use super::broker_keys::{BROKER_KEYS, is_inapplicable};
 use super::properties::Property;
 use super::settings::{definition_of, nearest};
 
@@ -18,7 +18,8 @@ const MAX_NAME_BYTES: usize = 128;
 
 /// `value`, or [`HIDDEN`] if it must not be shown.
 pub(crate) fn shown_value<'v>(key: &str, value: &'v str) -> &'v str {
-    let is_sensitive = definition_of(key).is_some_and(|definition| definition.is_sensitive());
+    // The key may have a prefix that it does not take.
+    let is_sensitive = BROKER_KEYS.iter().any(|known| known.is_sensitive() && key.ends_with(known.name));
     if is_sensitive || is_key_material(value) { HIDDEN } else { value }
 }
 
