@@ -20,6 +20,7 @@ use crate::config::Settings;
 use crate::config::effective::{Effective, NOTHING_SET};
 use crate::config::in_metadata::{layers, topic_config};
 use crate::controller_client::ControllerClient;
+use crate::quota::Quotas;
 use crate::reconfigure::Reconfigurer;
 use crate::request_metrics::RequestMetrics;
 use crate::security::Security;
@@ -36,6 +37,7 @@ pub struct Administration {
     pub(crate) reconfigurer: Option<Arc<Reconfigurer>>,
     pub(crate) certificates: Arc<Certificates>,
     pub(crate) requests: RequestMetrics,
+    pub(crate) quotas: Arc<Quotas>,
     pub(crate) client_addresses: ClientAddresses,
     pub(crate) security: Arc<Security>,
 }

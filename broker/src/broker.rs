@@ -191,6 +191,11 @@ impl Broker {
     /// Creates topics that clients asked for by name: internal topics as their coordinators need them, others with
     /// default settings. Failures are logged, and clients see that the topic is missing.
     pub async fn create_automatically(&self, names: Vec<String>) {
+        self.note_automatic_creation(self.submit(self.automatic_creation(names)).await);
+    }
+
+    /// The request that creates these topics with the defaults.
+    pub(crate) fn automatic_creation(&self, names: Vec<String>) -> CreateTopicsRequest {
         let brokers = self.image().broker_count();
         let topics = names.into_iter().map(|name| match internal_topic(&name) {
             Some(topic) => topic.creation(self.settings(), brokers),
@@ -202,8 +207,12 @@ impl Broker {
                 configs: Vec::new(),
             },
         });
-        let request = CreateTopicsRequest { topics: topics.collect(), validate_only: false };
-        let Ok(ControllerResponse::CreateTopics(response)) = self.submit(request).await else { return };
+        CreateTopicsRequest { topics: topics.collect(), validate_only: false }
+    }
+
+    /// Logs the outcome of that request.
+    pub(crate) fn note_automatic_creation(&self, outcome: Result<ControllerResponse, ErrorCode>) {
+        let Ok(ControllerResponse::CreateTopics(response)) = outcome else { return };
         for topic in response.topics {
             match topic.outcome {
                 Ok(_) => self.administration.warn_of_zones([&*topic.name]),

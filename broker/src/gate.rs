@@ -100,6 +100,10 @@ impl<H: Gated> Handler for Gate<H> {
         }
     }
 
+    fn turn_ended(&self, connection: &ConnectionContext, began: std::time::Instant) {
+        self.inner.turn_ended(connection, began);
+    }
+
     fn disconnected(&self, connection: &ConnectionContext) {
         if let Progress::Exchanging { exchange, .. } = &*connection.session.progress.borrow()
             && let Some(refusal) = exchange.pending_refusal()

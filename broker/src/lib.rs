@@ -32,6 +32,7 @@ pub mod producer_ids;
 mod publisher;
 pub mod purgatory;
 mod quorum;
+mod quota;
 mod reconfigure;
 mod replicas;
 pub mod replication;

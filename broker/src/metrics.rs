@@ -7,6 +7,7 @@
 mod cleaning;
 mod detail;
 mod process;
+mod quotas;
 mod security;
 mod tls;
 
@@ -106,6 +107,7 @@ impl Collector for Gathered {
         requests(&mut encoder, &self.exposition.broker.administration.requests)?;
         security::encode(&mut encoder, &self.exposition.broker.administration)?;
         self.network(&mut encoder)?;
+        quotas::encode(&mut encoder, &self.exposition.broker.administration.quotas)?;
         tls::handshakes(&mut encoder, &self.exposition.network)?;
         tls::certificates(&mut encoder, &self.exposition.broker.administration.certificates.status())?;
         self.storage(&mut encoder)?;

@@ -51,6 +51,7 @@ use crate::partition::{LocalBroker, PartitionTable, Throttles};
 use crate::producer_ids::ProducerIds;
 use crate::publisher::Publisher;
 use crate::quorum::ControllerListener;
+use crate::quota::Quotas;
 use crate::reconfigure::Reconfigurer;
 use crate::replicas::{ImageSource, OtherReplicas, ReplicaDependencies, ReplicaSettings, Replicas};
 use crate::replication::is_outdated;
@@ -196,6 +197,7 @@ impl Server {
         }
         reconfigurer.reload_certificates(&controller.image());
         let administration = Arc::new(Administration {
+            quotas: Quotas::follow(&controller, &config.settings),
             id: config.node_id,
             settings: config.settings.clone(),
             controller,
@@ -207,6 +209,7 @@ impl Server {
             security: security.clone(),
         });
         start_security(&administration);
+        network.connection_quota().limit_addresses(administration.quotas.clone());
         let surveyor = Surveyor::new(administration.clone(), logs.clone(), groups.clone(), partitions.clone(), leaders);
         let broker = Arc::new(Broker {
             administration,

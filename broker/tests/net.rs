@@ -229,6 +229,33 @@ fn requests_before_a_mute_are_answered_during_it() {
 }
 
 #[test]
+fn a_muted_connection_keeps_no_memory_for_requests_from_others() {
+    let server = Server::start_with(NetworkConfig { queued_max_request_bytes: 1, ..NetworkConfig::default() });
+    let large = request(&format!("echo {}", "x".repeat(600_000)));
+    let (mut muted, mut other) = (server.connect(), server.connect());
+    muted.write_all(&[&request("mute 3600000"), &large[..50_000]].concat()).unwrap();
+    assert_eq!(read_frame(&mut muted), b"muted");
+    other.write_all(&large).unwrap();
+    assert_eq!(read_frame(&mut other).len(), 600_000);
+}
+
+#[test]
+fn a_request_that_has_long_begun_is_finished_during_a_mute_and_the_next_is_not() {
+    let connections_max_idle = Some(Duration::from_secs(1));
+    let server = Server::start_with(NetworkConfig { connections_max_idle, ..NetworkConfig::default() });
+    let large = request(&format!("echo {}", "x".repeat(20_000_000)));
+    let mut client = server.connect();
+    // Its mute begins once the answer before it is sent. The sockets hold much less than these bytes.
+    client.write_all(&[&request("wait a"), &request("mute 3600000"), &large[..19_999_000]].concat()).unwrap();
+    server.handler.parked(1);
+    server.handler.release("a");
+    assert_eq!([read_frame(&mut client), read_frame(&mut client)], [&b"a"[..], b"muted"]);
+    client.write_all(&[&large[19_999_000..], &request("echo next")].concat()).unwrap();
+    assert_eq!(read_frame(&mut client).len(), 20_000_000);
+    assert!(is_closed(&mut client));
+}
+
+#[test]
 fn a_muted_connection_is_closed_when_it_is_idle() {
     let connections_max_idle = Some(Duration::from_millis(50));
     let server = Server::start_with(NetworkConfig { connections_max_idle, ..NetworkConfig::default() });

@@ -7,5 +7,6 @@ pub mod image;
 pub mod liveness;
 pub mod moves;
 pub mod quorum;
+pub mod quota;
 pub mod record;
 pub mod zones;

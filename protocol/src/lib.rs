@@ -3,6 +3,7 @@
 pub mod accounts;
 pub mod acl;
 pub mod admission;
+pub mod answer;
 pub mod api;
 #[cfg(feature = "client")]
 pub mod client;
@@ -16,6 +17,7 @@ pub mod log_cleaning;
 pub mod messages;
 pub mod newer_versions;
 pub mod private_api;
+pub mod quota;
 pub mod records;
 pub mod request;
 pub mod response;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use weir_controller::image::{BrokerRegistration, MetadataImage};
 use weir_controller::record::BrokerEndpoint;
+use weir_protocol::answer::Answer;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::messages::{Encodable, HeaderVersion, ResponseKind};
 use weir_protocol::request::RequestHeader;
 use weir_protocol::response::{self, ResponseError};
 
@@ -111,7 +111,7 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 }
 
-impl<N: 'static> Call<N> {
+impl<N: AsRef<Administration> + 'static> Call<N> {
     /// The API version of the request.
     pub fn version(&self) -> i16 {
         self.header.api_version
@@ -122,25 +122,20 @@ impl<N: 'static> Call<N> {
         now_ms()
     }
 
-    /// Encodes an answer into its frame.
-    pub fn reply<M: Encodable + HeaderVersion>(&self, message: &M) -> Response {
-        self.sent(response::encode_message(&self.header, message))
-    }
-
-    /// Encodes an answer whose type is known only at run time.
-    pub fn reply_kind(&self, kind: &ResponseKind) -> Response {
-        self.sent(response::encode(&self.header, kind))
+    /// Encodes an answer into its frame, with the throttle time that the client's quotas ask for.
+    pub fn reply<M: Answer>(&self, message: &M) -> Response {
+        self.throttled(message, |message| self.sent(response::encode_message(&self.header, message)))
     }
 
     /// Answers at once, without a waiting stage.
-    pub fn ready<M: Encodable + HeaderVersion>(&self, message: &M) -> Dispatch {
+    pub fn ready<M: Answer>(&self, message: &M) -> Dispatch {
         Dispatch::Ready(self.reply(message))
     }
 
     /// Answers later: `answer` runs in the call's waiting stage.
     pub fn later<M, F>(self, answer: impl FnOnce(Self) -> F + 'static) -> Dispatch
     where
-        M: Encodable + HeaderVersion,
+        M: Answer,
         F: Future<Output = M>,
     {
         Dispatch::Waiting(Box::pin(async move {

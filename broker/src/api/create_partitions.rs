@@ -12,13 +12,18 @@ use crate::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
+/// First version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
+const FIRST_STRICT_VERSION: i16 = 3;
+
 pub(super) fn handle(call: Call<Administration>, mut request: CreatePartitionsRequest) -> Dispatch {
     let is_denied = |name: &str| call.authorise(Operation::Alter, Resource::Topic(name)).is_err();
     let denied: Vec<_> = request.topics.extract_if(.., |topic| is_denied(&topic.name)).collect();
     let topics: Vec<NewPartitions> = request.topics.iter().map(new_partitions).collect();
     let names: Vec<_> = topics.iter().map(|topic| topic.name.clone()).collect();
     let decide = Decide { topics, validate_only: request.validate_only };
+    let decide = call.metered(decide, call.version() >= FIRST_STRICT_VERSION);
     call.later(async move |call| {
+        let (outcome, throttle_time_ms) = call.submit_metered(decide).await;
         let refused = |name: &str, code: ErrorCode| {
             CreatePartitionsTopicResult::default()
                 .with_name(topic_name(name))
@@ -26,7 +31,7 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreatePartitionsRe
                 .with_error_message(Some(StrBytes::from_static_str(code.message())))
         };
         let all_refused = |code| names.iter().map(|name| refused(name, code)).collect();
-        let mut results: Vec<_> = match call.node.submit(decide).await {
+        let mut results: Vec<_> = match outcome {
             Ok(ControllerResponse::CreatePartitions(response)) => {
                 let results = response.topics.into_iter().map(|result| {
                     let (code, message) = error_fields(&result.outcome);
@@ -41,7 +46,7 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreatePartitionsRe
             Err(code) => all_refused(code),
         };
         results.extend(denied.iter().map(|topic| refused(&topic.name, ErrorCode::TopicAuthorizationFailed)));
-        CreatePartitionsResponse::default().with_results(results)
+        CreatePartitionsResponse::default().with_results(results).with_throttle_time_ms(throttle_time_ms)
     })
 }
 

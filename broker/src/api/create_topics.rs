@@ -18,6 +18,8 @@ use crate::security::{Operation, Resource};
 
 /// First version whose answer describes the created topic.
 const FIRST_VERSION_WITH_DETAILS: i16 = 5;
+/// First version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
+const FIRST_STRICT_VERSION: i16 = 6;
 
 pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsRequest) -> Dispatch {
     let may_create_all = call.may(Operation::Create, Resource::Cluster);
@@ -30,8 +32,10 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsReques
     let decide =
         Decide { topics: request.topics.iter().map(new_topic).collect(), validate_only: request.validate_only };
     let validate_only = request.validate_only;
+    let decide = call.metered(decide, call.version() >= FIRST_STRICT_VERSION);
     call.later(async move |call| {
-        let mut topics: Vec<_> = match call.node.submit(decide).await {
+        let (outcome, throttle_time_ms) = call.submit_metered(decide).await;
+        let mut topics: Vec<_> = match outcome {
             Ok(ControllerResponse::CreateTopics(response)) => {
                 if !validate_only {
                     let created = response.topics.iter().filter(|topic| topic.outcome.is_ok());
@@ -48,7 +52,7 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsReques
             refused(&topic.name, ErrorCode::TopicAuthorizationFailed)
                 .with_error_message(Some("Authorization failed.".into()))
         }));
-        CreateTopicsResponse::default().with_topics(topics)
+        CreateTopicsResponse::default().with_topics(topics).with_throttle_time_ms(throttle_time_ms)
     })
 }
 

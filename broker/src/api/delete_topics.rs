@@ -14,6 +14,8 @@ use crate::security::{Operation, Resource};
 
 /// First version in which topics are structs with a name or an id.
 const FIRST_VERSION_WITH_IDS: i16 = 6;
+/// First version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
+const FIRST_STRICT_VERSION: i16 = 5;
 
 pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -> Dispatch {
     let mut topics: Vec<TopicRef> = match call.version() >= FIRST_VERSION_WITH_IDS {
@@ -37,8 +39,10 @@ pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -
         denied.extend(refusal.map(|code| refused(topic, code)));
         refusal.is_none()
     });
+    let decide = call.metered(Decide { topics: topics.clone() }, call.version() >= FIRST_STRICT_VERSION);
     call.later(async move |call| {
-        let mut responses: Vec<_> = match call.node.submit(Decide { topics: topics.clone() }).await {
+        let (outcome, throttle_time_ms) = call.submit_metered(decide).await;
+        let mut responses: Vec<_> = match outcome {
             Ok(ControllerResponse::DeleteTopics(response)) => response.topics.into_iter().map(answer).collect(),
             Ok(_) => topics.iter().map(|topic| refused(topic, ErrorCode::UnknownServerError)).collect(),
             Err(code) => topics.iter().map(|topic| refused(topic, code)).collect(),
@@ -47,7 +51,7 @@ pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -
             call.access().note_change(|| format!("deleted the topic {}", name.0));
         }
         responses.extend(denied);
-        DeleteTopicsResponse::default().with_responses(responses)
+        DeleteTopicsResponse::default().with_responses(responses).with_throttle_time_ms(throttle_time_ms)
     })
 }
 

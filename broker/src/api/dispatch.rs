@@ -50,11 +50,18 @@ impl Handler for Apis {
         };
         let (node, connection, api) = (self.broker.clone(), connection.clone(), header.api_key);
         let call = Call { node, connection, listener_kind: ListenerKind::Broker, header };
+        call.meter(&request, frame.len(), arrived);
         let dispatched = match handler {
             ApiHandler::Broker(answer) => answer(call, request, frame),
             ApiHandler::AnyNode(answer) => answer(call.administering(), request, frame),
         };
         timed(administration, api, arrived, dispatched)
+    }
+
+    fn turn_ended(&self, connection: &ConnectionContext, began: Instant) {
+        if let Some(accounts) = connection.accounts.get() {
+            accounts.end_turn(&self.broker.administration.quotas, began);
+        }
     }
 
     fn shutting_down(&self) {
@@ -88,6 +95,7 @@ impl Handler for ControllerApis {
         };
         let (node, connection, api) = (self.administration.clone(), connection.clone(), header.api_key);
         let call = Call { node, connection, listener_kind: ListenerKind::Controller, header };
+        call.meter(&request, frame.len(), arrived);
         timed(&self.administration, api, arrived, answer(call, request, frame))
     }
 }

@@ -73,7 +73,8 @@ impl FetchParams {
                 (requester, Reader::Consumer { isolation, takes_followers })
             }
         };
-        let max_bytes = (request.max_bytes.max(0) as usize).min(call.node.fetch_max_bytes);
+        let of_quota = call.max_fetch_bytes().filter(|_| replica < 0).unwrap_or(usize::MAX);
+        let max_bytes = (request.max_bytes.max(0) as usize).min(call.node.fetch_max_bytes).min(of_quota);
         Self {
             requester,
             reader,

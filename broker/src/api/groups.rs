@@ -7,13 +7,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use weir_protocol::answer::Answer;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::delete_groups_response::DeletableGroupResult;
 use weir_protocol::messages::describe_groups_response::DescribedGroup;
 use weir_protocol::messages::{
-    DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, Encodable, GroupId, HeaderVersion,
-    HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse,
-    ListGroupsRequest, SyncGroupRequest, SyncGroupResponse,
+    DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, GroupId, HeartbeatRequest, HeartbeatResponse,
+    JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, ListGroupsRequest, SyncGroupRequest,
+    SyncGroupResponse,
 };
 use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
@@ -110,12 +111,12 @@ pub(super) fn with_context<R>(call: &Call, operation: impl FnOnce(&RequestContex
     operation(&RequestContext { client_id, client_host: &client_host, api_version: call.version() })
 }
 
-pub(super) fn send<M: Encodable + HeaderVersion + 'static>(call: Call, reply: Reply<M>) -> Dispatch {
+pub(super) fn send<M: Answer + 'static>(call: Call, reply: Reply<M>) -> Dispatch {
     send_with(call, reply, |_, message| message)
 }
 
 /// Sends the reply after a last change, which may need the call.
-pub(super) fn send_with<M: Encodable + HeaderVersion + 'static>(
+pub(super) fn send_with<M: Answer + 'static>(
     call: Call,
     reply: Reply<M>,
     finish: impl FnOnce(&Call, M) -> M + 'static,

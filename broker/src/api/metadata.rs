@@ -56,7 +56,9 @@ pub(super) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
     }
     call.later(async move |call| {
         if !missing.is_empty() {
-            call.node.create_automatically(missing).await;
+            // A topic that the client's quota refuses stays unknown, and the client asks again.
+            let (outcome, _) = call.submit_metered(call.metered(call.node.automatic_creation(missing), true)).await;
+            call.node.note_automatic_creation(outcome);
         }
         if is_repeated {
             sleep(REPEATED_REQUEST_DELAY).await;

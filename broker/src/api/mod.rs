@@ -16,6 +16,7 @@ mod api_versions;
 #[cfg(test)]
 mod authorisation_tests;
 mod call;
+mod client_quotas;
 mod consumer_groups;
 mod create_partitions;
 mod create_topics;
@@ -53,6 +54,7 @@ mod raft_voters;
 mod sasl;
 mod scram_credentials;
 mod table;
+mod throttling;
 mod topics;
 mod transactions;
 mod txn_offset_commit;

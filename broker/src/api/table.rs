@@ -108,6 +108,8 @@ pub(super) static TABLE: &[Api] = &[
     api!(AlterPartitionReassignments, AnyNode, alter_partition_reassignments::handle, [Alter on Cluster]),
     api!(ListPartitionReassignments, AnyNode, list_partition_reassignments::handle, [Describe on Cluster]),
     api!(OffsetDelete, Broker, offset_delete::handle, [Delete on Group, Read on Topic]),
+    api!(DescribeClientQuotas, Broker, client_quotas::describe, [DescribeConfigs on Cluster]),
+    api!(AlterClientQuotas, AnyNode, client_quotas::alter, [AlterConfigs on Cluster]),
     api!(DescribeUserScramCredentials, AnyNode, scram_credentials::describe, [Describe on Cluster]),
     api!(AlterUserScramCredentials, AnyNode, scram_credentials::alter, [Alter on Cluster]),
     api!(DescribeQuorum, AnyNode, describe_quorum::handle, [Describe on Cluster]),

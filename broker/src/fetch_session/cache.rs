@@ -88,6 +88,11 @@ impl FetchSessionCache {
         }
     }
 
+    /// Ends a session.
+    pub fn end(&self, session_id: i32) {
+        self.sessions.lock().remove(session_id);
+    }
+
     fn start(
         &self,
         sessions: &mut Slots,

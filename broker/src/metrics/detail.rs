@@ -105,7 +105,7 @@ fn lag(encoder: &mut DescriptorEncoder<'_>, lags: &[GroupLag]) -> std::fmt::Resu
 }
 
 /// Keeps the `most` largest elements; returns how many others there were.
-fn keep_largest<T>(elements: &mut Vec<T>, most: usize, size: impl Fn(&T) -> u64) -> usize {
+pub(super) fn keep_largest<T>(elements: &mut Vec<T>, most: usize, size: impl Fn(&T) -> u64) -> usize {
     let left_out = elements.len().saturating_sub(most);
     if left_out > 0 {
         elements.select_nth_unstable_by_key(most, |element| Reverse(size(element)));

@@ -14,6 +14,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
+use super::address_rate::close_later;
 use super::connection_quota::ConnectionQuota;
 use super::listener::Listener;
 use super::metrics::NetworkThreadMetrics;
@@ -96,6 +97,11 @@ impl Acceptor {
 
     async fn admit(&mut self, stream: TcpStream, peer_address: SocketAddr) {
         let listener = Arc::clone(&self.listener);
+        if let Err(wait) = self.quota.admit(peer_address.ip(), listener.is_protected) {
+            listener.metrics.refused.fetch_add(1, Ordering::Relaxed);
+            tracing::info!(listener = &*listener.name, peer = %peer_address, "connection refused (connection_creation_rate)");
+            return close_later(stream, wait);
+        }
         // At a limit the connection waits here, accepted but not served, as in Kafka; later ones wait in the backlog.
         let slot = match self.quota.enter(peer_address.ip(), listener.is_protected).await {
             Ok(slot) => slot,

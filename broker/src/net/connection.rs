@@ -11,6 +11,9 @@
 //! parked the socket is still read, so a dead peer is noticed. While so many are parked that nothing more is received, a
 //! check every [`HANG_UP_LOOK`] notices it. A mute ends by itself, and the requests that a client sent before it closed
 //! the connection are still handled then.
+//!
+//! A muted connection holds none of the shared memory for requests. A request of which more than one read had arrived
+//! is received to its end and handled; the beginning of any other waits outside that budget.
 
 use std::future::poll_fn;
 use std::io;
@@ -151,7 +154,13 @@ impl<H: Handler> Connection<H> {
 
     /// Serves the connection until it ends. Returns the reason.
     pub(super) async fn run(mut self) -> CloseReason {
-        let reason = poll_fn(|context| self.poll(context)).await;
+        let reason = poll_fn(|context| {
+            let now = Instant::now();
+            let polled = self.poll(context, now);
+            self.handler.turn_ended(&self.context, now.into_std());
+            polled
+        })
+        .await;
         if !matches!(reason, CloseReason::Io(_)) {
             self.transport.close();
         }
@@ -161,14 +170,13 @@ impl<H: Handler> Connection<H> {
         reason
     }
 
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<CloseReason> {
+    fn poll(&mut self, context: &mut Context<'_>, now: Instant) -> Poll<CloseReason> {
         if self.usage.makes_way() {
             return Poll::Ready(CloseReason::MakesWay);
         }
         if self.usage.is_displaced() {
             return Poll::Ready(CloseReason::Displaced);
         }
-        let now = Instant::now();
         let mut turn = Turn::default();
         loop {
             let receiving = match self.receive(context, now, &mut turn) {
@@ -200,6 +208,9 @@ impl<H: Handler> Connection<H> {
                 }
                 Receiving::Drained | Receiving::Bounded => break,
             }
+        }
+        if self.muted_until(now).is_some() && self.reader.set_aside() {
+            self.starved_since = None;
         }
         self.poll_timer(context, now)
     }
@@ -250,11 +261,17 @@ impl<H: Handler> Connection<H> {
     fn may_receive(&self, now: Instant) -> bool {
         !self.answers.ended()
             && !self.context.is_held.get()
-            && self.answers.muted_until(now).is_none()
+            && (self.muted_until(now).is_none() || self.reader.is_far_into_frame())
             && !self.takes_no_more()
             && !self.is_pipeline_full()
             && self.outbox.memory_bytes() < MAX_UNSENT_RESPONSE_BYTES
             && self.outbox.len() < MAX_UNSENT_CHUNKS
+    }
+
+    /// The end of the mute, if there is one and it is not over.
+    fn muted_until(&self, now: Instant) -> Option<Instant> {
+        let by_handler = self.context.muted_until.get().map(Instant::from_std).filter(|until| now < *until);
+        self.answers.muted_until(now).max(by_handler)
     }
 
     fn is_pipeline_full(&self) -> bool {
@@ -320,7 +337,7 @@ impl<H: Handler> Connection<H> {
             if now >= next {
                 return Poll::Ready(reason);
             }
-            let muted_until = self.answers.muted_until(now);
+            let muted_until = self.muted_until(now);
             // A password may wait long for its turn to be hashed.
             if self.is_pipeline_full() || (self.login.is_some() && self.context.is_held.get()) {
                 if now >= self.looked_at + HANG_UP_LOOK {

@@ -8,13 +8,15 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use slab::Slab;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::address_rate::AddressRate;
 use super::connection_use::ConnectionUse;
 use super::creation_rate::{CreationRate, Next};
 
@@ -46,6 +48,7 @@ pub struct ConnectionQuota {
     freed: Notify,
     /// Start of the clock for connections' last use.
     epoch: Instant,
+    address_rate: OnceLock<Arc<dyn AddressRate>>,
 }
 
 #[derive(Debug, Default)]
@@ -112,7 +115,17 @@ impl Open {
 impl ConnectionQuota {
     pub(super) fn new(limits: ConnectionLimits) -> ConnectionQuota {
         let open = Mutex::new(Open { limits, ..Open::default() });
-        ConnectionQuota { open, freed: Notify::new(), epoch: Instant::now() }
+        ConnectionQuota { open, freed: Notify::new(), epoch: Instant::now(), address_rate: OnceLock::new() }
+    }
+
+    /// Limits the rate of connections by address too. Only the first call has an effect.
+    pub fn limit_addresses(&self, rate: Arc<dyn AddressRate>) {
+        let _ = self.address_rate.set(rate);
+    }
+
+    /// Counts a new connection against the rate of its address, unless it is protected. See [`AddressRate::admit`].
+    pub(super) fn admit(&self, ip: IpAddr, is_protected: bool) -> Result<(), Duration> {
+        self.address_rate.get().filter(|_| !is_protected).map_or(Ok(()), |rate| rate.admit(ip))
     }
 
     /// Applies new limits.
@@ -269,7 +282,7 @@ mod tests {
         for last in 1..=4 {
             clients.push(enter(&quota, last).await.unwrap());
         }
-        let later = Instant::now() + std::time::Duration::from_secs(1);
+        let later = Instant::now() + Duration::from_secs(1);
         clients[0].usage().note(later);
         clients[2].usage().note(later);
         let made_way = |clients: &[ConnectionSlot]| clients.iter().map(|it| it.usage().makes_way()).collect::<Vec<_>>();

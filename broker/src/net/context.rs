@@ -4,10 +4,12 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Instant;
 
 use rustls::pki_types::CertificateDer;
 
 use crate::alarm::Alarm;
+use crate::quota::ConnectionAccounts;
 use crate::security::Session;
 
 /// Kafka's `SecurityProtocol`, as `listener.security.protocol.map` names it.
@@ -83,6 +85,10 @@ pub struct ConnectionContext {
     pub alarm: RefCell<Alarm>,
     /// Whether a [`Hold`] exists.
     pub(super) is_held: Cell<bool>,
+    /// The accounts of the client's quotas.
+    pub(crate) accounts: ConnectionAccounts,
+    /// The end of the last mute by [`ConnectionContext::mute_until`].
+    pub(super) muted_until: Cell<Option<Instant>>,
 }
 
 /// Keeps later requests of a connection from their ordered stage until it is dropped.
@@ -96,6 +102,11 @@ impl Drop for Hold {
 }
 
 impl ConnectionContext {
+    /// Mutes the connection from the end of the current request's ordered stage, whenever its answer is sent.
+    pub(crate) fn mute_until(&self, until: Instant) {
+        self.muted_until.set(self.muted_until.get().max(Some(until)));
+    }
+
     /// Extends the ordered stage of the current request into its waiting stage, which must own the result.
     pub(crate) fn hold_later_requests(self: &Rc<Self>) -> Hold {
         self.is_held.set(true);
@@ -119,6 +130,8 @@ impl ConnectionContext {
             has_asked_for_metadata: Cell::new(false),
             alarm: RefCell::default(),
             is_held: Cell::new(false),
+            accounts: Default::default(),
+            muted_until: Cell::new(None),
         }
     }
 }

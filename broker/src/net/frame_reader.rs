@@ -22,6 +22,7 @@ use weir_protocol::frame::{self, FRAME_LENGTH_BYTES, FrameError};
 use super::buffer_pool;
 use super::frame::Frame;
 use super::memory_budget::Reservation;
+use super::scratch::{CIPHERTEXT_IN_BYTES, RECEIVE_BYTES};
 
 /// Frames of at least this size are received directly into a buffer of their own.
 const DIRECT_BYTES: usize = 8 * 1024;
@@ -31,6 +32,10 @@ const FIRST_STEP_BYTES: usize = 256 * 1024;
 const MIN_PAUSED_BYTES: usize = 256;
 /// Number of complete frames beyond which the queue's memory is released once it is empty.
 const MAX_KEPT_QUEUE: usize = 16;
+/// The most bytes of a frame that wait outside the shared memory for requests. The read that ends one frame never brings
+/// more of the next, so a muted connection finishes one frame at most.
+const MAX_SET_ASIDE_BYTES: usize = 192 * 1024;
+const _: () = assert!(RECEIVE_BYTES <= MAX_SET_ASIDE_BYTES && CIPHERTEXT_IN_BYTES <= MAX_SET_ASIDE_BYTES);
 
 /// The place where the next bytes should be received.
 pub(super) enum Want<'a> {
@@ -197,6 +202,25 @@ impl FrameReader {
         }
     }
 
+    /// Whether too much of the next frame has arrived to set it aside.
+    pub(super) fn is_far_into_frame(&self) -> bool {
+        self.complete.front().map_or(self.body.len(), Frame::len) > MAX_SET_ASIDE_BYTES
+    }
+
+    /// Gives the shared memory of an incomplete frame back for a long pause, and keeps just the bytes that have arrived.
+    /// Returns false if they are too many.
+    pub(super) fn set_aside(&mut self) -> bool {
+        if self.body.len() > MAX_SET_ASIDE_BYTES {
+            return false;
+        }
+        if self.body.capacity() > self.body.len() {
+            let kept = BytesMut::from(&self.body[..]);
+            buffer_pool::give_back(std::mem::replace(&mut self.body, kept));
+        }
+        self.memory.resize(0);
+        true
+    }
+
     fn begin(&mut self) {
         match frame::length(&self.prefix[..self.prefix_bytes], self.max_frame_bytes) {
             Ok(None) => {}
@@ -342,6 +366,22 @@ mod tests {
             assert_eq!(reader.next().unwrap().as_slice(), [1, 1, 1]);
             assert!(reader.next().is_none() && reader.failure().is_some());
         }
+    }
+
+    #[test]
+    fn a_frame_that_is_set_aside_leaves_the_shared_memory_to_others_and_goes_on_later() {
+        let budget = Arc::new(MemoryBudget::new(FIRST_STEP_BYTES as u64));
+        let [mut muted, mut other] = [(); 2].map(|()| FrameReader::new(1 << 20, Reservation::new(Arc::clone(&budget))));
+        let body: Vec<u8> = (0..500_000).map(|n| n as u8).collect();
+        let stream = framed(std::slice::from_ref(&body));
+        receive(&mut muted, &stream[..100_000], 4096, false);
+        other.feed(&stream[..4]);
+        assert!(other.want().is_none());
+        assert!(!muted.is_far_into_frame() && muted.set_aside());
+        assert!(receive(&mut other, &stream[4..], 4096, false) == [body.clone()]);
+        receive(&mut muted, &stream[100_000..300_000], 4096, false);
+        assert!(muted.is_far_into_frame() && !muted.set_aside());
+        assert!(receive(&mut muted, &stream[300_000..], 4096, false) == [body]);
     }
 
     #[test]

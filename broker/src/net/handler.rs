@@ -9,6 +9,7 @@ use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::time::Instant;
 
 use super::context::ConnectionContext;
 use super::frame::Frame;
@@ -52,6 +53,10 @@ pub trait Handler: Send + Sync + 'static {
     /// `frame` is the request without its four length bytes. This must not block, and may run for as long as an append
     /// to the page cache takes. The context may be kept (`Rc::clone`) by a waiting response.
     fn dispatch(&self, connection: &Rc<ConnectionContext>, frame: Frame) -> Dispatch;
+
+    /// Called at the end of each turn of a connection on its thread. All time since `began` went into receiving, handling
+    /// and answering its requests.
+    fn turn_ended(&self, _connection: &ConnectionContext, _began: Instant) {}
 
     /// Called after a connection has ended and its waiting responses have been dropped.
     fn disconnected(&self, _connection: &ConnectionContext) {}

@@ -14,6 +14,7 @@
 //! ```
 
 mod acceptor;
+mod address_rate;
 mod answers;
 mod buffer_pool;
 mod client_certificates;
@@ -46,6 +47,7 @@ mod threads;
 mod tls_config;
 mod transport;
 
+pub use address_rate::AddressRate;
 pub use config::{ListenerConfig, ListenerSecurity, NetworkConfig};
 pub use connection_quota::{ConnectionLimits, ConnectionQuota};
 pub use context::{ClientSoftware, ConnectionContext, SecurityProtocol};

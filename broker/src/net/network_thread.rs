@@ -233,6 +233,8 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         has_asked_for_metadata: Cell::new(false),
         alarm: RefCell::default(),
         is_held: Cell::new(false),
+        accounts: Default::default(),
+        muted_until: Cell::new(None),
     });
     handler.connected(&context);
     let reason =

@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 
 /// Size of the buffer for small frames.
-const RECEIVE_BYTES: usize = 64 * 1024;
+pub(super) const RECEIVE_BYTES: usize = 64 * 1024;
 /// Size of the buffer for received TLS records: room for many at once, and for more than the largest handshake message.
-const CIPHERTEXT_IN_BYTES: usize = 160 * 1024;
+pub(super) const CIPHERTEXT_IN_BYTES: usize = 160 * 1024;
 /// Size of the buffer for plaintext that is encrypted at once.
 const PLAINTEXT_OUT_BYTES: usize = 64 * 1024;
 /// Size of the buffer for its ciphertext: at most five records, each with header, nonce, content type and tag.

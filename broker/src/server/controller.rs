@@ -176,6 +176,7 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
             supported_features: supported.collect(),
             automatic_features: automatic.collect(),
             auto_finalize_features: settings.flag("auto.finalize.features.enable"),
+            mutation_window: crate::quota::window(settings, "controller.quota.window"),
         },
     }
 }

@@ -22,6 +22,7 @@ use crate::http::{self, HttpServer, Monitored, Text};
 use crate::metrics::render_controller;
 use crate::net::Network;
 use crate::quorum::ControllerListener;
+use crate::quota::Quotas;
 use crate::request_metrics::RequestMetrics;
 use crate::security_settings;
 use crate::start::{StartError, StartInterrupt, data_dirs};
@@ -53,6 +54,7 @@ impl ControllerNode {
             controller::start(config, &security, &logs, bound, &certificates, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
         let administration = Arc::new(Administration {
+            quotas: Quotas::follow(&controller, &config.settings),
             id: config.node_id,
             settings: config.settings.clone(),
             controller_client: Arc::new(ControllerClient::new(controller.clone(), links)),

@@ -12,6 +12,7 @@
 mod access_keys;
 mod acls;
 mod allocate_producer_ids;
+mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition;
 mod alter_partition_reassignments;
@@ -37,6 +38,7 @@ mod incremental_alter_configs;
 mod internal_replication;
 mod lost_directories;
 mod manual_assignment;
+mod metered;
 mod note_vote;
 mod placement;
 mod preferred_leaders;
@@ -56,6 +58,7 @@ use uuid::Uuid;
 use weir_protocol::ids::Offset;
 
 use crate::image::MetadataImage;
+use crate::quota::QuotaWindow;
 use crate::record::MetadataRecord;
 use election::ElectionContext;
 
@@ -64,6 +67,7 @@ pub use acls::{CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteA
 pub use allocate_producer_ids::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock,
 };
+pub use alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse, QuotaAlteration};
 pub use alter_configs::{AlterConfigsRequest, ResourceConfigValues};
 pub use alter_partition::{
     AlterPartitionRequest, AlterPartitionResponse, AlteredPartition, IsrMember, PartitionIsrChange, PartitionIsrResult,
@@ -97,6 +101,7 @@ pub use incremental_alter_configs::{
 pub use internal_replication::internal_replication_raises;
 pub use lost_directories::is_on_other_disks;
 pub use manual_assignment::ReplicaAssignment;
+pub use metered::{MeteredRequest, MeteredResponse};
 pub use note_vote::{NoteVoteRequest, NoteVoteResponse, REMOVED_VOTERS, removed_voters};
 pub use preferred_leaders::returnable_leaderships;
 pub use register_broker::{LogState, RegisterBrokerRequest, RegisterBrokerResponse};
@@ -163,6 +168,8 @@ pub struct Defaults {
     pub automatic_features: BTreeSet<Arc<str>>,
     /// `auto.finalize.features.enable`.
     pub auto_finalize_features: bool,
+    /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
+    pub mutation_window: QuotaWindow,
 }
 
 impl Default for Defaults {
@@ -176,6 +183,7 @@ impl Default for Defaults {
             supported_features: BTreeMap::new(),
             automatic_features: BTreeSet::new(),
             auto_finalize_features: true,
+            mutation_window: QuotaWindow::default(),
         }
     }
 }
@@ -293,6 +301,10 @@ requests! {
     DelegationToken(DelegationTokenRequest) -> DelegationTokenResponse = delegation_tokens::decide;
     /// Store or delete an access key.
     AccessKey(AccessKeyRequest) -> AccessKeyResponse = access_keys::decide;
+    /// Set and remove client quotas.
+    AlterClientQuotas(AlterClientQuotasRequest) -> AlterClientQuotasResponse = alter_client_quotas::decide;
+    /// Change topics as far as a client's quota allows.
+    Metered(MeteredRequest) -> MeteredResponse = metered::decide;
 }
 
 impl ControllerRequest {

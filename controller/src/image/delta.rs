@@ -31,6 +31,8 @@ pub struct MetadataDelta {
     pub cluster_id_changed: bool,
     /// Whether an ACL, a credential, a token or an access key changed.
     pub access_changed: bool,
+    /// Whether a client quota changed.
+    pub quotas_changed: bool,
 }
 
 /// The changes of one topic.
@@ -108,6 +110,7 @@ impl MetadataDelta {
             producer_ids_changed: before.next_producer_id != after.next_producer_id,
             cluster_id_changed: before.cluster_id != after.cluster_id,
             access_changed: before.acls != after.acls || before.accounts != after.accounts,
+            quotas_changed: before.client_quotas != after.client_quotas,
             ..Self::default()
         };
         for topic in before.topics.values().filter(|topic| !after.topics.contains_key(&topic.id)) {
@@ -169,6 +172,7 @@ impl MetadataDelta {
             | MetadataRecord::RemoveDelegationToken(_)
             | MetadataRecord::AccessKey(_)
             | MetadataRecord::RemoveAccessKey(_) => self.access_changed = true,
+            MetadataRecord::ClientQuota(_) => self.quotas_changed = true,
             MetadataRecord::NoOp(_)
             | MetadataRecord::Partition(_)
             | MetadataRecord::PartitionChange(_)

@@ -11,6 +11,7 @@
 mod accounts;
 mod acls;
 mod broker;
+mod client_quotas;
 mod configs;
 mod delta;
 mod partition;
@@ -26,6 +27,7 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Producer
 pub use accounts::Accounts;
 pub use acls::{Acls, PatternAcls};
 pub use broker::BrokerRegistration;
+pub use client_quotas::{ClientQuotas, EntityQuotas};
 pub use configs::{ConfigResource, ResourceConfigs};
 pub use delta::{MetadataDelta, PartitionDelta, TopicChange, TopicDelta};
 pub use partition::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, PartitionRegistration};
@@ -79,6 +81,7 @@ pub struct MetadataImage {
     next_producer_id: ProducerId,
     acls: Arc<Acls>,
     accounts: Accounts,
+    client_quotas: ClientQuotas,
 }
 
 impl MetadataImage {
@@ -208,6 +211,11 @@ impl MetadataImage {
     /// Users' credentials, delegation tokens and access keys.
     pub fn accounts(&self) -> &Accounts {
         &self.accounts
+    }
+
+    /// The quotas of users, client ids and addresses.
+    pub fn client_quotas(&self) -> &ClientQuotas {
+        &self.client_quotas
     }
 
     /// The first producer id that has not been handed out in a block.

@@ -173,6 +173,10 @@ impl MetadataImage {
                 }
             },
             MetadataRecord::NoOp(_) => Ok(()),
+            MetadataRecord::ClientQuota(record) => {
+                self.client_quotas.apply(record);
+                Ok(())
+            }
             MetadataRecord::AccessControlEntry(record) => Arc::make_mut(&mut self.acls)
                 .insert(record)
                 .then_some(())

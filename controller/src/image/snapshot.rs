@@ -26,6 +26,7 @@ impl MetadataImage {
             .chain(producer_ids)
             .chain(self.acls.iter().map(|record| record.clone().into()))
             .chain(self.accounts.to_records())
+            .chain(self.client_quotas.to_records().map(Into::into))
     }
 
     /// Puts `metadata.version` before all other features, as Kafka's snapshots do.

@@ -36,6 +36,7 @@ use super::finalizing::{Finalizing, finalize_features};
 use super::internal_topics::{InternalTopics, raise_internal_topics};
 use super::leaderless::{LeaderlessElections, elect_leaderless};
 use super::log_reports::LogReports;
+use super::mutation_quotas::{MutationQuotas, Payer};
 use super::publisher::Publication;
 use super::rebalance::{LeaderRebalance, return_leaderships};
 use super::state_machine::StateMachine;
@@ -124,6 +125,8 @@ pub(crate) struct ActiveController {
     pub(crate) finalizing: Finalizing,
     /// Log reports of brokers on partitions without a leader.
     pub(crate) log_reports: LogReports,
+    /// The use of `controller_mutation_rate`.
+    pub(crate) mutation_quotas: MutationQuotas,
     /// Log directories without room for clients.
     pub(crate) full_log_dirs: FullLogDirs,
 }
@@ -296,12 +299,13 @@ impl ActiveController {
                 let server = server.borrow_watched();
                 feature_survey::keep_relevant_answers(request, server.membership_config.membership(), server.id);
             }
-            self.decide_one(&mut batch, submission, next_offset);
+            let payer = self.mutation_quotas.allow(&batch.image, &mut submission.request);
+            self.decide_one(&mut batch, submission, payer, next_offset);
         }
         batch
     }
 
-    fn decide_one(&self, batch: &mut Batch, submission: Submission, next_offset: Offset) {
+    fn decide_one(&self, batch: &mut Batch, submission: Submission, payer: Option<Payer>, next_offset: Offset) {
         let mut fresh = random_uuid;
         let mut context = Context {
             next_offset,
@@ -311,7 +315,10 @@ impl ActiveController {
             defaults: &self.context.defaults,
             full_log_dirs: &self.full_log_dirs,
         };
-        let decision = decide(&batch.image, &submission.request, &mut context);
+        let mut decision = decide(&batch.image, &submission.request, &mut context);
+        if let Some(payer) = payer {
+            payer.pay(&mut decision.response);
+        }
         let mut image = batch.image.clone();
         for record in &decision.records {
             if let Err(error) = image.apply(record) {

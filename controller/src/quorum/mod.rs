@@ -63,6 +63,7 @@ mod membership;
 mod membership_codec;
 mod membership_queue;
 mod metadata_log;
+mod mutation_quotas;
 mod network;
 #[cfg(test)]
 mod newer_build_tests;

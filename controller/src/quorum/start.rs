@@ -35,6 +35,7 @@ use super::member::{self, Member};
 use super::membership::{self, MembershipChanges, acknowledged_ago};
 use super::membership_queue::MembershipQueue;
 use super::metadata_log::{CLUSTER_METADATA_FOLDER, MetadataLog};
+use super::mutation_quotas::MutationQuotas;
 use super::network::Network;
 use super::peer_client::{PeerClient, PeerIdentity};
 use super::peer_service::{self, PeerService};
@@ -187,6 +188,7 @@ async fn serve(config: ControllerConfig, opened: Opened, intake: Intake, progres
         term: LeadingTerm::default(),
         watch,
         log_reports: LogReports::default(),
+        mutation_quotas: MutationQuotas::new(config.defaults.mutation_window),
         full_log_dirs: FullLogDirs::default(),
         rebalance: LeaderRebalance::new(config.peers.as_ref().and_then(|peers| peers.leader_rebalance_interval)),
         leaderless: LeaderlessElections::default(),

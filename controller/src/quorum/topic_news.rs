@@ -8,6 +8,9 @@ use crate::decide::{ControllerRequest, ControllerResponse};
 /// Logs one line for each topic that a committed decision changed.
 pub(super) fn log_topic_changes(request: &ControllerRequest, response: &ControllerResponse) {
     match (request, response) {
+        (ControllerRequest::Metered(request), ControllerResponse::Metered(response)) => {
+            log_topic_changes(&request.request, &response.response);
+        }
         (ControllerRequest::CreateTopics(request), ControllerResponse::CreateTopics(response))
             if !request.validate_only =>
         {

@@ -12,6 +12,7 @@ mod access_key;
 mod acl;
 mod broker;
 mod change;
+mod client_quota;
 mod cluster;
 mod config;
 mod delegation_token;
@@ -30,6 +31,7 @@ pub use broker::{
 };
 pub(crate) use change::for_each_framed;
 pub use change::{MAX_CHANGE_BYTES, MAX_CHANGE_RECORDS, decode_change, encode_change};
+pub use client_quota::ClientQuotaRecord;
 pub use cluster::ClusterIdRecord;
 pub use config::{ConfigRecord, ConfigResourceType};
 pub use delegation_token::{DelegationTokenRecord, RemoveDelegationTokenRecord};
@@ -167,6 +169,8 @@ metadata_records! {
     AccessKey(AccessKeyRecord),
     /// An access key was deleted; Weir's own.
     RemoveAccessKey(RemoveAccessKeyRecord),
+    /// A quota was set or removed.
+    ClientQuota(ClientQuotaRecord),
 }
 
 impl MetadataRecord {

@@ -8,6 +8,7 @@ mod alter_partition_reassignments;
 mod assign_replicas_to_dirs;
 mod automatic_features;
 mod broker_heartbeat;
+mod client_quotas;
 mod cluster;
 mod create_partitions;
 mod create_topics;

@@ -2,10 +2,10 @@
 
 use uuid::Uuid;
 use weir_controller::record::{
-    BrokerEndpoint, BrokerFeature, BrokerRegistrationChangeRecord, ClusterIdRecord, ConfigRecord, ConfigResourceType,
-    FeatureLevelRecord, FenceBrokerRecord, LeaderRecoveryState, MetadataRecord, NoOpRecord, PartitionChangeRecord,
-    PartitionRecord, ProducerIdsRecord, RegisterBrokerRecord, RemoveTopicRecord, TopicRecord, UnfenceBrokerRecord,
-    UnregisterBrokerRecord, decode_change, encode_change,
+    BrokerEndpoint, BrokerFeature, BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterIdRecord, ConfigRecord,
+    ConfigResourceType, FeatureLevelRecord, FenceBrokerRecord, LeaderRecoveryState, MetadataRecord, NoOpRecord,
+    PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, RegisterBrokerRecord, RemoveTopicRecord, TopicRecord,
+    UnfenceBrokerRecord, UnregisterBrokerRecord, decode_change, encode_change,
 };
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionIndex, ProducerId};
 
@@ -77,6 +77,24 @@ fn partition() -> PartitionRecord {
 
 fn broker_change() -> BrokerRegistrationChangeRecord {
     BrokerRegistrationChangeRecord::new(BrokerId(1), BrokerEpoch(42))
+}
+
+fn quota() -> ClientQuotaRecord {
+    let entity = [("user", Some("alice")), ("client-id", None)].into_iter().collect();
+    ClientQuotaRecord { entity, key: "request_percentage".into(), value: Some(12.5.into()) }
+}
+
+#[test]
+fn client_quota() {
+    let (user, client_id) = ("057573657206616c69636500", "0a636c69656e742d69640000");
+    let value = "13726571756573745f70657263656e7461676540290000000000000000";
+    is(&format!("010e0003{client_id}{user}{value}"), quota().into());
+    reads_as(&format!("010e0003{user}{client_id}{value}"), quota().into());
+    let entity = [("ip", Some("::1"))].into_iter().collect();
+    is(
+        "010e0002036970043a3a310019636f6e6e656374696f6e5f6372656174696f6e5f7261746500000000000000000100",
+        ClientQuotaRecord { entity, key: "connection_creation_rate".into(), value: None }.into(),
+    );
 }
 
 #[test]
@@ -361,6 +379,7 @@ pub(crate) fn every_kind() -> Vec<MetadataRecord> {
         ProducerIdsRecord { broker, broker_epoch, next_producer_id: ProducerId(3000) }.into(),
         BrokerRegistrationChangeRecord { fenced: Some(true), log_dirs: vec![id(2)], ..broker_change() }.into(),
         NoOpRecord.into(),
+        quota().into(),
         ClusterIdRecord { cluster_id: "AB".into() }.into(),
     ]
 }

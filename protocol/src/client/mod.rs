@@ -44,6 +44,7 @@ mod placement;
 mod produce;
 mod producer;
 mod quorum;
+mod quotas;
 mod record_time;
 mod retry;
 mod serial;

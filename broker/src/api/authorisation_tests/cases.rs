@@ -332,6 +332,7 @@ fn topics(id: Uuid) -> Vec<Case> {
 }
 
 fn configs() -> Vec<Case> {
+    let quotas = AlterClientQuotasRequest::default().with_entries(vec![Default::default()]);
     vec![
         case(1..=4, describe_configs(OF_TOPIC), &[(DescribeConfigs, Topic)], TOPIC_DENIED),
         case(1..=4, describe_configs(OF_GROUP), &[(DescribeConfigs, Group)], GROUP_DENIED),
@@ -342,6 +343,8 @@ fn configs() -> Vec<Case> {
         case(0..=1, change_configs(OF_TOPIC), &[(AlterConfigs, Topic)], TOPIC_DENIED),
         case(0..=1, change_configs(OF_GROUP), &[(AlterConfigs, Group)], GROUP_DENIED),
         case(0..=1, change_configs(OF_BROKER), &[(AlterConfigs, Cluster)], CLUSTER_DENIED),
+        case(0..=1, DescribeClientQuotasRequest::default(), &[(DescribeConfigs, Cluster)], CLUSTER_DENIED),
+        case(0..=1, quotas, &[(AlterConfigs, Cluster)], CLUSTER_DENIED),
         case(0..=1, ListConfigResourcesRequest::default(), &[(DescribeConfigs, Cluster)], CLUSTER_DENIED),
     ]
 }

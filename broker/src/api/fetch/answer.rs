@@ -11,7 +11,7 @@ use super::FetchParams;
 use super::read_partitions::{FetchResults, PartitionResult};
 use crate::api::call::Call;
 use crate::api::leaders::{Leader, endpoints};
-use crate::fetch_session::{FetchPartition, FetchPlan};
+use crate::fetch_session::{FetchPartition, FetchPlan, NO_SESSION};
 use crate::net::{Chunk, FileSlice, Response};
 use crate::partition::ReplicaSide;
 
@@ -22,9 +22,36 @@ pub(super) fn refuse(call: &Call, code: ErrorCode) -> Response {
     call.reply(&FetchResponse::default().with_error_code(code.code()))
 }
 
-/// Builds the response, without the partitions whose state the fetcher's session already knows.
+/// Builds the response, as far as a consumer's quotas allow.
 pub(super) fn answer(call: &Call, plan: &FetchPlan, params: &FetchParams, results: FetchResults) -> Response {
-    let mut response = FetchResponse::default().with_session_id(plan.session_id);
+    let with_results = |throttle_time_ms| with_results(call, plan, params, results, throttle_time_ms);
+    match params.is_follower() {
+        true => with_results(0),
+        false => call.throttled_fetch(with_results, |throttle_time_ms| empty(call, plan, throttle_time_ms)),
+    }
+}
+
+/// Builds a response without partitions. A session goes on, and notes nothing as sent. None begins with such a response:
+/// its fetcher would not know the partitions' state.
+fn empty(call: &Call, plan: &FetchPlan, throttle_time_ms: i32) -> Response {
+    if plan.started.is_some() {
+        call.node.sessions.end(plan.session_id);
+    }
+    let session_id = if plan.incremental.is_some() { plan.session_id } else { NO_SESSION };
+    let response = FetchResponse::default().with_session_id(session_id).with_throttle_time_ms(throttle_time_ms);
+    encode(call, &response, Vec::new())
+}
+
+/// Builds the response, without the partitions whose state the fetcher's session already knows.
+fn with_results(
+    call: &Call,
+    plan: &FetchPlan,
+    params: &FetchParams,
+    results: FetchResults,
+    throttle_time_ms: i32,
+) -> Response {
+    let mut response =
+        FetchResponse::default().with_session_id(plan.session_id).with_throttle_time_ms(throttle_time_ms);
     if results.throttled_bytes > 0 {
         let local = call.node.partitions.local();
         local.throttles().of(ReplicaSide::Leader).record(local.now_ms(), results.throttled_bytes as u64);
@@ -69,7 +96,11 @@ pub(super) fn answer(call: &Call, plan: &FetchPlan, params: &FetchParams, result
             })
             .collect();
     }
-    match fetch_response::encode(&call.header, &response, records) {
+    encode(call, &response, records)
+}
+
+fn encode(call: &Call, response: &FetchResponse, records: Vec<Option<FileSlice>>) -> Response {
+    match fetch_response::encode(&call.header, response, records) {
         Ok(chunks) => chunks.into_iter().filter_map(chunk).collect(),
         Err(error) => {
             tracing::error!(%error, peer = %call.connection.peer_address, "a fetch response could not be encoded");

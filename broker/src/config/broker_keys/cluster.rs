@@ -4,14 +4,14 @@ use super::super::definition::Definition;
 use super::super::definition::Kind::{Boolean, Int, List, ListOf, Long, String};
 use super::super::definition::Update::{ClusterWide, ReadOnly};
 use super::row::{ANY_INT, ANY_LONG, MAX_INT, MAX_LONG, key};
-use super::why::{PURGATORY, QUOTAS, RAFT, SAMPLES, SOCKETS, ZONES};
+use super::why::{PURGATORY, RAFT, SAMPLES, SOCKETS, ZONES};
 
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
     key("alter.log.dirs.replication.quota.window.num", Int(1, MAX_INT), Some("11"), ReadOnly,
-        "Number of samples from which the rate of moves between directories is computed.").without_effect(QUOTAS),
+        "Number of samples from which the rate of moves between directories is computed.").without_effect(SAMPLES),
     key("alter.log.dirs.replication.quota.window.size.seconds", Int(1, MAX_INT), Some("1"), ReadOnly,
-        "Length of each of these samples, in seconds.").without_effect(QUOTAS),
+        "Length of each of these samples, in seconds.").without_effect(SAMPLES),
     key("auto.finalize.features.enable", Boolean, Some("true"), ReadOnly,
         "Whether features such as group.version are finalized once every node supports them, which ends the way back to an earlier \
          release. The file of the active controller decides."),
@@ -53,9 +53,9 @@ pub(super) static KEYS: &[Definition] = &[
     key("controller.quorum.voters", List, Some(""), ReadOnly,
         "Voters of the quorum, as id@host:port."),
     key("controller.quota.window.num", Int(1, MAX_INT), Some("11"), ReadOnly,
-        "Number of samples from which the rate of metadata changes is computed.").without_effect(QUOTAS),
+        "Burst that controller_mutation_rate allows, in samples at that rate. The file of the active controller decides."),
     key("controller.quota.window.size.seconds", Int(1, MAX_INT), Some("1"), ReadOnly,
-        "Length of each of these samples, in seconds.").without_effect(QUOTAS),
+        "Length of a sample of controller.quota.window.num, in seconds."),
     key("default.replication.factor", Int(1, 32767), Some("1"), ReadOnly,
         "Number of replicas of a new topic, unless the request sets it."),
     key("delete.records.purgatory.purge.interval.requests", ANY_INT, Some("1"), ReadOnly,
@@ -97,9 +97,9 @@ pub(super) static KEYS: &[Definition] = &[
     key("producer.purgatory.purge.interval.requests", ANY_INT, Some("1000"), ReadOnly,
         "Number of finished Produce requests that are kept before they are removed.").without_effect(PURGATORY),
     key("quota.window.num", Int(1, MAX_INT), Some("11"), ReadOnly,
-        "Number of samples from which a client's rate is computed.").without_effect(QUOTAS),
+        "Burst that a client's quota allows: one sample fewer than this at its rate, and at least one."),
     key("quota.window.size.seconds", Int(1, MAX_INT), Some("1"), ReadOnly,
-        "Length of each of these samples, in seconds.").without_effect(QUOTAS),
+        "Length of a sample of quota.window.num, and the longest wait for request_percentage, in seconds."),
     key("replica.fetch.backoff.ms", Int(0, MAX_INT), Some("1000"), ReadOnly,
         "Maximum wait of a follower after a failed fetch, in milliseconds."),
     key("replica.fetch.max.bytes", Int(0, MAX_INT), Some("1048576"), ReadOnly,

@@ -9,7 +9,6 @@ pub(in crate::config) const LZ4: &str = "the broker always uses the fast level o
 pub(in crate::config) const METRICS: &str = "metrics are served over HTTP, at http.listener";
 pub(in crate::config) const OWN_TOKEN: &str = "a node reads its own token from a file, and asks no token provider";
 pub(in crate::config) const PURGATORY: &str = "finished requests are removed at once";
-pub(in crate::config) const QUOTAS: &str = "quotas are not built";
 pub(in crate::config) const RAFT: &str = "the values for the metadata log are fixed";
 pub(in crate::config) const SAMPLES: &str = "bytes are counted exactly, not in samples";
 pub(in crate::config) const SHARE: &str = "share groups are not built";

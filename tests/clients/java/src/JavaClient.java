@@ -12,6 +12,7 @@ public final class JavaClient {
         AdminConfigCases.run();
         AdminGroupCases.run();
         AdminClusterCases.run();
+        AdminQuotaCases.run();
         TransactionCases.run();
         timeouts.join();
         System.exit(0);

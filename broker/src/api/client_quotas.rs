@@ -1,0 +1,135 @@
+//! DescribeClientQuotas (48) and AlterClientQuotas (49): KIP-546.
+
+use std::collections::BTreeMap;
+
+use weir_controller::decide::{AlterClientQuotasRequest as Decide, ApiError, ControllerResponse, QuotaAlteration};
+use weir_controller::image::EntityQuotas;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::messages::describe_client_quotas_request::ComponentData;
+use weir_protocol::messages::{
+    AlterClientQuotasRequest, AlterClientQuotasResponse, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
+    alter_client_quotas_request as asked, alter_client_quotas_response as altered,
+    describe_client_quotas_response as described,
+};
+use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, USER};
+
+use super::call::Call;
+use super::wire::{error_fields, owned, text};
+use crate::administration::Administration;
+use crate::net::Dispatch;
+use crate::security::{Operation, Resource};
+
+/// Values of a component's `match_type`.
+const MATCH_EXACT: i8 = 0;
+const MATCH_DEFAULT: i8 = 1;
+const MATCH_ANY: i8 = 2;
+
+/// The names that a filter accepts for one entity type.
+enum Wanted<'a> {
+    /// This name, or the default for `None`.
+    Exactly(Option<&'a str>),
+    /// Every name and the default.
+    Any,
+}
+
+pub(super) fn describe(call: Call, request: DescribeClientQuotasRequest) -> Dispatch {
+    let authorised = call.authorise(Operation::DescribeConfigs, Resource::Cluster).map_err(ApiError::from);
+    let response = DescribeClientQuotasResponse::default();
+    call.ready(&match authorised.and_then(|()| filter(&request.components)) {
+        Ok(filter) => {
+            let image = call.image();
+            let found = image.client_quotas().iter().filter(|(entity, _)| matches(entity, &filter, request.strict));
+            response.with_entries(Some(found.map(|(entity, quotas)| description(entity, quotas)).collect()))
+        }
+        Err(error) => {
+            response.with_error_code(error.code.code()).with_error_message(error.message.map(text)).with_entries(None)
+        }
+    })
+}
+
+/// Checks a filter, with Kafka's texts.
+fn filter(components: &[ComponentData]) -> Result<BTreeMap<&str, Wanted<'_>>, ApiError> {
+    let invalid = |message: &str| Err(ApiError::new(ErrorCode::InvalidRequest, message));
+    let mut filter = BTreeMap::new();
+    for component in components {
+        let entity_type = &*component.entity_type;
+        if entity_type.is_empty() {
+            return invalid("Invalid empty entity type.");
+        }
+        if filter.contains_key(entity_type) {
+            return invalid(&format!("Entity type {entity_type} cannot appear more than once in the filter."));
+        }
+        if ![USER, CLIENT_ID, IP].contains(&entity_type) {
+            return Err(ApiError::new(ErrorCode::UnsupportedVersion, format!("Unsupported entity type {entity_type}")));
+        }
+        let with_name = |kind| invalid(&format!("Request specified {kind}, but also specified a match string."));
+        let wanted = match (component.match_type, component._match.as_deref()) {
+            (MATCH_EXACT, name @ Some(_)) | (MATCH_DEFAULT, name @ None) => Wanted::Exactly(name),
+            (MATCH_ANY, None) => Wanted::Any,
+            (MATCH_EXACT, None) => return invalid("Request specified MATCH_TYPE_EXACT, but set match string to null."),
+            (MATCH_DEFAULT, Some(_)) => return with_name("MATCH_TYPE_DEFAULT"),
+            (MATCH_ANY, Some(_)) => return with_name("MATCH_TYPE_SPECIFIED"),
+            (other, _) => return invalid(&format!("Unknown match type {other}")),
+        };
+        filter.insert(entity_type, wanted);
+    }
+    if filter.contains_key(IP) && filter.len() > 1 {
+        return invalid(
+            "Invalid entity filter component combination. IP filter component should not be used with user or \
+             clientId filter component.",
+        );
+    }
+    Ok(filter)
+}
+
+/// Whether a filter accepts an entity. A strict one accepts no types besides its own.
+fn matches(entity: &QuotaEntity, filter: &BTreeMap<&str, Wanted<'_>>, is_strict: bool) -> bool {
+    let accepts = |(entity_type, wanted): (&&str, &Wanted<'_>)| match wanted {
+        Wanted::Exactly(name) => entity.name_of(entity_type) == Some(*name),
+        Wanted::Any => entity.name_of(entity_type).is_some(),
+    };
+    filter.iter().all(accepts) && (!is_strict || entity.parts().len() == filter.len())
+}
+
+fn description(entity: &QuotaEntity, quotas: &EntityQuotas) -> described::EntryData {
+    let parts = entity.parts().map(|(entity_type, name)| {
+        described::EntityData::default().with_entity_type(text(entity_type)).with_entity_name(name.map(text))
+    });
+    let values = quotas
+        .iter()
+        .map(|(key, value)| described::ValueData::default().with_key(text(&**key)).with_value(value.get()));
+    described::EntryData::default().with_entity(parts.collect()).with_values(values.collect())
+}
+
+pub(super) fn alter(call: Call<Administration>, request: AlterClientQuotasRequest) -> Dispatch {
+    let alterations: Vec<_> = request.entries.iter().map(alteration).collect();
+    let entities: Vec<_> = alterations.iter().map(|it| it.entity.clone()).collect();
+    let all_refused = move |code: ErrorCode| answer(entities.into_iter().map(|entity| (entity, Err(code.into()))));
+    if let Err(code) = call.authorise(Operation::AlterConfigs, Resource::Cluster) {
+        return call.ready(&all_refused(code));
+    }
+    let decide = Decide { alterations, validate_only: request.validate_only };
+    call.later(async move |call| match call.node.submit(decide).await {
+        Ok(ControllerResponse::AlterClientQuotas(results)) => answer(results),
+        Ok(_) => all_refused(ErrorCode::UnknownServerError),
+        Err(code) => all_refused(code),
+    })
+}
+
+fn alteration(entry: &asked::EntryData) -> QuotaAlteration {
+    QuotaAlteration {
+        entity: entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref())).collect(),
+        changes: entry.ops.iter().map(|op| (owned(&op.key), (!op.remove).then(|| op.value.into()))).collect(),
+    }
+}
+
+fn answer(results: impl IntoIterator<Item = (QuotaEntity, Result<(), ApiError>)>) -> AlterClientQuotasResponse {
+    let entries = results.into_iter().map(|(entity, outcome)| {
+        let parts = entity.parts().map(|(entity_type, name)| {
+            altered::EntityData::default().with_entity_type(text(entity_type)).with_entity_name(name.map(text))
+        });
+        let (code, message) = error_fields(&outcome);
+        altered::EntryData::default().with_entity(parts.collect()).with_error_code(code).with_error_message(message)
+    });
+    AlterClientQuotasResponse::default().with_entries(entries.collect())
+}

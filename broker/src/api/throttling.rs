@@ -1,0 +1,158 @@
+//! Applies quotas to a call (KIP-219; Kafka's `RequestHandlerHelper`).
+//!
+//! A client that exceeds a quota is answered at once. The answer has the time for which it must wait, and its connection
+//! is muted for that time, whether or not its version of the API has the field.
+//!
+//! | quota | is charged | in debt |
+//! |---|---|---|
+//! | `producer_byte_rate` | when the request arrives | the request is handled, and the next one waits |
+//! | `consumer_byte_rate` | when the answer is made | the answer is empty |
+//! | `request_percentage` | after each turn of the connection on its thread | the request is handled, and the next one waits |
+//! | `controller_mutation_rate` | by the active controller | topics are refused, or as above at old versions |
+
+use std::time::{Duration, Instant};
+
+use weir_controller::decide::{ControllerRequest, ControllerResponse, MeteredRequest};
+use weir_protocol::answer::Answer;
+use weir_protocol::api::ApiKey;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::frame::FRAME_LENGTH_BYTES;
+use weir_protocol::messages::RequestKind;
+use weir_protocol::quota::QuotaKey;
+
+use super::call::Call;
+use super::table::ListenerKind;
+use crate::administration::Administration;
+use crate::net::Response;
+use crate::quota::{ClientAccounts, Quotas};
+use crate::security::{Operation, Resource};
+
+/// First version of AddPartitionsToTxn that only brokers send (KIP-890).
+const FIRST_ADD_PARTITIONS_OF_BROKERS: i16 = 4;
+
+impl<N: AsRef<Administration>> Call<N> {
+    /// Finds the accounts for a request, before its handler runs, and charges the bytes of a Produce request.
+    pub(super) fn meter(&self, request: &RequestKind, frame_bytes: usize, arrived: Instant) {
+        let (quotas, accounts) = (self.quotas(), &self.connection.accounts);
+        // Before its login a client has no user whose quota could pay.
+        if accounts.is_unused(quotas) || self.connection.session.awaits_login() {
+            return;
+        }
+        accounts.update(quotas, (self.principal().name(), self.header.client_id.as_deref().unwrap_or("")), arrived);
+        let Some(accounts) = accounts.get() else { return };
+        accounts.begin_request(!self.is_time_exempt(request));
+        if let RequestKind::Produce(request) = request {
+            let key = QuotaKey::ProducerByteRate;
+            let time_ms = accounts.charge(quotas, key, (FRAME_LENGTH_BYTES + frame_bytes) as f64, arrived);
+            if time_ms > 0 {
+                // The answer may wait for replicas, or there may be none: the requests behind this one must not pass.
+                self.connection.mute_until(arrived + duration(time_ms));
+            }
+            if request.acks == 0 {
+                quotas.note_throttle(key, accounts.account(key), time_ms);
+            }
+        }
+    }
+
+    /// Whether `request_percentage` ignores a request: those of other nodes, logins, and Produce without an answer.
+    fn is_time_exempt(&self, request: &RequestKind) -> bool {
+        let is_of_nodes = match request {
+            // The members of the quorum begin their connections with ApiVersions, and cannot wait for a second.
+            _ if self.listener_kind == ListenerKind::Controller => return true,
+            RequestKind::SaslHandshake(_) | RequestKind::SaslAuthenticate(_) => return true,
+            RequestKind::Produce(request) => return request.acks == 0,
+            RequestKind::Fetch(request) => request.replica_id.0 >= 0 || request.replica_state.replica_id.0 >= 0,
+            RequestKind::OffsetForLeaderEpoch(request) => request.replica_id.0 >= 0,
+            RequestKind::AddPartitionsToTxn(_) => self.header.api_version >= FIRST_ADD_PARTITIONS_OF_BROKERS,
+            RequestKind::WriteTxnMarkers(_) => true,
+            _ => false,
+        };
+        is_of_nodes && self.allows(Operation::ClusterAction, Resource::Cluster)
+    }
+
+    /// Encodes an answer with the longest time that a quota makes the client wait, and mutes the connection for it.
+    pub(super) fn throttled<M: Answer>(&self, message: &M, encode: impl FnOnce(&M) -> Response) -> Response {
+        let Some(accounts) = self.connection.accounts.get() else { return encode(message) };
+        let own = (self.header.api_key == ApiKey::Produce).then_some(QuotaKey::ProducerByteRate);
+        // A handler sets only the time that the controller has answered.
+        match self.wait_ms(&accounts, own, Instant::now()).max(message.throttle_time_ms()) {
+            0 => encode(message),
+            time_ms => {
+                let mut message = message.clone();
+                message.set_throttle_time_ms(time_ms);
+                muting(encode(&message), time_ms)
+            }
+        }
+    }
+
+    /// The most bytes of records that the quota allows a consumer's fetch.
+    pub(super) fn max_fetch_bytes(&self) -> Option<usize> {
+        self.connection.accounts.get()?.max_fetch_bytes(self.quotas())
+    }
+
+    /// Makes the answer to a consumer's fetch from its throttle time: with `records`, or `empty` while its quota of bytes
+    /// is in debt. An answer with records is sent whatever its size, so that no batch is too large for a quota.
+    pub(super) fn throttled_fetch(
+        &self,
+        records: impl FnOnce(i32) -> Response,
+        empty: impl FnOnce(i32) -> Response,
+    ) -> Response {
+        let Some(accounts) = self.connection.accounts.get() else { return records(0) };
+        let (quotas, key, now) = (self.quotas(), QuotaKey::ConsumerByteRate, Instant::now());
+        let is_in_debt = accounts.throttle_time_ms(quotas, key, now) > 0;
+        let time_ms = self.wait_ms(&accounts, is_in_debt.then_some(key), now);
+        if is_in_debt {
+            return muting(empty(time_ms), time_ms);
+        }
+        let response = records(time_ms);
+        accounts.charge(quotas, key, response.len() as f64, now);
+        muting(response, time_ms)
+    }
+
+    /// A change of topics as it is submitted: with its client, if that has a `controller_mutation_rate`.
+    pub(super) fn metered(&self, request: impl Into<ControllerRequest>, is_strict: bool) -> ControllerRequest {
+        let accounts = self.connection.accounts.get();
+        let Some(payer) = accounts.filter(|it| it.account(QuotaKey::ControllerMutationRate).is_some()) else {
+            return request.into();
+        };
+        let (user, client_id) = ((*payer.user).into(), (*payer.client_id).into());
+        MeteredRequest { user, client_id, is_strict, request: Box::new(request.into()), allowance: None }.into()
+    }
+
+    /// Submits a change that [`Call::metered`] has made. Returns its outcome, and the time for which the client must wait.
+    pub(super) async fn submit_metered(
+        &self,
+        request: ControllerRequest,
+    ) -> (Result<ControllerResponse, ErrorCode>, i32) {
+        match (*self.node).as_ref().submit(request).await {
+            Ok(ControllerResponse::Metered(metered)) => {
+                let (key, accounts) = (QuotaKey::ControllerMutationRate, self.connection.accounts.get());
+                let account = accounts.as_ref().and_then(|accounts| accounts.account(key));
+                self.quotas().note_throttle(key, account, metered.throttle_time_ms);
+                (Ok(*metered.response), metered.throttle_time_ms)
+            }
+            outcome => (outcome, 0),
+        }
+    }
+
+    /// The longer wait of `request_percentage` and the API's `own` quota. It is counted for that quota.
+    fn wait_ms(&self, accounts: &ClientAccounts, own: Option<QuotaKey>, now: Instant) -> i32 {
+        let wait = |key| (accounts.throttle_time_ms(self.quotas(), key, now), key);
+        let of_time = wait(QuotaKey::RequestPercentage);
+        let (time_ms, key) = own.map_or(of_time, |key| wait(key).max(of_time));
+        self.quotas().note_throttle(key, accounts.account(key), time_ms);
+        time_ms
+    }
+
+    fn quotas(&self) -> &Quotas {
+        &(*self.node).as_ref().quotas
+    }
+}
+
+fn muting(response: Response, throttle_time_ms: i32) -> Response {
+    response.then_mute(duration(throttle_time_ms))
+}
+
+fn duration(throttle_time_ms: i32) -> Duration {
+    Duration::from_millis(throttle_time_ms.max(0) as u64)
+}
