@@ -40,6 +40,7 @@ mod produce;
 mod progress;
 mod quantity;
 mod quorum;
+mod quota;
 mod recover_quorum;
 mod serve;
 mod setting;
@@ -98,6 +99,9 @@ enum Command {
     /// Show and change the settings of topics, brokers and groups.
     #[command(alias = "configs")]
     Config(config::Arguments),
+    /// Limit the bytes, time, topic changes and connections of clients.
+    #[command(alias = "quotas")]
+    Quota(quota::Arguments),
     /// Say whether all is well with the cluster, and what to do if not.
     Health(health::Arguments),
     /// Show the cluster, its brokers and its quorum, and change its members.
@@ -149,6 +153,7 @@ fn carry_out(command: Command) -> Result<(), CommandError> {
         Command::Group(arguments) => run(group::run(arguments)),
         Command::Transaction(arguments) => run(transaction::run(arguments)),
         Command::Config(arguments) => run(config::run(arguments)),
+        Command::Quota(arguments) => run(quota::run(arguments)),
         Command::Health(arguments) => run(health::run(arguments)),
         Command::Cluster(arguments) => run(cluster::run(arguments)),
         Command::Partition(arguments) => run(partition::run(arguments)),

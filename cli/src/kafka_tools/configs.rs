@@ -68,7 +68,7 @@ enum Entity {
     Topics,
     Brokers,
     Groups,
-    /// Owners of quotas, credentials and the like, which are not built.
+    /// Owners of quotas, credentials and the like, which this script does not change.
     #[value(name = "users", aliases = ["clients", "ips", "broker-loggers", "client-metrics"], hide = true)]
     Others,
 }
@@ -109,7 +109,7 @@ impl Arguments {
     fn resource(&self) -> Result<Option<ConfigResource>, CommandError> {
         if self.entity_type == Some(Entity::Others) {
             let unsupported = "quotas, SASL users, loggers and client metrics cannot be set here; `weir config` knows \
-                               topics, brokers and groups";
+                               topics, brokers and groups, and `weir quota` knows quotas";
             return Err(ToolError(unsupported.to_owned()).into());
         }
         let broker = |id: &String| {

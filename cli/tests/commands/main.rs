@@ -14,6 +14,7 @@ mod habits;
 mod health;
 mod kafka_tools;
 mod produce;
+mod quota;
 mod recover_quorum;
 mod signals;
 mod topic_records;

@@ -14,7 +14,7 @@ use weir_tests::process::output_of;
 use super::transcript::with_single_blanks;
 
 /// Pages whose commands are run.
-const PAGES: [&str; 8] = [
+const PAGES: [&str; 9] = [
     "README.md",
     "docs/commands.md",
     "docs/operations.md",
@@ -23,6 +23,7 @@ const PAGES: [&str; 8] = [
     "docs/tls.md",
     "docs/groups.md",
     "docs/transactions.md",
+    "docs/quotas.md",
 ];
 
 /// A command that a reader can copy.
