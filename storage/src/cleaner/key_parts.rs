@@ -139,7 +139,9 @@ fn take_in(
     latest: &mut LatestOffsets,
     replaced: &mut OffsetSet,
 ) -> bool {
-    for (key, offset) in records.as_chunks().0.iter().map(decode).filter(|(key, _)| chosen(key)) {
+    let records = records.as_chunks().0.iter().map(decode).filter(|(key, _)| chosen(key));
+    latest.prefetch(records.clone().map(|(key, _)| key));
+    for (key, offset) in records {
         match latest.note(key, offset) {
             Ok(Some(older)) => replaced.insert(older.0),
             Ok(None) => {}

@@ -31,9 +31,9 @@ use crate::log::{MAX_DECOMPRESSED_BYTES, ReplaceableSegment};
 const SHARE_OF_MARKS: usize = 5;
 /// Memory for marks in any case, so that every pass gets somewhere.
 const LEAST_MARKS_BYTES: usize = 64 << 10;
-/// Keys that are hashed before they are looked up. Most look-ups miss the processor's cache, and those that follow one
-/// another wait for the memory together.
-const KEYS_AT_ONCE: usize = 4096;
+/// Keys that are hashed before they are looked up. Most look-ups miss the processor's cache, so their memory is fetched
+/// together. It must still be in the cache at the look-up.
+const KEYS_AT_ONCE: usize = 512;
 
 /// The records that later ones replace.
 #[derive(Debug)]
@@ -180,6 +180,9 @@ impl<'a> Search<'a> {
 
     /// Takes the records out of `keys` and notes them. Returns false at the first for which there is no room.
     fn note_all(&mut self, keys: &mut Vec<(KeyHash, Offset)>) -> bool {
+        if self.parts.is_none() {
+            self.found.latest.prefetch(keys.iter().map(|(key, _)| *key));
+        }
         keys.drain(..).all(|(key, offset)| self.note(key, offset))
     }
 
