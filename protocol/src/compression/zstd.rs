@@ -9,6 +9,7 @@
 
 use super::{Codec, CompressionError};
 use std::cell::RefCell;
+use std::io::Cursor;
 use zstd::zstd_safe::{CCtx, CParameter, DCtx, DParameter, InBuffer, OutBuffer, ResetDirective, get_error_name};
 
 const CODEC: Codec = Codec::Zstd;
@@ -40,10 +41,11 @@ fn failed(code: usize) -> CompressionError {
 pub(super) fn compress(data: &[u8], level: Option<i32>, out: &mut Vec<u8>) -> Result<(), CompressionError> {
     let mut context = COMPRESS.take().unwrap_or_default();
     context.set_parameter(CParameter::CompressionLevel(level.unwrap_or(LEVEL))).map_err(failed)?;
-    let at = out.len();
-    out.resize(at + zstd::zstd_safe::compress_bound(data.len()), 0);
-    let written = context.compress2(&mut out[at..], data).map_err(failed)?;
-    out.truncate(at + written);
+    out.reserve(zstd::zstd_safe::compress_bound(data.len()));
+    // Writes to the spare capacity, which need not be cleared first.
+    let mut end = Cursor::new(out);
+    end.set_position(end.get_ref().len() as u64);
+    context.compress2(&mut end, data).map_err(failed)?;
     if context.sizeof() <= KEPT_CONTEXT_BYTES {
         COMPRESS.set(Some(context));
     }

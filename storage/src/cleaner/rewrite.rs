@@ -31,6 +31,10 @@ const WRITE_BYTES: usize = 128 << 10;
 /// Most memory that is kept for batches that are not written yet.
 const KEPT_BYTES: usize = 4 << 20;
 
+/// Level for zstd batches of a topic that leaves the codec to its producers. It takes a third less time than zstd's
+/// default of 3, and its output is 3 to 5 % larger.
+const ZSTD_LEVEL: i32 = 1;
+
 /// Cleans one run after the other, in the order of their offsets.
 pub(super) struct Rewriter<'a> {
     attempt: &'a Attempt<'a>,
@@ -173,10 +177,10 @@ impl<'a> Rewriter<'a> {
         Ok(retained.count())
     }
 
-    /// The topic's level, if it is one of this codec.
+    /// The topic's level, if it is one of this codec; otherwise the cleaner's own, or `None` for the codec's default.
     fn compression_level(&self, codec: Codec) -> Option<i32> {
         let is_topics = self.config.compression == CompressionType::Codec(codec);
-        self.config.compression_level.filter(|_| is_topics)
+        self.config.compression_level.filter(|_| is_topics).or((codec == Codec::Zstd).then_some(ZSTD_LEVEL))
     }
 }
 
