@@ -37,16 +37,16 @@ pub(crate) struct Tickets {
 
 impl ClassicGroup {
     pub(crate) fn member(&self, member_id: &str) -> Option<&Member> {
-        self.members.get(member_id)
+        self.members.get(member_id).map(Box::as_ref)
     }
 
     pub(crate) fn member_mut(&mut self, member_id: &str) -> Option<&mut Member> {
-        self.members.get_mut(member_id)
+        self.members.get_mut(member_id).map(Box::as_mut)
     }
 
     /// All members, by id.
     pub(crate) fn members(&self) -> impl ExactSizeIterator<Item = &Member> {
-        self.members.values()
+        self.members.values().map(Box::as_ref)
     }
 
     pub(crate) fn static_member(&self, instance_id: &str) -> Option<&MemberId> {
@@ -85,9 +85,9 @@ impl ClassicGroup {
         if self.leader.is_none() {
             self.leader = Some(member.id.clone());
         }
-        self.pending_join.remove(&member.id);
+        forget(&mut self.pending_join, &member.id);
         self.supported.add(&member.protocols);
-        if let Some(replaced) = self.members.insert(member.id.clone(), member) {
+        if let Some(replaced) = self.members.insert(member.id.clone(), Box::new(member)) {
             self.supported.remove(&replaced.protocols);
         }
     }
@@ -106,8 +106,8 @@ impl ClassicGroup {
         if self.is_leader(member_id) {
             self.leader = self.members.keys().next().cloned();
         }
-        self.pending_join.remove(member_id);
-        self.pending_sync.remove(member_id);
+        forget(&mut self.pending_join, member_id);
+        forget(&mut self.pending_sync, member_id);
         tickets
     }
 
@@ -161,7 +161,7 @@ impl ClassicGroup {
     /// Members that have not rejoined and are not static: a rebalance goes on without them.
     pub(crate) fn dynamic_members_not_joined(&self) -> Vec<MemberId> {
         let missing = |member: &&Member| !member.is_awaiting_join() && member.instance_id.is_none();
-        self.members.values().filter(missing).map(|member| member.id.clone()).collect()
+        self.members().filter(missing).map(|member| member.id.clone()).collect()
     }
 
     pub(crate) fn member_ids(&self) -> Vec<MemberId> {
@@ -190,10 +190,17 @@ impl ClassicGroup {
     }
 
     pub(crate) fn sync_received(&mut self, member_id: &str) {
-        self.pending_sync.remove(member_id);
+        forget(&mut self.pending_sync, member_id);
     }
 
     pub(crate) fn clear_pending_sync(&mut self) {
         self.pending_sync.clear();
+    }
+}
+
+/// Removes a member from a set that is empty most of the time. An emptied tree keeps its last node unless it is cleared.
+fn forget(members: &mut BTreeSet<MemberId>, member_id: &str) {
+    if members.remove(member_id) && members.is_empty() {
+        members.clear();
     }
 }

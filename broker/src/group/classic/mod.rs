@@ -49,7 +49,8 @@ pub(crate) struct ClassicGroup {
     protocol_type: Option<StrBytes>,
     protocol: Option<StrBytes>,
     leader: Option<MemberId>,
-    members: BTreeMap<MemberId, Member>,
+    /// Boxed, because a node of the tree has room for eleven members, and most groups have fewer.
+    members: BTreeMap<MemberId, Box<Member>>,
     static_members: BTreeMap<InstanceId, MemberId>,
     /// Ids that were handed out and have not joined yet (KIP-394).
     pending_join: BTreeSet<MemberId>,
@@ -192,7 +193,7 @@ impl ClassicGroup {
 
     /// The protocol that the members would choose now.
     pub(crate) fn select_protocol(&self) -> Option<StrBytes> {
-        self.supported.select(self.members.values())
+        self.supported.select(self.members())
     }
 
     /// Whether a member with these protocols can be part of the group.
@@ -246,7 +247,7 @@ impl ClassicGroup {
     /// there is none.
     pub(crate) fn elect_joined_leader(&mut self) -> bool {
         let Some(leader) = &self.leader else { return false };
-        if self.members.get(leader).is_some_and(Member::is_awaiting_join) {
+        if self.member(leader).is_some_and(Member::is_awaiting_join) {
             return true;
         }
         match self.members.values().find(|member| member.is_awaiting_join()) {
