@@ -116,22 +116,37 @@ impl Reader {
         }
     }
 
+    /// The next `length` bytes, which stay unread.
+    fn peek(&self, field: &'static str, length: i64) -> Result<&[u8], RecordError> {
+        let bytes = usize::try_from(length).ok().and_then(|wanted| self.bytes.get(..wanted));
+        bytes.ok_or(RecordError::Length { field, length })
+    }
+
     fn take(&mut self, field: &'static str, length: i64) -> Result<Bytes, RecordError> {
-        match usize::try_from(length) {
-            Ok(wanted) if wanted <= self.bytes.len() => Ok(self.bytes.split_to(wanted)),
-            _ => Err(RecordError::Length { field, length }),
-        }
+        let length = self.peek(field, length)?.len();
+        Ok(self.bytes.split_to(length))
+    }
+
+    /// Gives the next `length` bytes to `copy`: a record outlives its batch, and must not keep the batch alive.
+    fn text<T>(&mut self, field: &'static str, length: i64, copy: impl FnOnce(&str) -> T) -> Result<T, RecordError> {
+        let text = std::str::from_utf8(self.peek(field, length)?).map_err(|_| RecordError::NotUtf8 { field })?;
+        let (length, copied) = (text.len(), copy(text));
+        self.bytes.advance(length);
+        Ok(copied)
+    }
+
+    /// A string as an id that copies its text.
+    pub(crate) fn id<T: for<'a> From<&'a str>>(&mut self, field: &'static str) -> Result<T, RecordError> {
+        let length = self.length(true)?;
+        self.text(field, length, |text| T::from(text))
     }
 
     pub(crate) fn nullable_string(&mut self, field: &'static str) -> Result<Option<StrBytes>, RecordError> {
-        let length = self.length(true)?;
-        if length < 0 {
-            return Ok(None);
+        match self.length(true)? {
+            ..0 => Ok(None),
+            0 => Ok(Some(StrBytes::new())),
+            length => self.text(field, length, |text| Some(StrBytes::from_string(text.to_owned()))),
         }
-        let bytes = self.take(field, length)?;
-        // Copied, because a record outlives its batch and must not keep the batch alive.
-        let text = std::str::from_utf8(&bytes).map_err(|_| RecordError::NotUtf8 { field })?;
-        Ok(Some(StrBytes::from_string(text.to_owned())))
     }
 
     pub(crate) fn string(&mut self, field: &'static str) -> Result<StrBytes, RecordError> {

@@ -70,7 +70,7 @@ pub(super) fn encode_key(group: &GroupId) -> Bytes {
 }
 
 pub(super) fn decode_key(reader: &mut Reader) -> Result<GroupId, RecordError> {
-    Ok(GroupId::from(reader.string("GroupMetadataKey.group")?.as_str()))
+    reader.id("GroupMetadataKey.group")
 }
 
 impl GroupMetadataValue {
@@ -140,7 +140,7 @@ impl MemberMetadata {
     }
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, RecordError> {
-        let member_id = MemberId::from(reader.string("MemberMetadata.memberId")?.as_str());
+        let member_id = reader.id("MemberMetadata.memberId")?;
         let instance_id = if version >= 3 {
             reader.nullable_string("MemberMetadata.groupInstanceId")?.map(|id| InstanceId::from(id.as_str()))
         } else {

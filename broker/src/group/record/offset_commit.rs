@@ -72,7 +72,7 @@ impl OffsetCommitKey {
     /// Reads the fields after the type.
     pub(super) fn decode(reader: &mut Reader) -> Result<Self, RecordError> {
         Ok(OffsetCommitKey {
-            group: GroupId::from(reader.string("OffsetCommitKey.group")?.as_str()),
+            group: reader.id("OffsetCommitKey.group")?,
             topic: reader.string("OffsetCommitKey.topic")?,
             partition: reader.i32()?,
         })
