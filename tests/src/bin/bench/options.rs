@@ -111,12 +111,16 @@ pub(crate) enum Scenario {
     Heartbeats,
     /// A group of the consumer protocol with 100 members: one leaves, one joins.
     Rebalance,
-    /// A restart with 1,000,000 committed offsets.
+    /// A restart, and a leader's move, with 1,000,000 committed offsets.
     ManyOffsets,
     /// Three nodes, of which a group's coordinator is killed.
     Coordinator,
     /// 1,000 transactions/s over four partitions.
     Transactions,
+    /// Three nodes, replication 3: a copy pipeline, exactly once and at least once.
+    Copy,
+    /// Three nodes, of which a transaction's coordinator is killed.
+    TransactionCoordinator,
     /// Three nodes, replication 3: produce, 1,000 records/s one at a time, memory, idle CPU, 10,000 partitions.
     Cluster,
     /// Three nodes under load, one of them killed, frozen or restarted: the longest gap in acknowledged writes.

@@ -5,6 +5,7 @@
 //! counted.
 
 mod consume;
+mod copy;
 mod encrypted;
 mod first_records;
 mod paced;
@@ -50,6 +51,8 @@ pub(crate) enum Work {
     Produce { topic: String, partitions: u32, batch_bytes: u32, bytes: u64 },
     /// Consume as fast as possible, from the beginning.
     Consume { topic: String, partitions: u32, bytes: u64, passes: u32 },
+    /// Consume so many records from the beginning, produce them to another topic, and commit their offsets.
+    Copy { from: String, to: String, records: u64, guarantee: Guarantee },
     /// Produce one record at a time at a fixed rate, and consume the records if `consumed` is set.
     Paced { topic: String, partitions: u32, records_per_second: u64, seconds: u64, consumed: bool },
     /// Create topics and wait until every partition has acknowledged one record.
@@ -59,6 +62,15 @@ pub(crate) enum Work {
     Encrypted { topic: String, partitions: u32, batch_bytes: u32, bytes: u64, authority: Option<PathBuf> },
     /// Fetch every partition from its beginning to its end as fast as possible, with the same client.
     EncryptedFetch { topic: String, partitions: u32, passes: u32, authority: Option<PathBuf> },
+}
+
+/// How often a record arrives if its pipeline fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Guarantee {
+    /// Offsets are committed after the copies were acknowledged.
+    AtLeastOnce,
+    /// Copies and offsets are committed in one transaction.
+    ExactlyOnce,
 }
 
 /// Measurements of the client.
@@ -105,6 +117,7 @@ pub(crate) fn work(task: &str) -> Result<(), Box<dyn Error>> {
         Work::Consume { topic, partitions, bytes, passes } => {
             consume::run(&load, topic, (*partitions, *passes), *bytes)?
         }
+        Work::Copy { from, to, records, guarantee } => copy::run(&load, (from, to), *records, *guarantee)?,
         Work::Paced { topic, partitions, records_per_second, seconds, consumed } => {
             paced::run(&load, topic, *partitions, *records_per_second, *seconds, *consumed)?
         }

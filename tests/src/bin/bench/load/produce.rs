@@ -13,13 +13,24 @@ use super::{Both, Load, LoadRun, PATIENCE, VALUE_BYTES, client_config, values};
 /// How long the client gathers a batch: long enough that batches are full.
 const LINGER_MS: &str = "20";
 /// Records that are handed over between two polls for acknowledgements.
-const POLL_EVERY: u64 = 256;
+pub(super) const POLL_EVERY: u64 = 256;
 
 /// Counts acknowledged and refused records.
 #[derive(Debug, Default)]
-struct Acknowledged {
+pub(super) struct Acknowledged {
     done: AtomicU64,
     failed: AtomicU64,
+}
+
+impl Acknowledged {
+    /// Fails unless so many records were acknowledged, and none was refused.
+    pub(super) fn expect(&self, records: u64) -> Result<(), String> {
+        let (done, failed) = (self.done.load(Ordering::Relaxed), self.failed.load(Ordering::Relaxed));
+        if done != records || failed != 0 {
+            return Err(format!("{done} of {records} records were acknowledged, {failed} refused"));
+        }
+        Ok(())
+    }
 }
 
 impl ClientContext for Acknowledged {}
@@ -69,10 +80,6 @@ pub(super) fn run(
     producer.flush(PATIENCE)?;
     let seconds = started.elapsed().as_secs_f64();
     let run = before.until_now(&load.broker_pids, seconds, records * VALUE_BYTES as u64)?;
-    let outcome = producer.context();
-    let (done, failed) = (outcome.done.load(Ordering::Relaxed), outcome.failed.load(Ordering::Relaxed));
-    if done != records || failed != 0 {
-        return Err(format!("{done} of {records} records were acknowledged, {failed} refused").into());
-    }
+    producer.context().expect(records)?;
     Ok(run)
 }

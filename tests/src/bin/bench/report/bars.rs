@@ -1,6 +1,6 @@
 //! The bar of a figure: an amount, or a multiple of another measurement of the same run.
 
-/// The largest value that Weir's figure may have.
+/// The worst value that Weir's figure may have: the largest, or the smallest where more is better.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Bar {
     /// An amount in the figure's unit.
@@ -18,7 +18,7 @@ pub(crate) enum Bar {
 /// Comparison of a figure with its bar.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Verdict {
-    /// Weir's figure as a share of what the bar allows: one or less is reached.
+    /// Weir's figure as a share of what the bar allows, or the inverse where more is better: one or less is reached.
     pub(crate) share: f64,
 }
 

@@ -19,6 +19,18 @@ pub(crate) struct Figure {
     pub(crate) bar: Option<Bar>,
 }
 
+impl Figure {
+    /// A value as a share of what the bar allows: one or less reaches the bar.
+    pub(crate) fn share(&self, value: f64, allowed: f64) -> f64 {
+        match self.better {
+            // With a bar of zero, a figure of zero reaches it, and any other misses it with an infinite share.
+            _ if value == allowed => 1.0,
+            Better::Less => value / allowed,
+            Better::More => allowed / value,
+        }
+    }
+}
+
 const fn with_bar(key: &'static str, title: &'static str, unit: &'static str, bar: Bar) -> Figure {
     Figure { key, title, unit, better: Better::Less, bar: Some(bar) }
 }
@@ -29,6 +41,10 @@ const fn without_bar(key: &'static str, title: &'static str, unit: &'static str)
 
 const fn more_is_better(key: &'static str, title: &'static str, unit: &'static str) -> Figure {
     Figure { key, title, unit, better: Better::More, bar: None }
+}
+
+const fn at_least(key: &'static str, title: &'static str, unit: &'static str, bar: Bar) -> Figure {
+    Figure { key, title, unit, better: Better::More, bar: Some(bar) }
 }
 
 const CPU_PER_GB: &str = "CPU-s/GB";
@@ -142,7 +158,24 @@ pub(crate) static FIGURES: &[Figure] = &[
     with_bar("transactions.commit.p99", "  commit p99", "ms", Bar::TimesKafka(0.5)),
     without_bar("transactions.whole.p50", "  first batch to commit p50", "ms"),
     without_bar("transactions.whole.p99", "  first batch to commit p99", "ms"),
+    more_is_better("copy.plain.rate", "three nodes: records through a copy pipeline, at least once", "1,000/s"),
+    at_least("copy.exact.rate", "  exactly once", "1,000/s", Bar::TimesFigure("copy.plain.rate", 0.7)),
+    at_least("copy.exact.rate.kafka", "  the same, against Apache Kafka", "1,000/s", Bar::TimesKafka(2.0)),
+    without_bar("copy.exact.cpu", "  CPU of the three nodes", CPU_PER_GB),
+    without_bar("copy.exact.client", "  CPU of the client", CPU_PER_GB),
+    with_bar(
+        "transactions.kill",
+        "kill -9 of a transaction's coordinator: until it and the next commit",
+        "s",
+        Bar::AtMost(1.0),
+    ),
     with_bar("offsets.million", "1,000,000 committed offsets: restart until all are served", "ms", Bar::AtMost(1000.0)),
+    with_bar(
+        "offsets.million.move",
+        "  in one partition: its leader's stop until another serves all",
+        "ms",
+        Bar::AtMost(1000.0),
+    ),
     with_bar(
         "coordinator.kill",
         "kill -9 of a group's coordinator: until heartbeats are answered",

@@ -62,7 +62,7 @@ fn draw_row(svg: &mut String, sheet: &Sheet, figure: &Figure, share: f64, top: f
         middle + 4.0
     );
     if let (Some(kafka), Some(allowed)) = (sheet.best(figure, Measured::ApacheKafka), sheet.allowed(figure)) {
-        let x = position(kafka / allowed);
+        let x = position(figure.share(kafka, allowed));
         let _ = writeln!(
             svg,
             "<path d=\"M{x} {} l5 8 l-5 8 l-5 -8 z\" fill=\"#444\"><title>Apache Kafka</title></path>",

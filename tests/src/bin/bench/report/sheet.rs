@@ -82,7 +82,7 @@ impl Sheet {
         }
     }
 
-    /// The largest value that the bar allows; `None` where the bar depends on a figure that this run did not measure.
+    /// The worst value that the bar allows; `None` where the bar depends on a figure that this run did not measure.
     pub(crate) fn allowed(&self, figure: &Figure) -> Option<f64> {
         match figure.bar? {
             Bar::AtMost(amount) => Some(amount),
@@ -101,9 +101,7 @@ impl Sheet {
     /// Comparison of Weir's figure with its bar; `None` where there is no bar or something was not measured.
     pub(crate) fn verdict(&self, figure: &Figure) -> Option<Verdict> {
         let (reached, allowed) = (self.best(figure, Measured::Weir)?, self.allowed(figure)?);
-        // With a bar of zero, a figure of zero reaches it, and any other misses it with an infinite share.
-        let share = if reached == allowed { 1.0 } else { reached / allowed };
-        Some(Verdict { share })
+        Some(Verdict { share: figure.share(reached, allowed) })
     }
 }
 
@@ -148,6 +146,17 @@ mod tests {
             sheet.verdict(figure("failover.violations")).expect("it was measured").reached()
         };
         assert_eq!((verdict_of(0.0), verdict_of(1.0)), (true, false));
+    }
+
+    #[test]
+    fn where_more_is_better_the_bar_is_a_minimum() {
+        let share_of = |rate: f64| {
+            let mut sheet = Sheet::default();
+            sheet.add("copy.exact.rate.kafka", Measured::ApacheKafka, 100.0);
+            sheet.add("copy.exact.rate.kafka", Measured::Weir, rate);
+            sheet.verdict(figure("copy.exact.rate.kafka")).expect("both were measured").share
+        };
+        assert_eq!((share_of(400.0), share_of(100.0)), (0.5, 2.0));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use comfy_table::{CellAlignment, Table, presets};
 
 use super::sheet::number;
-use super::{Bar, FIGURES, Figure, Measured, Sheet};
+use super::{Bar, Better, FIGURES, Figure, Measured, Sheet};
 
 /// The table, followed by the figures that could not be measured and the notes.
 pub(crate) fn table(sheet: &Sheet) -> String {
@@ -51,17 +51,21 @@ fn row(sheet: &Sheet, figure: &Figure) -> Vec<String> {
         ratio(Measured::Weir),
         cell(sheet.best(figure, Measured::ApacheKafka)),
         ratio(Measured::ApacheKafka),
-        figure.bar.map_or_else(String::new, bar),
+        figure.bar.map_or_else(String::new, |it| bar(it, figure.better)),
         verdict,
     ]
 }
 
-fn bar(bar: Bar) -> String {
+fn bar(bar: Bar, better: Better) -> String {
+    let sign = match better {
+        Better::Less => '≤',
+        Better::More => '≥',
+    };
     match bar {
         Bar::AtMost(amount) => format!("≤ {amount}"),
-        Bar::TimesLoop(times) => format!("≤ {times} × loop"),
-        Bar::TimesKafka(times) => format!("≤ {times} × Kafka"),
+        Bar::TimesLoop(times) => format!("{sign} {times} × loop"),
+        Bar::TimesKafka(times) => format!("{sign} {times} × Kafka"),
         Bar::AtMostAndTimesKafka(amount, times) => format!("≤ {amount}, ≤ {times} × Kafka"),
-        Bar::TimesFigure(_, times) => format!("≤ {times} × the row above"),
+        Bar::TimesFigure(_, times) => format!("{sign} {times} × the row above"),
     }
 }

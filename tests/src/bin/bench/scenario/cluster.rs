@@ -145,7 +145,7 @@ fn paced(bench: &Bench<'_>, cluster: &Cluster, round: usize, measured: Measured,
 }
 
 /// Runs a load on a new topic, and counts the CPU time of every node.
-fn run(cluster: &Cluster, topic: String, work: impl FnOnce(String) -> Work) -> io::Result<LoadRun> {
+pub(super) fn run(cluster: &Cluster, topic: String, work: impl FnOnce(String) -> Work) -> io::Result<LoadRun> {
     create(cluster, &topic, i32::try_from(PARTITIONS).map_err(io::Error::other)?)?;
     load::run(&Load { bootstrap: cluster.bootstrap(), broker_pids: cluster.pids(), work: work(topic) })
 }

@@ -39,7 +39,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 26] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 28] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
@@ -60,7 +60,14 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 26] = [
     (Scenario::Rebalance, "a member leaves a large group, and another joins", groups::rebalance::measure, true),
     (Scenario::ManyOffsets, "a million committed offsets", groups::many_offsets::measure, true),
     (Scenario::Coordinator, "three nodes, a group's coordinator killed", groups::failover::measure, true),
-    (Scenario::Transactions, "1,000 transactions/s", transactions::measure, true),
+    (Scenario::Transactions, "1,000 transactions/s", transactions::paced::measure, true),
+    (Scenario::Copy, "three nodes, a copy pipeline", transactions::copy::measure, true),
+    (
+        Scenario::TransactionCoordinator,
+        "three nodes, a transaction's coordinator killed",
+        transactions::failover::measure,
+        true,
+    ),
     (Scenario::Cluster, "three nodes", cluster::measure, true),
     (Scenario::Failover, "three nodes, one of them struck", failover::measure, true),
     (Scenario::CatchUp, "three nodes, one of them far behind", catch_up::measure, false),

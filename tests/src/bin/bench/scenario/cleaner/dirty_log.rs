@@ -46,6 +46,30 @@ impl Shape {
     pub(super) fn bytes(self) -> u64 {
         self.records() * self.value_bytes as u64
     }
+
+    /// Whether a later record replaces the one at this offset.
+    pub(super) fn is_replaced(self, offset: u64) -> bool {
+        offset < self.keys && offset.is_multiple_of(2)
+    }
+
+    /// Makes the batches of the log, in their order.
+    pub(super) fn for_each_batch(
+        self,
+        now_ms: i64,
+        mut take: impl FnMut(BatchBuilder) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let documents = documents(self.value_bytes);
+        let new_batch = || BatchBuilder::with_capacity(self.codec, BATCH_BYTES + 2 * self.value_bytes);
+        let mut batch = new_batch();
+        let keys = (0..self.keys).chain((0..self.keys).step_by(2));
+        for (key, document) in keys.zip(documents.iter().cycle()) {
+            batch.append(now_ms, Some(&key.to_be_bytes()), Some(document), &[]).map_err(io::Error::other)?;
+            if batch.uncompressed_size_bytes() >= BATCH_BYTES {
+                take(std::mem::replace(&mut batch, new_batch()))?;
+            }
+        }
+        if batch.is_empty() { Ok(()) } else { take(batch) }
+    }
 }
 
 /// A topic of one partition that is not compacted yet.
@@ -61,21 +85,9 @@ impl DirtyLog {
     pub(super) fn write(subject: &Subject, topic: &str, shape: Shape) -> io::Result<DirtyLog> {
         subject.create_topic(topic, 1, &[("segment.ms", &SEGMENT_MS.to_string())])?;
         let mut wire = subject.wire()?;
-        let documents = documents(shape.value_bytes);
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).map_err(io::Error::other)?;
         let now_ms = i64::try_from(since_epoch.as_millis()).map_err(io::Error::other)?;
-        let new_batch = || BatchBuilder::with_capacity(shape.codec, BATCH_BYTES + 2 * shape.value_bytes);
-        let mut batch = new_batch();
-        let keys = (0..shape.keys).chain((0..shape.keys).step_by(2));
-        for (key, document) in keys.zip(documents.iter().cycle()) {
-            batch.append(now_ms, Some(&key.to_be_bytes()), Some(document), &[]).map_err(io::Error::other)?;
-            if batch.uncompressed_size_bytes() >= BATCH_BYTES {
-                send(&mut wire, topic, std::mem::replace(&mut batch, new_batch()))?;
-            }
-        }
-        if !batch.is_empty() {
-            send(&mut wire, topic, batch)?;
-        }
+        shape.for_each_batch(now_ms, |batch| send(&mut wire, topic, batch))?;
         let mut last = BatchBuilder::new(Codec::None);
         last.append(now_ms + 2 * SEGMENT_MS, Some(b"last"), Some(b""), &[]).map_err(io::Error::other)?;
         send(&mut wire, topic, last)?;

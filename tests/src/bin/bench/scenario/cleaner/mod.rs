@@ -2,6 +2,7 @@
 //! `__consumer_offsets`.
 
 pub(super) mod beside_load;
+mod codec_floor;
 pub(super) mod committed_offsets;
 mod dirty_log;
 pub(super) mod many_keys;

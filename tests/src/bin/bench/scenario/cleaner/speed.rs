@@ -6,8 +6,8 @@ use std::time::Instant;
 use weir_protocol::compression::Codec;
 use weir_tests::usage;
 
-use super::LOOK_OFTEN;
 use super::dirty_log::{DirtyLog, Shape};
+use super::{LOOK_OFTEN, codec_floor};
 use crate::load::VALUE_BYTES;
 use crate::memory;
 use crate::report::{Measured, Sheet};
@@ -35,6 +35,9 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
             let (cpu_seconds, seconds) = clean(&mut subject, &format!("{name}-{round}"), shape)?;
             sheet.add(cpu, measured, cpu_seconds * 1e9 / shape.bytes() as f64);
             sheet.add(rate, measured, shape.bytes() as f64 / 1e6 / seconds);
+            if measured == Measured::Weir && codec != Codec::None {
+                sheet.add(cpu, Measured::Loop, codec_floor::cpu_seconds(shape)? * 1e9 / shape.bytes() as f64);
+            }
         }
     }
     subject.discard()

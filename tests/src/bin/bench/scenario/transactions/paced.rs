@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use weir_protocol::error_code::ErrorCode;
 use weir_tests::transactional::{Protocol, Transactional};
 
-use super::Bench;
 use crate::latencies::Latencies;
 use crate::pace::Pace;
 use crate::report::{Measured, Sheet};
+use crate::scenario::Bench;
 use crate::subject::Subject;
 
 const TOPIC: &str = "transactions";
@@ -25,7 +25,7 @@ const KAFKA_WARM_UP_SECONDS: u64 = 45;
 /// The duration of a whole transaction, and of its commit.
 type Sample = (Duration, Duration);
 
-pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
+pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let mut subject = Subject::start(measured, bench.work_dir, &[])?;
     subject.create_topic(TOPIC, PARTITIONS.len() as u32, &[])?;
     let start = |number| {
