@@ -63,7 +63,7 @@ impl ConnectionOptions {
 
     /// The settings of the cluster that the options name, or else the environment, or else the current context.
     ///
-    /// An address without a context stands alone: it gets none of a context's TLS files.
+    /// An address without a context stands alone: it gets neither a context's TLS files nor its login.
     pub(crate) fn resolve(&self) -> Result<Connection, CommandError> {
         let (bootstrap, context) = match (&self.typed.bootstrap, &self.context) {
             (None, None) => (bootstrap_variable()?, variable(CONTEXT_VARIABLE)),
@@ -74,7 +74,8 @@ impl ConnectionOptions {
             (Some(_), None) => Connection::default(),
             (None, None) => ConfigFile::read()?.current_context()?,
         };
-        let chosen = Connection { bootstrap, ..self.typed.clone() }.or(&named);
+        let chosen =
+            Connection { bootstrap, login: self.typed.login.clone().or_variable(), ..self.typed.clone() }.or(&named);
         Ok(Connection { bootstrap: Some(chosen.bootstrap()), ..chosen })
     }
 }

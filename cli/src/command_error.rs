@@ -14,6 +14,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::ApiKey;
 
+use crate::refusal;
 use crate::terminal;
 
 /// The exit code for wrong usage, the same as clap's.
@@ -90,9 +91,10 @@ impl Failure for Hinted {
 }
 
 impl CommandError {
-    /// Replaces the hint, if there is a better one.
+    /// Replaces the hint, if there is a better one. None is better than the missing right.
     pub(crate) fn with_hint(self, hint: Option<String>) -> Self {
-        match hint {
+        let is_denied = matches!(&self, Self::Client { source, .. } if source.code().is_some_and(refusal::is_denial));
+        match hint.filter(|_| !is_denied) {
             Some(hint) => Hinted { error: self, hint }.into(),
             None => self,
         }
@@ -158,6 +160,9 @@ fn client_hint(error: &ClientError) -> Option<String> {
         ClientError::ToldAddress { broker, working, .. } => Some(advertised_listeners(*broker, working.as_ref())),
         ClientError::NoBroker { attempts } => attempts.iter().find_map(|(_, error)| client_hint(error)),
         ClientError::RetriesExhausted { last, .. } => client_hint(last),
+        ClientError::Refused { api, subject, code, .. } => {
+            refusal::hint(*code, *api, subject).or_else(|| fixed_hint(error).map(str::to_owned))
+        }
         _ => fixed_hint(error).map(str::to_owned),
     }
 }
@@ -180,6 +185,9 @@ fn fixed_hint(error: &ClientError) -> Option<&'static str> {
             Some("check the address: --bootstrap host:port, or WEIR_BOOTSTRAP")
         }
         ClientError::Tls { .. } => Some("--tls-ca FILE names the CA that signed the broker's certificate"),
+        ClientError::Login { .. } => {
+            Some("check --user, --password-file and --mechanism, or the token; `weir context show` tells those in use")
+        }
         ClientError::Disconnected { .. } => {
             Some("if this is a TLS listener, say --tls-ca FILE; if not, the broker's log says why it closed")
         }

@@ -80,6 +80,7 @@ fn argument(index: usize) -> Option<String> {
 pub(crate) fn answer_shell<C: CommandFactory>() {
     let shell = env::var(VARIABLE).ok().and_then(|name| Shell::from_str(&name, false).ok());
     let Some(shell) = shell else { return };
+    crate::password::never_ask();
     let lines = completed(shell, &mut C::command()).unwrap_or_default();
     // An empty line would complete the word with nothing.
     if !lines.is_empty() {

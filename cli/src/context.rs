@@ -1,4 +1,4 @@
-//! `weir context`: named clusters, so that a name stands for addresses and TLS files.
+//! `weir context`: named clusters, so that a name stands for addresses, TLS files and a login.
 
 use std::env;
 
@@ -116,7 +116,7 @@ fn show(connection: &Connection, format: Format) -> Result<(), CommandError> {
         Format::Json => output::print_json(connection),
         Format::Table => {
             let columns = [words("SETTING"), words("VALUE")];
-            output::print(&output::table(columns, connection.settings().into_iter().filter_map(setting)))
+            output::print(&output::table(columns, connection.settings().filter_map(setting)))
         }
     }
 }
@@ -130,12 +130,13 @@ fn list<'a>(file: &'a ConfigFile, format: Format) -> Result<(), CommandError> {
     let contexts: Vec<_> = file.contexts().iter().map(shown).collect();
     let row = |it: &Shown<'_>| {
         let current = if it.current { "yes" } else { "-" };
-        [it.name.to_owned(), current.to_owned(), it.connection.bootstrap().to_string(), tls(it.connection)]
+        let login = output::or_dash(it.connection.login.identity());
+        [it.name.to_owned(), current.to_owned(), it.connection.bootstrap().to_string(), tls(it.connection), login]
     };
     match format {
         Format::Json => output::print_json(&contexts),
         Format::Table => {
-            let columns = [words("NAME"), words("CURRENT"), words("BOOTSTRAP"), words("TLS")];
+            let columns = [words("NAME"), words("CURRENT"), words("BOOTSTRAP"), words("TLS"), words("LOGIN")];
             output::print(&output::table(columns, contexts.iter().map(row)))
         }
     }

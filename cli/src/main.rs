@@ -4,6 +4,8 @@
 //! own that uses no other command; what several commands need has modules beside them. All but `serve` and
 //! `recover-quorum` speak the Kafka protocol and nothing else, so they work against any Kafka cluster.
 
+mod acl;
+mod acl_words;
 mod base64;
 mod bench;
 mod cluster;
@@ -35,6 +37,7 @@ mod node_options;
 mod orphans;
 mod output;
 mod partition;
+mod password;
 mod patience;
 mod produce;
 mod progress;
@@ -42,6 +45,7 @@ mod quantity;
 mod quorum;
 mod quota;
 mod recover_quorum;
+mod refusal;
 mod serve;
 mod setting;
 mod survey;
@@ -51,6 +55,7 @@ mod timestamp;
 mod topic;
 mod topic_lookup;
 mod transaction;
+mod user;
 mod welcome;
 mod zone_risk;
 
@@ -99,6 +104,12 @@ enum Command {
     /// Show and change the settings of topics, brokers and groups.
     #[command(alias = "configs")]
     Config(config::Arguments),
+    /// Create, list and delete users, and change their passwords and access keys.
+    #[command(alias = "users")]
+    User(user::Arguments),
+    /// Say who may do what with topics, groups and the cluster.
+    #[command(alias = "acls")]
+    Acl(acl::Arguments),
     /// Limit the bytes, time, topic changes and connections of clients.
     #[command(alias = "quotas")]
     Quota(quota::Arguments),
@@ -153,6 +164,8 @@ fn carry_out(command: Command) -> Result<(), CommandError> {
         Command::Group(arguments) => run(group::run(arguments)),
         Command::Transaction(arguments) => run(transaction::run(arguments)),
         Command::Config(arguments) => run(config::run(arguments)),
+        Command::User(arguments) => run(user::run(arguments)),
+        Command::Acl(arguments) => run(acl::run(arguments)),
         Command::Quota(arguments) => run(quota::run(arguments)),
         Command::Health(arguments) => run(health::run(arguments)),
         Command::Cluster(arguments) => run(cluster::run(arguments)),
@@ -240,9 +253,12 @@ mod tests {
 
     #[test]
     fn the_options_of_connection_stand_in_a_group_of_their_own() {
+        const LOGIN: [&str; 6] =
+            ["user", "password_file", "mechanism", "delegation_token", "token_file", "sasl_config"];
         fn check(command: &clap::Command, path: &str) {
             for option in command.get_arguments() {
                 let is_meant = ["context", "bootstrap"].contains(&option.get_id().as_str())
+                    || LOGIN.contains(&option.get_id().as_str())
                     || option.get_long().is_some_and(|name| name.starts_with("tls-"));
                 let is_apart = option.get_help_heading() == Some(connection::HELP_HEADING);
                 assert_eq!(is_meant, is_apart, "{path} {option}");

@@ -367,8 +367,15 @@ pub(super) fn read_file(path: &Path) -> Result<FileSettings, SettingsError> {
 
 /// The variables with our prefix that are no settings: the log's filter, those of the other commands, and the file of an
 /// image's defaults.
-const OTHER_VARIABLES: [&str; 5] =
-    ["WEIR_LOG", "WEIR_BOOTSTRAP", "WEIR_CONTEXTS_FILE", "WEIR_CONTEXT", kafka_images::DEFAULTS_VARIABLE];
+const OTHER_VARIABLES: [&str; 7] = [
+    "WEIR_LOG",
+    "WEIR_BOOTSTRAP",
+    "WEIR_CONTEXTS_FILE",
+    "WEIR_CONTEXT",
+    "WEIR_USER",
+    "WEIR_PASSWORD",
+    kafka_images::DEFAULTS_VARIABLE,
+];
 
 /// The key that a variable sets: `log.dirs` for `WEIR_LOG_DIRS`.
 fn environment_key(name: &str) -> Option<String> {

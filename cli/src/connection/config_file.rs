@@ -10,7 +10,8 @@
 //! ```
 //!
 //! A relative path begins at the file's directory. Keys of a newer release have no effect and are kept when the file is
-//! written. The file is for passwords too: only its owner may read it, and no error quotes a line of it.
+//! written. The file names the files of secrets and holds none. Still only its owner may read it, and no error quotes a
+//! line of it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder};

@@ -1,9 +1,11 @@
 //! How to reach a cluster: the options of the command line, and the settings of a named context.
 
 mod config_file;
+mod login;
 mod tls;
 
 pub(crate) use config_file::ConfigFile;
+pub(crate) use login::LoginOptions;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -44,6 +46,9 @@ pub(crate) struct Connection {
     #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "FILE", conflicts_with_all = ["tls_ca", "tls_insecure"])]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) tls_config: Option<PathBuf>,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub(crate) login: LoginOptions,
 }
 
 /// A bootstrap list with at least one address.
@@ -89,7 +94,8 @@ impl Connection {
     pub(crate) fn or(self, other: &Self) -> Self {
         let bootstrap = self.bootstrap.clone().or_else(|| other.bootstrap.clone());
         let has_tls = self.tls_ca.is_some() || self.tls_config.is_some() || self.tls_insecure;
-        Self { bootstrap, ..if has_tls { self } else { other.clone() } }
+        let login = self.login.clone().or(&other.login);
+        Self { bootstrap, login, ..if has_tls { self } else { other.clone() } }
     }
 
     /// The brokers to ask first; one on this machine by default.
@@ -105,20 +111,22 @@ impl Connection {
         {
             *path = directory.join(&*path);
         }
+        self.login.files().for_each(|path| *path = directory.join(&*path));
         self
     }
 
     /// The keys in the file of contexts, and their values.
-    pub(crate) fn settings(&self) -> [(&'static str, Option<Value>); 6] {
+    pub(crate) fn settings(&self) -> impl Iterator<Item = (&'static str, Option<Value>)> {
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string().into());
-        [
+        let own = [
             ("bootstrap", self.bootstrap.as_ref().map(|it| it.to_string().into())),
             ("tls_ca", path(&self.tls_ca)),
             ("tls_insecure", self.tls_insecure.then(|| true.into())),
             ("tls_cert", path(&self.tls_cert)),
             ("tls_key", path(&self.tls_key)),
             ("tls_config", path(&self.tls_config)),
-        ]
+        ];
+        own.into_iter().chain(self.login.settings())
     }
 
     /// Connects to the cluster, with settings that `adapt` has changed.
@@ -128,7 +136,14 @@ impl Connection {
     ) -> Result<Client, CommandError> {
         let mut config = ClientConfig::new(self.bootstrap().0);
         config.tls = self.tls()?;
-        Client::connect(adapt(config)).await.map_err(|error| CommandError::client("reach the cluster", error))
+        config.login = self.login.login()?;
+        let config = adapt(config);
+        crate::refusal::remember(&config);
+        let error = match Client::connect(config.clone()).await {
+            Ok(client) => return Ok(client),
+            Err(error) => error,
+        };
+        Err(login::missing(&config, &error).await.unwrap_or_else(|| CommandError::client("reach the cluster", error)))
     }
 }
 

@@ -25,7 +25,7 @@ pub(super) struct Connection {
     /// Brokers to ask first: host:port, with commas between several.
     #[arg(long, short, value_name = "HOST:PORT", alias = "broker-list")]
     pub(super) bootstrap_server: String,
-    /// A properties file of a Kafka client: security.protocol and ssl.* are used.
+    /// A properties file of a Kafka client: security.protocol, ssl.* and sasl.* are used.
     #[arg(long, value_name = "FILE", aliases = ["producer.config", "consumer.config"])]
     pub(super) command_config: Option<PathBuf>,
 }
@@ -41,7 +41,7 @@ impl Connection {
     pub(super) fn as_options(&self) -> Result<Vec<String>, CommandError> {
         let mut options = vec!["--bootstrap".to_owned(), self.bootstrap_server.clone()];
         if let Some(path) = &self.command_config {
-            options.extend(tls_options(path)?);
+            options.extend(security_options(path)?);
         }
         Ok(options)
     }
@@ -71,7 +71,7 @@ impl Connection {
         let mut is_told = false;
         loop {
             match self.connect().await {
-                Err(error @ CommandError::Client { .. }) if Instant::now() < deadline => {
+                Err(error) if is_worth_waiting(&error) && Instant::now() < deadline => {
                     if !std::mem::replace(&mut is_told, true) {
                         output::remark(&format!("{error}; trying again for {patience:?}"));
                     }
@@ -83,6 +83,11 @@ impl Connection {
     }
 }
 
+/// Whether a cluster that is still starting may be the cause. A wrong password stays wrong.
+fn is_worth_waiting(error: &CommandError) -> bool {
+    matches!(error, CommandError::Client { source, .. } if source.is_retriable())
+}
+
 /// The settings in a properties file.
 pub(super) fn read(path: &Path) -> Result<Vec<Property>, CommandError> {
     let bytes = std::fs::read(path).map_err(|source| CommandError::File { path: path.to_owned(), source })?;
@@ -90,39 +95,38 @@ pub(super) fn read(path: &Path) -> Result<Vec<Property>, CommandError> {
     Ok(settings)
 }
 
-/// The TLS options that a client's properties mean.
-fn tls_options(path: &Path) -> Result<Vec<String>, CommandError> {
-    let settings = read(path)?;
-    let value = |key: &str| {
-        let setting = settings.iter().rfind(|setting| setting.key == key);
-        setting.and_then(|setting| setting.value.clone()).filter(|value| !value.is_empty())
+/// The options for TLS and the login that a client's properties mean.
+fn security_options(path: &Path) -> Result<Vec<String>, CommandError> {
+    let protocol = read(path)?.into_iter().rfind(|setting| setting.key == "security.protocol").and_then(|it| it.value);
+    let options: &[&str] = match &*protocol.unwrap_or_default().trim().to_ascii_uppercase() {
+        "" | "PLAINTEXT" => &[],
+        "SSL" => &["--tls-config"],
+        "SASL_PLAINTEXT" => &["--sasl-config"],
+        "SASL_SSL" => &["--tls-config", "--sasl-config"],
+        other => {
+            let known = "PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL";
+            return Err(ToolError(format!("{}: security.protocol={other} is none of {known}", path.display())).into());
+        }
     };
-    let refused = |why: String| Err(ToolError(format!("{}: {why}", path.display())).into());
-    match value("security.protocol").as_deref() {
-        None | Some("PLAINTEXT") => Ok(Vec::new()),
-        Some("SSL") => Ok(vec!["--tls-config".to_owned(), path.display().to_string()]),
-        Some(other) => refused(format!("security.protocol={other} is not supported; PLAINTEXT and SSL are")),
-    }
+    Ok(options.iter().flat_map(|option| [(*option).to_owned(), path.display().to_string()]).collect())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// The options without their values.
     fn options(text: &str) -> Result<Vec<String>, String> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
-        tls_options(file.path()).map_err(|error| error.to_string())
+        Ok(security_options(file.path()).map_err(|error| error.to_string())?.into_iter().step_by(2).collect())
     }
 
     #[test]
-    fn properties_of_a_client_become_tls_options() {
+    fn the_protocol_of_a_client_says_which_of_its_keys_count() {
         assert_eq!(options("request.timeout.ms=5000"), Ok(vec![]));
-        assert_eq!(options("security.protocol=SSL\nssl.truststore.location=/a.jks").unwrap()[0], "--tls-config");
-    }
-
-    #[test]
-    fn what_cannot_be_done_is_refused_by_name() {
-        assert!(options("security.protocol=SASL_SSL").unwrap_err().contains("SASL_SSL is not supported"));
+        assert_eq!(options("security.protocol=SSL\nsasl.mechanism=PLAIN").unwrap(), ["--tls-config"]);
+        assert_eq!(options("security.protocol=sasl_ssl ").unwrap(), ["--tls-config", "--sasl-config"]);
+        assert!(options("security.protocol=TLS").unwrap_err().contains("TLS is none of"));
     }
 }

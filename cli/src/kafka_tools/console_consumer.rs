@@ -9,6 +9,7 @@ use clap::Parser;
 use tokio::time::Instant;
 use weir_protocol::client::Client;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::messages::ApiKey;
 
 use super::connection::Connection;
 use super::console_producer::value_of;
@@ -167,7 +168,8 @@ impl Arguments {
             let topic = metadata.topics.get(name);
             let error = topic.map(|topic| topic.error);
             if let Some(code @ (ErrorCode::InvalidTopicException | ErrorCode::TopicAuthorizationFailed)) = error {
-                return Err(ToolError(format!("{name}: {} ({})", code.message(), code.name())).into());
+                let error = CommandError::from(ToolError(format!("{name}: {} ({})", code.message(), code.name())));
+                return Err(error.with_hint(crate::refusal::hint(code, ApiKey::Metadata, name)));
             }
             if topic.is_some_and(|topic| !topic.partitions.is_empty()) {
                 return Ok(true);

@@ -233,7 +233,12 @@ impl Client {
                 Ok(response) => return Ok((response, attempt.is_repetition)),
                 Err(error) => {
                     attempt = attempt.next(&error);
+                    // A wrong password is wrong at every broker, and each attempt counts as a failed login.
+                    let is_final = matches!(error, ClientError::Login { .. });
                     attempts.push((address, Arc::new(error)));
+                    if is_final {
+                        break;
+                    }
                 }
             }
         }
@@ -364,7 +369,7 @@ impl Client {
         Err(ClientError::Refused { address, api, subject, code, message })
     }
 
-    async fn any_connection<R: Request>(&self) -> Result<(Connection, i16), ClientError> {
+    pub(super) async fn any_connection<R: Request>(&self) -> Result<(Connection, i16), ClientError> {
         let mut attempts = Vec::new();
         for address in self.addresses() {
             let found = self.connection_to(&address).await;

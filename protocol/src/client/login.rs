@@ -11,7 +11,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::{ClientError, SerialConnection};
+use super::{Address, ClientConfig, ClientError, Connection, SerialConnection};
 use crate::error_code::ErrorCode;
 use crate::messages::{SaslAuthenticateRequest, SaslHandshakeRequest, StrBytes};
 use crate::sasl::{Mechanism, ScramMechanism, Secret, scram};
@@ -95,6 +95,15 @@ impl Login {
             Method::Plain { user, .. } | Method::Scram(Scram { user, is_delegation_token: false, .. }) => Some(user),
             _ => None,
         }
+    }
+
+    /// The mechanisms that the listener at `address` takes; none if it has no SASL. `config` must have no login. The
+    /// broker counts the question as a failed login.
+    pub async fn offered_at(address: &Address, config: &ClientConfig) -> Result<Vec<String>, ClientError> {
+        let connection = Connection::connect_with(address.clone(), config).await?;
+        let response = connection.call_within(&SaslHandshakeRequest::default(), 1, config.connect_timeout).await?;
+        let has_sasl = ErrorCode::from_code(response.error_code) == ErrorCode::UnsupportedSaslMechanism;
+        Ok(response.mechanisms.iter().filter(|_| has_sasl).map(ToString::to_string).collect())
     }
 
     /// Logs in. Returns the time from which the connection must not be used, if the broker limits its session.

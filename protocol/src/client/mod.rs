@@ -21,6 +21,7 @@
 //! it is decoded ([`crate::response::decode`]), so the other end can neither crash the client nor make it allocate
 //! without end.
 
+mod acls;
 mod address;
 mod admin;
 mod cluster;
@@ -50,6 +51,7 @@ mod retry;
 mod serial;
 mod tls;
 mod transactions;
+mod users;
 pub mod utf16;
 mod versions;
 mod visible;
@@ -78,5 +80,6 @@ pub use retry::{Attempt, RetryListener};
 pub use serial::SerialConnection;
 pub use tls::{Identity, Offer, SslKeys, TlsConfig, TlsConfigError, Trust, TrustStore, signatures};
 pub use transactions::TransactionDescription;
+pub use users::{AccountsError, ScramUsers};
 pub use versions::BrokerVersions;
 pub use visible::{Visible, visible};
