@@ -25,6 +25,8 @@ pub struct QuorumConfig {
     pub listener_name: String,
     /// The security protocol of that listener.
     pub protocol: SecurityProtocol,
+    /// The others of `controller.listener.names` that have a protocol. A controller may ask to be dialled at one of them.
+    pub other_listeners: Vec<(String, SecurityProtocol)>,
     /// The voters, or the controllers to ask for them.
     pub voters: ConfiguredVoters,
     /// The timeouts and intervals of the quorum.
@@ -65,7 +67,9 @@ impl QuorumConfig {
                           the KRaft controller role";
             return Err(wrong(settings, "controller.listener.names", reason));
         }
+        let with_protocol = |name: &String| Some((name.clone(), security_protocol(settings, name, true).ok()?));
         Ok(Some(Self {
+            other_listeners: names.iter().skip(1).filter_map(with_protocol).collect(),
             listeners: controller_listeners.to_vec(),
             protocol: security_protocol(settings, &listener_name, true)?,
             listener_name,

@@ -44,7 +44,10 @@ pub(crate) enum Lane {
 
 /// Connections to controllers. All of them run on one runtime.
 pub(crate) struct PeerLinks {
+    /// The settings for the first of `controller.listener.names`, and for every endpoint that `others` lacks.
     config: ClientConfig,
+    /// The settings for further listeners, by name.
+    others: BTreeMap<String, ClientConfig>,
     links: Mutex<BTreeMap<(String, u16, Lane), Link>>,
 }
 
@@ -55,7 +58,13 @@ impl PeerLinks {
         config.connect_timeout = CONNECT_TIMEOUT;
         config.max_in_flight = MAX_IN_FLIGHT;
         config.max_response_bytes = MAX_PEER_RPC_BYTES.max(MAX_FORWARDED_BYTES);
-        Self { config, links: Mutex::default() }
+        Self { config, others: BTreeMap::new(), links: Mutex::default() }
+    }
+
+    /// Dials the endpoints of `listener` with `tls` and no login. While a cluster moves to another controller listener,
+    /// some controllers are reached at the old one and some at the new.
+    pub(crate) fn add_listener(&mut self, listener: &str, tls: Option<TlsConfig>) {
+        self.others.insert(listener.to_owned(), ClientConfig { tls, login: None, ..self.config.clone() });
     }
 
     /// Calls the node that listens at `endpoint`. Must be awaited on the runtime that drives the links.
@@ -112,7 +121,8 @@ impl PeerLinks {
             links.retain(|_, link| link.is_open());
         }
         let key = (endpoint.host.clone(), endpoint.port, lane);
-        let new = || Link::new(Address::new(&endpoint.host, endpoint.port), self.config.clone());
+        let config = self.others.get(&endpoint.listener).unwrap_or(&self.config);
+        let new = || Link::new(Address::new(&endpoint.host, endpoint.port), config.clone());
         links.entry(key).or_insert_with(new).clone()
     }
 }

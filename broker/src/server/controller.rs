@@ -86,7 +86,7 @@ pub(super) fn start(
         let controller = Controller::start(controller_config(config, logs))?;
         return Ok(RunningController { controller: Arc::new(controller), network: None, links: None });
     };
-    let links = Arc::new(PeerLinks::new(tls(certificates, quorum)?, own_login(config, Dialled::Controllers)?));
+    let links = Arc::new(links(config, quorum, certificates)?);
     let session_calls = Arc::new(SessionCalls::default());
     let ports = bound.iter().flat_map(|bound| bound.local_addresses());
     let ports: Vec<u16> = ports.map(|(_, address)| address.port()).collect();
@@ -219,13 +219,21 @@ fn leader_rebalance_interval(settings: &Settings) -> Option<Duration> {
     settings.flag("auto.leader.rebalance.enable").then(|| Duration::from_secs(seconds))
 }
 
-/// TLS settings for dialling other controllers' listeners.
-fn tls(
-    certificates: &Arc<Certificates>,
+/// The connections to other controllers' listeners.
+fn links(
+    config: &BrokerConfig,
     quorum: &QuorumConfig,
-) -> Result<Option<weir_protocol::client::TlsConfig>, StartError> {
-    match quorum.protocol.uses_tls() {
-        false => Ok(None),
-        true => Ok(Some(certificates.dialling(&quorum.listener_name)?)),
+    certificates: &Arc<Certificates>,
+) -> Result<PeerLinks, StartError> {
+    let tls = |name, is_encrypted: bool| is_encrypted.then(|| certificates.dialling(name)).transpose();
+    let first = tls(&quorum.listener_name, quorum.protocol.uses_tls())?;
+    let mut links = PeerLinks::new(first, own_login(config, Dialled::Controllers)?);
+    for (name, protocol) in quorum.other_listeners.iter().filter(|(_, protocol)| !protocol.uses_sasl()) {
+        // A further listener may be for tools alone, and then needs no settings for dialling.
+        match tls(name, protocol.uses_tls()) {
+            Ok(tls) => links.add_listener(name, tls),
+            Err(error) => tracing::info!(listener = name, %error, "controllers cannot be dialled at this listener"),
+        }
     }
+    Ok(links)
 }
