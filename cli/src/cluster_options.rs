@@ -41,6 +41,11 @@ impl ClusterOptions {
         self.connection.connect().await
     }
 
+    /// Whether an option names a cluster.
+    pub(crate) fn names_cluster(&self) -> bool {
+        self.connection.context.is_some() || self.connection.typed.bootstrap.is_some()
+    }
+
     /// Connects with settings that `adapt` has changed.
     pub(crate) async fn connect_with(
         &self,

@@ -8,6 +8,7 @@ mod acl;
 mod acl_words;
 mod base64;
 mod bench;
+mod checked;
 mod cluster;
 mod cluster_options;
 mod command_error;
@@ -21,6 +22,7 @@ mod data_owner;
 mod deletions;
 mod delivery_options;
 mod ends;
+mod finding;
 mod group;
 mod health;
 mod help;
@@ -46,6 +48,7 @@ mod quorum;
 mod quota;
 mod recover_quorum;
 mod refusal;
+mod security;
 mod serve;
 mod setting;
 mod survey;
@@ -104,6 +107,8 @@ enum Command {
     /// Show and change the settings of topics, brokers and groups.
     #[command(alias = "configs")]
     Config(config::Arguments),
+    /// Make the files of a secured cluster, and say what is open in a running one.
+    Security(security::Arguments),
     /// Create, list and delete users, and change their passwords and access keys.
     #[command(alias = "users")]
     User(user::Arguments),
@@ -164,6 +169,7 @@ fn carry_out(command: Command) -> Result<(), CommandError> {
         Command::Group(arguments) => run(group::run(arguments)),
         Command::Transaction(arguments) => run(transaction::run(arguments)),
         Command::Config(arguments) => run(config::run(arguments)),
+        Command::Security(arguments) => run(security::run(arguments)),
         Command::User(arguments) => run(user::run(arguments)),
         Command::Acl(arguments) => run(acl::run(arguments)),
         Command::Quota(arguments) => run(quota::run(arguments)),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use weir_protocol::accounts::{AccountsRequest, AccountsResponse};
 use weir_protocol::acl::{Operation, ResourceType};
-use weir_protocol::client::{Client, ClientConfig};
+use weir_protocol::client::{Client, ClientConfig, ClientError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
 
@@ -22,6 +22,15 @@ static CONFIG: OnceLock<ClientConfig> = OnceLock::new();
 /// Notes the settings of the command's connections, for [`hint`].
 pub(crate) fn remember(config: &ClientConfig) {
     CONFIG.get_or_init(|| config.clone());
+}
+
+/// The error of a producer that writes to `topic`. A refused request for its id names no topic by itself.
+pub(crate) fn of_producer(error: &ClientError, topic: &str) -> ClientError {
+    let mut error = error.clone();
+    if let ClientError::Refused { api: ApiKey::InitProducerId, subject, .. } = &mut error {
+        *subject = format!("topic {topic}");
+    }
+    error
 }
 
 /// Whether `code` is the authoriser's.
@@ -74,7 +83,9 @@ impl<'a> Need<'a> {
     fn of(code: ErrorCode, api: ApiKey, subject: &'a str) -> Option<Self> {
         let (resource_type, name) = match (code, api) {
             // A producer gets its id if it may write to any topic.
-            (ErrorCode::ClusterAuthorizationFailed, ApiKey::InitProducerId) => (ResourceType::Topic, None),
+            (ErrorCode::ClusterAuthorizationFailed, ApiKey::InitProducerId) => {
+                (ResourceType::Topic, subject.strip_prefix("topic "))
+            }
             (ErrorCode::ClusterAuthorizationFailed, _) => (ResourceType::Cluster, None),
             (ErrorCode::TopicAuthorizationFailed, _) => (ResourceType::Topic, topic_in(api, subject)),
             (ErrorCode::GroupAuthorizationFailed, _) => (ResourceType::Group, group_in(api, subject)),

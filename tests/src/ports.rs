@@ -25,6 +25,22 @@ pub fn hold_ports<const N: usize>() -> io::Result<([u16; N], Vec<TcpListener>)> 
     Ok((ports, listeners))
 }
 
+/// The first of `count` free ports in a row, below the ports that the kernel hands out.
+pub fn free_run(count: u16) -> io::Result<u16> {
+    const FIRST: u16 = 10_000;
+    const CHOICES: u16 = 20_000;
+    const ATTEMPTS: usize = 100;
+    for _ in 0..ATTEMPTS {
+        // The kernel's choice serves as a random number.
+        let [random] = free_ports()?;
+        let first = FIRST + random % CHOICES;
+        if (first..first + count).all(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()) {
+            return Ok(first);
+        }
+    }
+    Err(io::Error::other(format!("there are no {count} free ports in a row")))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,5 +1,8 @@
 //! Three nodes that encrypt all their connections to each other; each side asks the other for its certificate.
 
+#[path = "cluster_tls/securing.rs"]
+mod securing;
+
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;

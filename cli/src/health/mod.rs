@@ -7,7 +7,6 @@
 //! Only `questions` talks to the cluster, all brokers at once and for a bounded time. The checks are pure.
 
 mod checks;
-mod finding;
 mod questions;
 mod report;
 mod survey;

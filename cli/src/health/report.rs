@@ -3,10 +3,9 @@
 use serde::Serialize;
 
 use super::checks::CHECKS;
-use super::finding::{Finding, Outcome, Severity, counted};
 use super::survey::Survey;
-use crate::output::{self, words};
-use crate::terminal;
+use crate::checked::Checked;
+use crate::finding::counted;
 
 /// The output of `-o json`.
 #[derive(Debug, Serialize)]
@@ -20,56 +19,6 @@ pub(super) struct Report {
     topics: usize,
     partitions: usize,
     checks: Vec<Checked>,
-}
-
-#[derive(Debug, Serialize)]
-struct Checked {
-    check: &'static str,
-    /// `well`, `problem`, `note` (all works, but it is good to know) or `unanswered`.
-    verdict: &'static str,
-    /// The problem, or the reason why there is no answer.
-    what: Option<String>,
-    /// The brokers, partitions, topics, directories or groups that are concerned.
-    objects: Vec<String>,
-    effect: Option<String>,
-    next: Option<String>,
-    /// `what` and `objects` in one line, for people.
-    #[serde(skip)]
-    headline: String,
-}
-
-impl Checked {
-    fn new(check: &'static str, outcome: Outcome) -> Self {
-        let plain = |verdict, what: Option<String>| {
-            let headline = what.clone().unwrap_or_default();
-            Self { check, verdict, what, objects: Vec::new(), effect: None, next: None, headline }
-        };
-        match outcome {
-            Outcome::Well => plain("well", None),
-            Outcome::Unanswered(reason) => plain("unanswered", Some(reason)),
-            Outcome::Found(finding) => {
-                let verdict = match finding.severity {
-                    Severity::Problem => "problem",
-                    Severity::Note => "note",
-                };
-                let headline = finding.headline();
-                let Finding { what, objects, effect, next, .. } = finding;
-                Self { check, verdict, what: Some(what), objects, effect: Some(effect), next: Some(next), headline }
-            }
-        }
-    }
-
-    /// The paragraph of a finding. A note beside problems is a line, which does not draw attention from them.
-    fn block(&self, is_healthy: bool) -> Option<String> {
-        // The name of a group may have lines of its own.
-        let in_line = |text: &String| terminal::escaped(text, &[]);
-        let (effect, next) = (self.effect.as_ref().map(in_line)?, self.next.as_ref().map(in_line)?);
-        let headline = in_line(&self.headline);
-        match self.verdict == "note" && !is_healthy {
-            true => Some(format!("\n\nAlso: {headline}")),
-            false => Some(format!("\n\n{headline}\n  {effect}\n  Next: {next}.")),
-        }
-    }
 }
 
 impl Report {
@@ -104,9 +53,7 @@ impl Report {
         let mut text = format!("{verdict}: {brokers} in service, {topics}, {partitions}{unanswered}");
         text.extend(self.checks.iter().filter_map(|it| it.block(self.healthy)));
         if verbose {
-            let row = |it: &Checked| [it.check.to_owned(), it.verdict.to_owned(), it.headline.clone()];
-            let table = output::table([words("CHECK"), words("VERDICT"), words("")], self.checks.iter().map(row));
-            text.push_str(&format!("\n\n{table}"));
+            text.push_str(&format!("\n\n{}", Checked::table(&self.checks)));
         }
         text
     }

@@ -159,7 +159,7 @@ impl Sender<'_> {
                     count => format!(" ({count} records were written)"),
                 };
                 let doing = format!("write to topic {}{written}", self.arguments.topic);
-                Err(CommandError::client(doing, ClientError::clone(&error)))
+                Err(CommandError::client(doing, crate::refusal::of_producer(&error, &self.arguments.topic)))
             }
         }
     }

@@ -10,7 +10,7 @@ use crate::broker::Broker;
 use crate::groups::{broker_with_orders, join};
 
 /// Runs the binary under the name of a script.
-fn script(path: &str, line: &str, input: &[u8]) -> CommandOutput {
+pub(crate) fn script(path: &str, line: &str, input: &[u8]) -> CommandOutput {
     let mut command = Command::new(env!("CARGO_BIN_EXE_weir"));
     command.arg0(path).args(line.split_whitespace()).env_remove("WEIR_BOOTSTRAP");
     let mut child =

@@ -16,6 +16,7 @@ mod kafka_tools;
 mod produce;
 mod quota;
 mod recover_quorum;
+mod security;
 mod signals;
 mod topic_records;
 

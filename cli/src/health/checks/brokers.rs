@@ -1,6 +1,6 @@
 //! Brokers that are out of service, and brokers that clients cannot reach.
 
-use crate::health::finding::{Finding, Outcome, Severity, counted};
+use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::{Contact, Survey};
 
 /// Every registered broker is in service.
@@ -73,7 +73,7 @@ pub(super) fn reachable(survey: &Survey) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::finding::found;
+    use crate::finding::found;
     use crate::health::survey::samples::partition;
     use weir_protocol::ids::BrokerId;
 

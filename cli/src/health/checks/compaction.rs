@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use weir_protocol::log_cleaning::NextPass;
 
-use crate::health::finding::{Finding, Outcome, Severity, counted};
+use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::Survey;
 
 /// Nothing blocks the compaction of any log.
@@ -33,7 +33,7 @@ mod tests {
     use weir_protocol::log_cleaning::LogCleaning;
 
     use super::*;
-    use crate::health::finding::found;
+    use crate::finding::found;
     use crate::health::survey::Contact;
     use crate::health::survey::samples::directory;
 

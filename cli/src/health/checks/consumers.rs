@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::health::finding::{Finding, Outcome, Severity, counted};
+use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::{Reader, Survey};
 use crate::quantity::rough_duration;
 
@@ -68,7 +68,7 @@ fn describe(group: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::finding::found;
+    use crate::finding::found;
     use crate::health::survey::NoAnswer;
 
     fn check(readers: &[Reader]) -> Outcome {

@@ -4,7 +4,7 @@ use weir_controller::balance::Resource;
 use weir_protocol::client::LogDir;
 use weir_protocol::ids::BrokerId;
 
-use crate::health::finding::{Finding, Outcome, Severity, counted};
+use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::{Contact, Survey};
 use crate::quantity::rough_duration;
 
@@ -78,7 +78,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::health::finding::found;
+    use crate::finding::found;
     use crate::health::survey::NoAnswer;
     use crate::health::survey::samples::directory;
 

@@ -9,8 +9,8 @@ mod partitions;
 mod placement;
 mod quorum;
 
-use super::finding::Outcome;
 use super::survey::Survey;
+use crate::finding::Outcome;
 
 /// The name of a check, which `-o json` prints and which therefore stays, and its function.
 pub(super) type Check = (&'static str, fn(&Survey) -> Outcome);

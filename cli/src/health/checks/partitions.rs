@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weir_protocol::client::PartitionMetadata;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
-use crate::health::finding::{Finding, Outcome, Severity, counted, named};
+use crate::finding::{Finding, Outcome, Severity, counted, named};
 use crate::health::survey::Survey;
 use crate::moving::assignment;
 
@@ -140,7 +140,7 @@ fn brokers(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::finding::found;
+    use crate::finding::found;
     use crate::health::survey::Contact;
     use crate::health::survey::samples::{directory, ids, partition};
     use weir_protocol::client::Reassignment;

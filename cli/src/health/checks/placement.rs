@@ -2,7 +2,7 @@
 
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
-use crate::health::finding::{Finding, Outcome, Severity, counted};
+use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::Survey;
 use crate::moving::assignment;
 use crate::zone_risk::zone_risk;
@@ -89,7 +89,7 @@ pub(super) fn moves(survey: &Survey) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::finding::found;
+    use crate::finding::found;
     use crate::health::survey::samples::{ids, partition};
     use weir_protocol::client::Reassignment;
 

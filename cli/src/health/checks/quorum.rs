@@ -1,6 +1,6 @@
 //! The metadata quorum: without a majority nothing of the cluster can be changed.
 
-use crate::health::finding::{Finding, Outcome, Severity, counted};
+use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::{NoAnswer, Survey};
 use crate::quorum::{Member, Quorum};
 
@@ -81,7 +81,7 @@ fn nodes(members: &[&Member]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::finding::found;
+    use crate::finding::found;
     use crate::health::survey::samples::voter;
 
     fn check(change: impl FnOnce(&mut Survey)) -> Finding {

@@ -10,7 +10,7 @@ const NAMES: usize = 4;
 
 /// The outcome of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     /// Nothing was found.
     Well,
     /// There is something to know.
@@ -21,21 +21,21 @@ pub(super) enum Outcome {
 
 /// Something that an operator should know.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Finding {
-    pub(super) severity: Severity,
+pub(crate) struct Finding {
+    pub(crate) severity: Severity,
     /// The problem in words, without names.
-    pub(super) what: String,
+    pub(crate) what: String,
     /// The brokers, partitions, topics, directories or groups that are concerned.
-    pub(super) objects: Vec<String>,
+    pub(crate) objects: Vec<String>,
     /// The consequence for reads and writes.
-    pub(super) effect: String,
+    pub(crate) effect: String,
     /// The next step for the operator.
-    pub(super) next: String,
+    pub(crate) next: String,
 }
 
 /// Whether something must be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Severity {
+pub(crate) enum Severity {
     /// Something is broken, or will soon be.
     Problem,
     /// All works.
@@ -44,7 +44,7 @@ pub(super) enum Severity {
 
 impl Finding {
     /// The problem with the first names of its objects.
-    pub(super) fn headline(&self) -> String {
+    pub(crate) fn headline(&self) -> String {
         match self.objects.is_empty() {
             true => self.what.clone(),
             false => format!("{}: {}", self.what, some(&self.objects)),
@@ -53,13 +53,13 @@ impl Finding {
 }
 
 /// `1 partition`, `2 partitions`.
-pub(super) fn counted(count: usize, noun: &str) -> String {
+pub(crate) fn counted(count: usize, noun: &str) -> String {
     let plural = if count == 1 { "" } else { "s" };
     format!("{count} {noun}{plural}")
 }
 
 /// The first names, and how many more there are.
-pub(super) fn some(names: &[impl Display]) -> String {
+pub(crate) fn some(names: &[impl Display]) -> String {
     let mut text = listed(names.iter().take(NAMES));
     if names.len() > NAMES {
         text.push_str(&format!(" and {} more", names.len() - NAMES));
@@ -68,7 +68,7 @@ pub(super) fn some(names: &[impl Display]) -> String {
 }
 
 /// `broker 1`, `brokers 1, 2`.
-pub(super) fn named(brokers: &BTreeSet<BrokerId>) -> String {
+pub(crate) fn named(brokers: &BTreeSet<BrokerId>) -> String {
     let plural = if brokers.len() == 1 { "" } else { "s" };
     format!("broker{plural} {}", listed(brokers))
 }
@@ -81,7 +81,7 @@ fn listed(names: impl IntoIterator<Item = impl Display>) -> String {
 /// The finding of a check that is expected to have one. The commands of its next step are checked.
 #[cfg(test)]
 #[track_caller]
-pub(super) fn found(outcome: Outcome) -> Finding {
+pub(crate) fn found(outcome: Outcome) -> Finding {
     let Outcome::Found(finding) = outcome else { panic!("{outcome:?}") };
     crate::tests::check_commands(&finding.next);
     finding

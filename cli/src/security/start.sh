@@ -1,0 +1,30 @@
+#!/bin/sh
+# Starts the nodes of this folder in the background, and waits until they serve. Each logs to weir.log in its folder.
+cd "$(dirname "$0")" || exit 1
+weir=@WEIR@
+[ -x "$weir" ] || weir=weir
+
+runs() { grep -qsF "$1/server.properties" "/proc/$(cat "$1/pid" 2>/dev/null)/cmdline"; }
+
+for node in node-*; do
+    runs "$node" && continue
+    WEIR_LOG=info nohup "$weir" serve --config "$node/server.properties" >"$node/weir.log" 2>&1 </dev/null &
+    echo $! >"$node/pid"
+done
+
+for tenth in $(seq 600); do
+    sleep 0.1
+    waiting=
+    for node in node-*; do
+        grep -qs 'weir is up' "$node/weir.log" && continue
+        waiting=$node
+        if [ "$tenth" -gt 10 ] && ! runs "$node"; then
+            echo "$node has ended; $PWD/stop stops the others" >&2
+            tail -n 5 "$node/weir.log" >&2
+            exit 1
+        fi
+    done
+    [ -z "$waiting" ] && echo "all nodes serve; $PWD/stop stops them" && exit 0
+done
+echo "$waiting does not serve yet: see $PWD/$waiting/weir.log" >&2
+exit 1
