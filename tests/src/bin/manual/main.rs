@@ -29,9 +29,17 @@ use transcript::Step;
 type AnyError = Box<dyn Error + Send + Sync>;
 
 /// Settings of a broker that is alone, of either kind: groups form at once, and one setting differs from its default, as
-/// in an example of the documentation.
-const SETTINGS: [&str; 3] =
-    ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=5", "log.retention.ms=86400000"];
+/// in an example of the documentation. It keeps ACLs, and lets the session do everything.
+const SETTINGS: [&str; 5] = [
+    "group.initial.rebalance.delay.ms=0",
+    "offsets.topic.num.partitions=5",
+    "log.retention.ms=86400000",
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS",
+];
+
+/// Ports that the nodes of `secured.txt` may take.
+const SECURED_PORTS: u16 = 16;
 
 fn main() -> Result<ExitCode, AnyError> {
     let dir = TempDir::new()?;
@@ -48,7 +56,8 @@ fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let documentation = Documentation::read()?;
     let one_broker = read_transcript("one-broker.txt", &documentation)?;
     let cluster = read_transcript("cluster.txt", &documentation)?;
-    compare(&documentation, &[&one_broker[..], &cluster], verdict);
+    let secured = read_transcript("secured.txt", &documentation)?;
+    compare(&documentation, &[&one_broker[..], &cluster, &secured], verdict);
 
     let certificates = Certificates::make(&dir.join("certificates"))?;
     let mut session = Session::new(&dir.join("weir"), ports::free_ports()?, &certificates)?;
@@ -60,6 +69,11 @@ fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     session.nodes.configure_four()?;
     verdict.check("commands do in a cluster what the documentation says", &session.run(&cluster)?);
     drop(session);
+
+    // Its nodes take their ports in a row from the second one on, and its transcript starts and stops them.
+    let first_port = ports::free_run(SECURED_PORTS)?;
+    let session = Session::new(&dir.join("secured"), [first_port, first_port + 1], &certificates);
+    verdict.check("commands secure a cluster as the documentation says", &session?.run(&secured)?);
 
     if !VerifiableClients::are_installed() {
         println!("manual: skipped: Apache Kafka is not installed");

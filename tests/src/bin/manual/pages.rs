@@ -21,6 +21,7 @@ const PAGES: [&str; 9] = [
     "docs/migration.md",
     "docs/cluster.md",
     "docs/tls.md",
+    "docs/securing.md",
     "docs/groups.md",
     "docs/transactions.md",
     "docs/quotas.md",
