@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout};
 use weir_protocol::client::{ClientError, GroupEvent, Membership};
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
 use super::{CHECK_EVERY, Offsets, Reading};
@@ -248,9 +249,14 @@ impl Member {
         }
         self.membership.leave(self.to_commit());
         let left = async {
+            let mut committed = Ok(());
             loop {
                 match self.membership.next().await {
-                    Ok(GroupEvent::Left) => return Ok(()),
+                    Ok(GroupEvent::Left) => return committed,
+                    // A member that may not commit still leaves, so that the group does not wait for its session's end.
+                    Err(error) if committed.is_ok() && error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+                        committed = Err(self.failed(error));
+                    }
                     Ok(GroupEvent::Lost) => return Err(NotCommitted { group: self.group.clone() }.into()),
                     Ok(_) => {}
                     Err(error) => return Err(self.failed(error)),

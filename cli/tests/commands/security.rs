@@ -105,9 +105,8 @@ fn a_refusal_names_the_line_that_allows_the_command() {
     assert_eq!(secured.allow_as_told("topic create a-1"), ["--topic a-1 --operation create"]);
     let told = secured.allow_as_told("produce a-1 -v hello");
     assert_eq!(told.last().unwrap(), "--topic a-1 --operation write");
-    assert_eq!(secured.allow_as_told("consume a-1 --from earliest --max 1"), ["--topic a-1 --operation read"]);
     let told = secured.allow_as_told("consume a-1 --group app --from earliest --max 1");
-    assert!(told.contains(&"--group app --operation read".to_owned()), "{told:?}");
+    assert_eq!(told[1..], ["--group app --operation read", "--topic a-1 --operation read"]);
     let told = secured.allow_as_told("topic alter a-1 --set retention.ms=1d");
     assert_eq!(told.last().unwrap(), "--topic a-1 --operation alter-configs");
 }
