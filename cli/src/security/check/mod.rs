@@ -148,6 +148,10 @@ mod tests {
                 "listener.name.b.ssl.endpoint.identification.algorithm=",
                 "nodes do not check each other's host names: B (broker 2)",
             ),
+            (
+                "allow.everyone.if.no.acl.found=[hidden]",
+                "allow.everyone.if.no.acl.found is set to a hidden value: broker 2",
+            ),
             ("audit.log.file=", "there is no audit log: broker 2"),
             ("http.listener=0.0.0.0:9644", "metrics are served without a login: broker 2"),
         ] {

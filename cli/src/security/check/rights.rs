@@ -51,6 +51,9 @@ pub(super) fn idle_users(survey: &Survey) -> Outcome {
     if survey.brokers.values().all(|it| it.text("authorizer.class.name").is_empty()) {
         return Outcome::Well;
     }
+    if survey.hides("super.users") {
+        return Outcome::Unanswered("the brokers do not tell super.users".to_owned());
+    }
     let super_users = survey.brokers.values().flat_map(|it| it.text("super.users").split(';').map(str::trim));
     let with_rights: BTreeSet<&str> = allowing(acls).map(|acl| &*acl.principal).chain(super_users).collect();
     let idle = users.iter().filter(|user| !with_rights.contains(&*format!("User:{user}")));

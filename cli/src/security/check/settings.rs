@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use weir_broker::config::definition::list;
 use weir_protocol::client::Address;
 
-use super::survey::{BrokerSettings, Listener, Survey};
+use super::survey::{BrokerSettings, HIDDEN, Listener, Survey};
 use super::{ANONYMOUS, found};
 use crate::finding::{Outcome, Severity, named};
 use crate::security::design::is_loopback;
@@ -60,8 +60,11 @@ pub(super) fn logins(survey: &Survey) -> Outcome {
     let is_remote = !listeners(survey, |settings, it| takes_anonymous(settings, it) && !it.is_local).is_empty();
     let who = if is_remote { "Every client that reaches these ports" } else { "Every program on a broker's machine" };
     let may_all = survey.brokers.values().any(|it| !has_authoriser(it) || is_anonymous_super_user(it));
-    let may =
-        if may_all { "may read, write and delete everything" } else { "has the rights of User:ANONYMOUS and User:*" };
+    let may = match (may_all, survey.hides("super.users")) {
+        (true, _) => "may read, write and delete everything",
+        (false, true) => "has the rights of User:ANONYMOUS and User:*, or all if User:ANONYMOUS is a super user",
+        (false, false) => "has the rights of User:ANONYMOUS and User:*",
+    };
     let next = format!("use SASL_SSL, or SSL with ssl.client.auth=required; {SECURE_IT}");
     found(
         Severity::Problem,
@@ -87,18 +90,28 @@ pub(super) fn authoriser(survey: &Survey) -> Outcome {
 
 pub(super) fn super_users(survey: &Survey) -> Outcome {
     let open = brokers(survey, |it| has_authoriser(it) && is_anonymous_super_user(it));
+    if open.is_empty() && survey.hides("super.users") {
+        return Outcome::Unanswered("the brokers do not tell super.users".to_owned());
+    }
     let effect = "A client that does not log in may do everything, and no ACL can deny it.";
     let next = "remove it from super.users, as soon as nodes and clients log in";
     found(Severity::Problem, "User:ANONYMOUS is a super user", open, effect, next)
 }
 
 pub(super) fn default_rights(survey: &Survey) -> Outcome {
-    let is_open = |it: &BrokerSettings| it.text("allow.everyone.if.no.acl.found").eq_ignore_ascii_case("true");
+    const KEY: &str = "allow.everyone.if.no.acl.found";
+    let is_open = |it: &BrokerSettings| it.text(KEY).eq_ignore_ascii_case("true");
     let open = brokers(survey, |it| has_authoriser(it) && is_open(it));
     let effect =
         "Every client that gets in may do everything with a topic, a group or the cluster until an ACL names it.";
     let next = "give each client its rights with `weir acl allow alice --producer --topic orders` and the like, \
                 then set allow.everyone.if.no.acl.found=false";
+    if open.is_empty() && survey.hides(KEY) {
+        let hiding = brokers(survey, |it| has_authoriser(it) && it.text(KEY) == HIDDEN);
+        let effect = "If it is true, every client that gets in may do everything with a resource that no ACL names.";
+        let next = "remove the key from the brokers' files: its default is false";
+        return found(Severity::Problem, &format!("{KEY} is set to a hidden value"), hiding, effect, next);
+    }
     found(Severity::Problem, "resources without an ACL are open", open, effect, next)
 }
 

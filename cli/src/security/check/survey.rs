@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use weir_broker::config::definition::list;
+use weir_broker::config::effective::Source;
 use weir_protocol::accounts::{AccountsRequest, AccountsResponse};
 use weir_protocol::acl::{Acl, AclFilter};
 use weir_protocol::client::{Admin, ClientError, ConfigResource};
@@ -12,6 +13,10 @@ use weir_protocol::ids::BrokerId;
 
 use crate::command_error::{CommandError, reason};
 use crate::security::design::is_loopback;
+
+/// Stands for the value of a key that is set and that the broker does not tell. Apache Kafka treats its authoriser's
+/// keys as secrets.
+pub(super) const HIDDEN: &str = "[hidden]";
 
 /// The settings of all brokers in service, the ACLs and the users. An error is the reason why there is no answer.
 #[derive(Debug)]
@@ -80,6 +85,13 @@ impl BrokerSettings {
     }
 }
 
+impl Survey {
+    /// Whether a broker does not tell its value of `key`.
+    pub(super) fn hides(&self, key: &str) -> bool {
+        self.brokers.values().any(|broker| broker.text(key) == HIDDEN)
+    }
+}
+
 /// Asks the cluster. Fails if a broker does not tell its settings: nothing can be said without them.
 pub(super) async fn ask(admin: &Admin) -> Result<Survey, CommandError> {
     let metadata = admin.client().metadata();
@@ -107,7 +119,11 @@ pub(super) async fn ask(admin: &Admin) -> Result<Survey, CommandError> {
 async fn settings_of(admin: &Admin, broker: BrokerId) -> Result<BrokerSettings, ClientError> {
     let mut settings = BrokerSettings::default();
     for (_, answer) in admin.describe_configs(&[ConfigResource::Broker(broker)]).await? {
-        settings.0.extend(answer?.into_iter().map(|it| (it.name.to_string(), it.value.map(|value| value.to_string()))));
+        for setting in answer? {
+            let is_hidden = setting.is_sensitive && setting.config_source != Source::Default as i8;
+            let value = setting.value.map(|value| value.to_string()).or_else(|| is_hidden.then(|| HIDDEN.to_owned()));
+            settings.0.insert(setting.name.to_string(), value);
+        }
     }
     Ok(settings)
 }
