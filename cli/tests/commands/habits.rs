@@ -122,7 +122,7 @@ fn a_context_names_a_cluster_until_something_nearer_does() {
     let listed = run(&file, "context list");
     let address = broker.address();
     listed.printed(&format!(
-        "NAME  CURRENT  BOOTSTRAP{blanks}  TLS\ndead  -        {dead:width$}  -\nprod  yes      {address}  -\n",
+        "NAME  CURRENT  BOOTSTRAP{blanks}  TLS  LOGIN\ndead  -        {dead:width$}  -    -\nprod  yes      {address}  -    -\n",
         blanks = " ".repeat(address.len() - "BOOTSTRAP".len()),
         width = address.len()
     ));
