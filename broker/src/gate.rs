@@ -238,7 +238,7 @@ fn accepted(header: Option<&RequestHeader>, answer: Bytes, session: Option<Durat
     };
     // Version 0 has no field for the lifetime. Such a client is disconnected when the session has expired.
     let lifetime_ms = session.filter(|_| header.api_version > 0).map_or(0, |lifetime| lifetime.as_millis() as i64);
-    let response = SaslAuthenticateResponse::default().with_error_message(None).with_auth_bytes(answer);
+    let response = SaslAuthenticateResponse::default().with_auth_bytes(answer);
     encode(header, &response.with_session_lifetime_ms(lifetime_ms))
 }
 

@@ -36,7 +36,11 @@ pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -
         let name = topic.name.as_ref().or_else(|| Some(&image.topic(topic.topic_id)?.name));
         let needs_right = !may_delete_all || name.is_some_and(|name| call.access().is_audit_topic(name));
         let refusal = needs_right.then(|| refusal(&call, &image, topic)).flatten();
-        denied.extend(refusal.map(|code| refused(topic, code)));
+        denied.extend(refusal.map(|code| {
+            // A client that gave an id learns the name only if it may describe the topic.
+            let told = name.filter(|name| topic.name.is_some() || call.may(Operation::Describe, Resource::Topic(name)));
+            refused(topic, code).with_name(told.map(|name| topic_name(name)))
+        }));
         refusal.is_none()
     });
     let decide = call.metered(Decide { topics: topics.clone() }, call.version() >= FIRST_STRICT_VERSION);

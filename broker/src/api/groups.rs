@@ -26,7 +26,9 @@ use crate::security::{Operation, Resource};
 
 pub(super) fn join_group(call: Call, request: JoinGroupRequest) -> Dispatch {
     if let Err(code) = call.authorise(Operation::Read, Resource::Group(&request.group_id)) {
-        return call.ready(&JoinGroupResponse::default().with_error_code(code.code()));
+        // The name may be null from version 7 on.
+        let no_name = (call.version() < 7).then(Default::default);
+        return call.ready(&JoinGroupResponse::default().with_error_code(code.code()).with_protocol_name(no_name));
     }
     let reply = with_context(&call, |context| call.node.groups.join_group(context, request));
     send(call, reply)

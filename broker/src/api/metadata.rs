@@ -233,7 +233,7 @@ fn one_topic(call: &Call, image: &MetadataImage, asked: Asked, with_operations: 
         Asked::Id(id) => match image.topic(id) {
             Some(topic) if may_describe(call, &topic.name) => known_topic(call, image, topic, with_operations),
             Some(_) => failed(ErrorCode::TopicAuthorizationFailed).with_topic_id(id).with_name(None),
-            None => unknown("", ErrorCode::UnknownTopicId).with_topic_id(id).with_name(None),
+            None => failed(ErrorCode::UnknownTopicId).with_topic_id(id).with_name(None),
         },
         Asked::Denied(name) => failed(ErrorCode::TopicAuthorizationFailed).with_name(Some(name)),
     }

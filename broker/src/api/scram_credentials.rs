@@ -43,7 +43,7 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeUserScramCre
     }
     let results =
         users.into_iter().map(|(user, is_repeated)| result(user, credentials(image.accounts(), user, is_repeated)));
-    call.ready(&response.with_error_message(None).with_results(results.collect()))
+    call.ready(&response.with_results(results.collect()))
 }
 
 fn credentials(accounts: &Accounts, user: &str, is_repeated: bool) -> Result<Vec<CredentialInfo>, ApiError> {

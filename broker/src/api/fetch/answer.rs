@@ -171,9 +171,10 @@ fn partition_data(
             (data, None)
         }
         PartitionResult::Failed(failure) => {
-            // As in Kafka: empty if the partition was not found, null if it was found and not read.
+            // As in Kafka: empty if the partition was not found or not allowed, null if it was found and not read.
             let is_unknown =
-                [ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId].contains(&failure.error.code);
+                [ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId, ErrorCode::TopicAuthorizationFailed]
+                    .contains(&failure.error.code);
             let mut data = data
                 .with_aborted_transactions(is_unknown.then(Vec::new))
                 .with_error_code(failure.error.code.code())

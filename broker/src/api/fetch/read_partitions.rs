@@ -188,7 +188,11 @@ fn find(
         Placement::Local(partition) => &*partition.topic().name,
         Placement::Elsewhere(_) | Placement::Unknown if params.by_id => match image.topic(wanted.topic_id) {
             Some(topic) => &topic.name,
-            None => return Err(failed(ErrorCode::UnknownTopicId)),
+            None => {
+                // A follower's right does not depend on the topic, so it learns of no id without that right.
+                let denied = params.is_follower().then(|| authorise(call, "", params).err()).flatten();
+                return Err(failed(denied.unwrap_or(ErrorCode::UnknownTopicId)));
+            }
         },
         Placement::Elsewhere(_) | Placement::Unknown => &*wanted.topic,
     };
