@@ -399,4 +399,24 @@ ask("DeleteTopics", "twice in one", topicNames=[f"{NAME}-other"] * 2, topics=[{"
 ask("DeleteTopics", "neither id nor name", since=6, topics=[{"name": None}], timeoutMs=20_000)
 ask("DeleteTopics", "none", topicNames=[], topics=[], timeoutMs=20_000)
 
+# Logins, ACLs, users, tokens and quotas, at a broker without SASL and without an authoriser. Nothing is stored: other drivers list them all.
+
+ask("SaslHandshake", "on a plaintext listener", mechanism="PLAIN")
+ask("SaslAuthenticate", "on a plaintext listener", authBytes=b"")
+EVERY_ACL = {"resourceTypeFilter": 1, "resourceNameFilter": None, "patternTypeFilter": 1, "principalFilter": None, "hostFilter": None, "operation": 1, "permissionType": 1}
+ask("DescribeAcls", "all", **EVERY_ACL)
+ask("DeleteAcls", "all", filters=[EVERY_ACL])
+ask("CreateAcls", "one", creations=[
+    {"resourceType": 2, "resourceName": NAME, "resourcePatternType": 3, "principal": f"User:{NAME}", "host": "*", "operation": 3, "permissionType": 3}])
+ask("DescribeUserScramCredentials", "an unknown user", users=[{"name": NAME}])
+ask("AlterUserScramCredentials", "an unknown user", deletions=[{"name": NAME, "mechanism": 1}])
+ask("AlterUserScramCredentials", "few iterations", upsertions=[{"name": NAME, "mechanism": 1, "iterations": 1, "salt": b"salt", "saltedPassword": bytes(32)}])
+ask("CreateDelegationToken", "without a login", ownerPrincipalType=None, ownerPrincipalName=None, maxLifetimeMs=-1)
+ask("RenewDelegationToken", "without a login", hmac=b"none", renewPeriodMs=-1)
+ask("ExpireDelegationToken", "without a login", hmac=b"none", expiryTimePeriodMs=-1)
+ask("DescribeDelegationToken", "without a login", owners=None)
+ask("DescribeClientQuotas", "an unknown user", components=[{"entityType": "user", "match": NAME}])
+ask("AlterClientQuotas", "only checked", validateOnly=True, entries=[
+    {"entity": [{"entityType": "user", "entityName": NAME}], "ops": [{"key": "producer_byte_rate", "value": 1e6}]}])
+
 line("offered and not asked", not_asked())
