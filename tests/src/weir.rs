@@ -30,13 +30,15 @@ pub struct WeirOptions {
     pub ssl: Option<(u16, Certificates)>,
     /// More `key=value` settings, as `-o` takes them.
     pub settings: Vec<String>,
+    /// The filter of its log (`WEIR_LOG`), where it is not the default.
+    pub log_filter: Option<&'static str>,
 }
 
 impl WeirOptions {
     /// A plaintext broker below `dir` on free ports.
     pub fn new(dir: &Path) -> io::Result<WeirOptions> {
         let [port, http_port] = ports::free_ports()?;
-        Ok(WeirOptions { dir: dir.to_path_buf(), port, http_port, ssl: None, settings: Vec::new() })
+        Ok(WeirOptions { dir: dir.to_path_buf(), port, http_port, ssl: None, settings: Vec::new(), log_filter: None })
     }
 
     /// Adds a TLS listener with this key and chain.
@@ -94,6 +96,7 @@ impl WeirOptions {
         settings.push(format!("listeners={listeners}"));
         settings.extend(self.settings.iter().cloned());
         let mut command = serve();
+        command.envs(self.log_filter.map(|filter| ("WEIR_LOG", filter)));
         for setting in settings {
             command.arg("-o").arg(setting);
         }

@@ -24,14 +24,14 @@ def varint(number):
     return out + bytes([number])
 
 
-def batch(values, stamp, stamps=None, max_stamp=None, producer=(-1, -1, -1)):
+def batch(values, stamp, stamps=None, max_stamp=None, producer=(-1, -1, -1), is_transactional=False):
     """A record batch (magic 2) of records without keys. `max_stamp` is the largest timestamp that its header claims, where that is wrong."""
     stamps = stamps or [stamp] * len(values)
     records = b""
     for index, (value, at) in enumerate(zip(values, stamps)):
         record = b"\0" + varint(at - stamp) + varint(index) + varint(-1) + varint(len(value)) + value + varint(0)
         records += varint(len(record)) + record
-    body = struct.pack(">hiqqqhii", 0, len(values) - 1, stamp, max(stamps) if max_stamp is None else max_stamp, *producer, len(values)) + records
+    body = struct.pack(">hiqqqhii", 0x10 * is_transactional, len(values) - 1, stamp, max(stamps) if max_stamp is None else max_stamp, *producer, len(values)) + records
     head = struct.pack(">ibI", -1, 2, crc32c(body))
     return struct.pack(">qi", 0, len(head) + len(body)) + head + body
 

@@ -4,6 +4,7 @@ Nothing here knows a message: a request is a dict of the fields that differ from
 included. Bytes that the definition does not account for are an error.
 """
 
+import functools
 import json
 import os
 import pathlib
@@ -27,6 +28,7 @@ def definitions():
     return found["request"], found["response"]
 
 
+@functools.cache
 def versions(text):
     """The versions in `3`, `3-5`, `3+` or `none`."""
     if text == "none":
@@ -35,6 +37,7 @@ def versions(text):
     return range(int(first), 1000 if text.endswith("+") else int(last or first) + 1)
 
 
+@functools.cache
 def camel(name):
     return name[0].lower() + name[1:]
 

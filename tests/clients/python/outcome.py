@@ -20,7 +20,8 @@ def plain(text):
 
 
 def line(case, outcome):
-    print(f"{case} = {plain(outcome)}", flush=True)
+    # One write, so that the lines of threads do not mix.
+    print(f"{case} = {plain(outcome)}\n", end="", flush=True)
 
 
 def error(problem):

@@ -34,13 +34,17 @@ pub struct Driver {
     pub toolchain: Toolchain,
     /// The script, class or binary.
     program: &'static str,
+    /// Its arguments.
+    arguments: &'static [&'static str],
+    /// Whether it needs Amazon's signers, which `tests/run` installs only for the whole secured suite.
+    needs_signers: bool,
     /// How long one run may take on a loaded machine before it is a failure.
     pub patience: Duration,
-    /// The sizes of cluster at which it runs.
+    /// The brokers at which it runs.
     pub at: Brokers,
 }
 
-/// Sizes of cluster at which a driver runs.
+/// The brokers at which a driver runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Brokers {
     /// A single broker: the driver asks only the broker that it is given, which must lead every partition.
@@ -49,6 +53,10 @@ pub enum Brokers {
     Any,
     /// Several brokers, none of which is restarted while the driver runs.
     Several,
+    /// A single broker with logins and ACLs.
+    Secured,
+    /// The same, but only Weir has what it tests: the outcomes are compared with a file.
+    SecuredWeir,
 }
 
 /// Every driver, the slow ones first so that they overlap with the rest.
@@ -73,14 +81,43 @@ pub const DRIVERS: [Driver; 18] = [
     Driver { at: Brokers::Several, ..driver("jvm-cluster-tools", Toolchain::Java, "JvmClusterTools", 300) },
 ];
 
+/// The driver that makes the users and ACLs of a secured broker, before all others.
+pub const SECURED_USERS: Driver = secured("secured-users", Toolchain::Python, "secured_users.py");
+
+/// The driver that looks for secrets in all that a secured Weir has written, after all others.
+pub const SECRET_SCAN: Driver = of_weir("secret-scan", Toolchain::Python, "secret_scan.py");
+
+/// The drivers between those two, the slow ones first.
+pub const SECURED_DRIVERS: [Driver; 10] = [
+    secured("matrix", Toolchain::Python, "matrix_driver.py"),
+    secured("java-logins", Toolchain::Java, "JavaLogins"),
+    secured("security-tools", Toolchain::Java, "SecurityTools"),
+    secured("sasl", Toolchain::Python, "sasl_driver.py"),
+    secured("python-logins", Toolchain::Python, "python_logins_driver.py"),
+    secured("go-logins", Toolchain::Go, "logins"),
+    secured("kafkajs-logins", Toolchain::Node, "logins.js"),
+    Driver { needs_signers: true, ..of_weir("java-iam", Toolchain::Java, "JavaIam") },
+    Driver { needs_signers: true, ..of_weir("python-iam", Toolchain::Python, "python_iam_driver.py") },
+    Driver { arguments: &["iam"], ..of_weir("go-iam", Toolchain::Go, "logins") },
+];
+
+const fn secured(name: &'static str, toolchain: Toolchain, program: &'static str) -> Driver {
+    Driver { at: Brokers::Secured, ..driver(name, toolchain, program, 600) }
+}
+
+const fn of_weir(name: &'static str, toolchain: Toolchain, program: &'static str) -> Driver {
+    Driver { at: Brokers::SecuredWeir, ..driver(name, toolchain, program, 300) }
+}
+
 const fn driver(name: &'static str, toolchain: Toolchain, program: &'static str, patience_s: u64) -> Driver {
-    Driver { name, toolchain, program, patience: Duration::from_secs(patience_s), at: Brokers::Any }
+    let patience = Duration::from_secs(patience_s);
+    Driver { name, toolchain, program, arguments: &[], needs_signers: false, patience, at: Brokers::Any }
 }
 
 impl Driver {
     /// Whether `tests/run` has installed what it needs.
     pub fn is_installed(&self) -> bool {
-        self.needs().exists()
+        self.needs().exists() && (!self.needs_signers || signers_dir().join(".installed").exists())
     }
 
     /// Whether it runs when no driver is named. Confluent's Rust client takes two minutes to build.
@@ -103,10 +140,16 @@ impl Driver {
     /// The command that runs the driver; the broker's addresses are passed by environment variables.
     pub fn command(&self) -> Command {
         let clients = paths::tests_dir().join("clients");
-        match self.toolchain {
+        let mut command = match self.toolchain {
             Toolchain::Java => {
                 let flags = ["-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"];
                 let mut command = apache_kafka::java(&flags.map(str::to_owned));
+                if self.needs_signers {
+                    // The last class path counts.
+                    let [java, signers] =
+                        [paths::cache_dir().join("java"), signers_dir()].map(|dir| dir.display().to_string());
+                    command.arg("-cp").arg(format!("{java}/classes:{java}/lib/*:{signers}/lib/*"));
+                }
                 command.arg(self.program);
                 command
             }
@@ -114,6 +157,7 @@ impl Driver {
                 let mut command = Command::new(self.needs());
                 command.arg("-u").arg(clients.join("python").join(self.program));
                 command.env("PYTHONDONTWRITEBYTECODE", "1");
+                command.envs(self.needs_signers.then(|| ("PYTHONPATH", signers_dir().join("python"))));
                 command
             }
             Toolchain::Node => {
@@ -124,8 +168,19 @@ impl Driver {
                 command
             }
             Toolchain::Go | Toolchain::Cargo | Toolchain::Rust => Command::new(self.needs()),
+        };
+        // A profile, a role or a token of the person who runs the tests must not reach a cloud's SDK.
+        for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("AWS_")) {
+            command.env_remove(name);
         }
+        command.args(self.arguments);
+        command
     }
+}
+
+/// The directory of Amazon's signers: jars in `lib`, packages in `python`.
+fn signers_dir() -> PathBuf {
+    paths::cache_dir().join("iam")
 }
 
 /// Path of another binary of this crate, beside the running one.

@@ -30,6 +30,8 @@ pub struct Endpoint {
     pub data_dir: PathBuf,
     /// Where the outputs of drivers are kept.
     pub output_dir: PathBuf,
+    /// More variables for the drivers: those of a secured broker.
+    pub environment: Vec<(String, String)>,
 }
 
 /// Runs `driver` against `endpoint`. Its standard output is its outcomes; how it ended is the case `driver.exit`.
@@ -48,6 +50,7 @@ pub fn run_driver(driver: &Driver, endpoint: &Endpoint) -> io::Result<(Outcomes,
         .env("SSL_CA", &endpoint.ssl_ca)
         .env("DATA_DIR", &endpoint.data_dir)
         .env("SCRATCH_DIR", &scratch)
+        .envs(endpoint.environment.iter().cloned())
         .stdin(Stdio::null())
         .stdout(File::create(&said)?)
         .stderr(File::create(&complained)?);

@@ -16,7 +16,7 @@ use super::restarts::Restarts;
 const NODES: usize = 3;
 
 /// Settings of both brokers, besides their listeners. Weir accepts all of them, and acts on those that it implements.
-const SETTINGS: [&str; 19] = [
+pub(crate) const SETTINGS: [&str; 19] = [
     // With the default of three seconds, every driver with a group would mostly wait.
     "group.initial.rebalance.delay.ms=0",
     // Members of the consumer protocol take their intervals from the broker: these are the classic members' own.
@@ -114,6 +114,7 @@ pub(crate) fn start_reference(
         ssl_ca: certificates.authority().to_path_buf(),
         data_dir: kafka.options().data_dir(),
         output_dir: dir.join("outputs"),
+        environment: Vec::new(),
     };
     Ok((endpoint, Running::ApacheKafka(kafka)))
 }
@@ -134,6 +135,7 @@ pub(crate) fn start_weir(work: &Path, certificates: &Certificates) -> Result<(En
         ssl_ca: certificates.authority().to_path_buf(),
         data_dir: weir.options().data_dir(),
         output_dir: dir.join("outputs"),
+        environment: Vec::new(),
     };
     Ok((endpoint, Running::Weir(weir)))
 }
@@ -203,5 +205,6 @@ fn cluster_endpoint(
         // The first node's directory is enough: every node has a replica of every partition.
         data_dir: dir.join("node-1/data"),
         output_dir: dir.join("outputs"),
+        environment: Vec::new(),
     }
 }

@@ -1,11 +1,12 @@
 //! The clients suite: starts Apache Kafka and Weir once, runs every driver against both, compares, and ends with a totals line.
 //!
-//! `clients [--reference-only | --cluster] [DRIVER...]`: with `--reference-only` the reference is compared with a second one of its own kind,
+//! `clients [--reference-only | --cluster | --secured] [DRIVER...]`: with `--reference-only` the reference is compared with a second one of its own kind,
 //! which proves that the drivers' outcomes are deterministic; with `--cluster` both are three nodes with three replicas of everything, and
-//! Weir's are restarted one after the other while the drivers run.
+//! Weir's are restarted one after the other while the drivers run; with `--secured` both have logins and ACLs, and other drivers run.
 
 mod brokers;
 mod restarts;
+mod secured;
 
 use std::collections::VecDeque;
 use std::env;
@@ -19,11 +20,11 @@ use std::time::Duration;
 
 use weir_tests::certificates::Certificates;
 use weir_tests::clients::{
-    Brokers, DRIVERS, Driver, Endpoint, KnownDifferences, Outcomes, Verdict, compare, run_driver,
+    Brokers, DRIVERS, Driver, Endpoint, KnownDifferences, Outcomes, SECURED_DRIVERS, Verdict, compare, run_driver,
 };
 use weir_tests::paths;
 
-use brokers::{start_cluster, start_reference, start_reference_cluster, start_weir};
+use brokers::{Running, start_cluster, start_reference, start_reference_cluster, start_weir};
 
 /// Drivers that run at once: they wait more than they work.
 const WORKERS: usize = 3;
@@ -37,8 +38,16 @@ enum Subject {
     Weir,
     /// Three brokers, with three replicas of everything.
     Cluster,
+    /// One broker with logins and ACLs.
+    Secured,
     /// A second reference.
     Reference,
+}
+
+/// The reference and the subject, still running, and each driver with its outcomes at the one and at the other.
+struct Run {
+    brokers: [(Endpoint, Running); 2],
+    results: Vec<(Driver, Outcomes, Outcomes)>,
 }
 
 fn main() -> Result<ExitCode, AnyError> {
@@ -47,6 +56,7 @@ fn main() -> Result<ExitCode, AnyError> {
     let subject = match flags.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => Subject::Weir,
         ["--cluster"] => Subject::Cluster,
+        ["--secured"] => Subject::Secured,
         ["--reference-only"] => Subject::Reference,
         _ => return Err(format!("no such options: {}", flags.join(" ")).into()),
     };
@@ -54,28 +64,15 @@ fn main() -> Result<ExitCode, AnyError> {
     let known = known_differences(subject)?;
 
     let work = work_dir()?;
-    let certificates = Certificates::make(&work.join("certificates"))?;
-    let (reference, mut reference_broker) = match subject {
-        Subject::Cluster => start_reference_cluster(&work, &certificates)?,
-        Subject::Weir | Subject::Reference => start_reference("reference", &work, &certificates)?,
+    let Run { mut brokers, results } = match subject {
+        Subject::Secured => secured::run(&drivers, &work)?,
+        Subject::Weir | Subject::Cluster | Subject::Reference => run(&drivers, subject, &work)?,
     };
-    let are_several = subject == Subject::Cluster;
-    let (subject, mut subject_broker) = match subject {
-        Subject::Weir => start_weir(&work, &certificates)?,
-        Subject::Cluster => start_cluster(&work, &certificates)?,
-        Subject::Reference => start_reference("reference-again", &work, &certificates)?,
-    };
-    let (calm, others): (Vec<Driver>, Vec<Driver>) = drivers.iter().partition(|driver| driver.at == Brokers::Several);
-    let mut results = run_all(&calm, &reference, &subject)?;
-    if !others.is_empty() {
-        subject_broker.restart_nodes();
-        results.extend(run_all(&others, &reference, &subject)?);
-    }
 
     let mut passed = 0;
     let mut failed = 0;
     for (driver, reference_said, subject_said) in results {
-        let (reference_said, subject_said) = match are_several {
+        let (reference_said, subject_said) = match subject == Subject::Cluster {
             true => (reference_said.without_broker_numbers(), subject_said.without_broker_numbers()),
             false => (reference_said, subject_said),
         };
@@ -85,27 +82,52 @@ fn main() -> Result<ExitCode, AnyError> {
     }
     if failed > 0 {
         println!("\noutputs are in {}", work.display());
-        println!("{} said last:\n{}", reference.name, reference_broker.log_tail());
-        println!("{} said last:\n{}", subject.name, subject_broker.log_tail());
+        for (endpoint, broker) in &mut brokers {
+            println!("{} said last:\n{}", endpoint.name, broker.log_tail());
+        }
     }
-    reference_broker.end()?;
-    subject_broker.end()?;
+    for (_, broker) in brokers {
+        broker.end()?;
+    }
     println!("clients: {passed} passed, {failed} failed");
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Starts two brokers or clusters without logins, and runs the drivers at both.
+fn run(drivers: &[Driver], subject: Subject, work: &Path) -> Result<Run, AnyError> {
+    let certificates = Certificates::make(&work.join("certificates"))?;
+    let (reference, reference_broker) = match subject {
+        Subject::Cluster => start_reference_cluster(work, &certificates)?,
+        _ => start_reference("reference", work, &certificates)?,
+    };
+    let (subject, mut subject_broker) = match subject {
+        Subject::Cluster => start_cluster(work, &certificates)?,
+        Subject::Reference => start_reference("reference-again", work, &certificates)?,
+        _ => start_weir(work, &certificates)?,
+    };
+    let (calm, others): (Vec<Driver>, Vec<Driver>) = drivers.iter().partition(|driver| driver.at == Brokers::Several);
+    let mut results = run_all(&calm, &reference, &subject)?;
+    if !others.is_empty() {
+        subject_broker.restart_nodes();
+        results.extend(run_all(&others, &reference, &subject)?);
+    }
+    Ok(Run { brokers: [(reference, reference_broker), (subject, subject_broker)], results })
+}
+
 fn chosen(names: &[String], subject: Subject) -> Result<Vec<Driver>, AnyError> {
-    if let Some(unknown) = names.iter().find(|name| !DRIVERS.iter().any(|driver| driver.name == name.as_str())) {
-        let all: Vec<&str> = DRIVERS.iter().map(|driver| driver.name).collect();
+    let drivers: &[Driver] = if subject == Subject::Secured { &SECURED_DRIVERS } else { &DRIVERS };
+    if let Some(unknown) = names.iter().find(|name| !drivers.iter().any(|driver| driver.name == name.as_str())) {
+        let all: Vec<&str> = drivers.iter().map(|driver| driver.name).collect();
         return Err(format!("no driver is called {unknown}; there are {}", all.join(", ")).into());
     }
     let fits = |driver: &Driver| match subject {
+        Subject::Secured => true,
         Subject::Cluster => driver.at != Brokers::One,
         Subject::Weir | Subject::Reference => driver.at != Brokers::Several,
     };
     let is_named = |driver: &Driver| names.iter().any(|name| name == driver.name);
     let asked = |driver: &&Driver| fits(driver) && (is_named(driver) || names.is_empty() && driver.runs_unnamed());
-    let (ready, missing): (Vec<Driver>, Vec<Driver>) = DRIVERS.iter().filter(asked).partition(|d| d.is_installed());
+    let (ready, missing): (Vec<Driver>, Vec<Driver>) = drivers.iter().filter(asked).partition(|d| d.is_installed());
     for driver in &missing {
         println!("skipped: {} needs its {:?} part installed by tests/run", driver.name, driver.toolchain);
     }
@@ -124,6 +146,7 @@ fn known_differences(subject: Subject) -> Result<KnownDifferences, AnyError> {
     Ok(match subject {
         Subject::Reference => KnownDifferences::default(),
         Subject::Weir => read("known-differences.txt")?,
+        Subject::Secured => read("known-differences-secured.txt")?,
         Subject::Cluster => read("known-differences-cluster.txt")?.on_top_of(read("known-differences.txt")?),
     })
 }
@@ -160,8 +183,13 @@ fn run_all(
                 return Ok(());
             };
             let driver = &drivers[index];
-            let (outcomes, took) = run_driver(driver, endpoint)?;
-            println!("ran {} at {}: {} cases in {}", driver.name, endpoint.name, outcomes.len(), seconds(took));
+            let outcomes = if driver.at == Brokers::SecuredWeir && std::ptr::eq(endpoint, reference) {
+                secured::expected(driver)?
+            } else {
+                let (outcomes, took) = run_driver(driver, endpoint)?;
+                println!("ran {} at {}: {} cases in {}", driver.name, endpoint.name, outcomes.len(), seconds(took));
+                outcomes
+            };
             let mut done = done.lock().map_err(|_| "a worker died")?;
             let slot = if std::ptr::eq(endpoint, reference) { &mut done[index].0 } else { &mut done[index].1 };
             *slot = outcomes;

@@ -1,0 +1,156 @@
+//! The secured pair: Apache Kafka and Weir with the same listeners, logins and authoriser, and the order of their drivers.
+//!
+//! `tests/clients/secured/server.properties` has the settings and tells what each listener is for.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use weir_tests::apache_kafka::{ApacheKafka, ApacheKafkaOptions};
+use weir_tests::clients::{Driver, Endpoint, Outcomes, SECRET_SCAN, SECURED_USERS};
+use weir_tests::process::output_of;
+use weir_tests::weir::{Weir, WeirOptions};
+use weir_tests::{paths, ports};
+
+use super::brokers::{Running, SETTINGS};
+use super::{AnyError, Run, run_all};
+
+/// The listeners of both brokers, each with its protocol.
+const LISTENERS: [(&str, &str); 5] = [
+    ("PLAINTEXT", "PLAINTEXT"),
+    ("SSL", "SSL"),
+    ("SASL_PLAINTEXT", "SASL_PLAINTEXT"),
+    ("SASL_SSL", "SASL_SSL"),
+    ("RENEWING", "SASL_PLAINTEXT"),
+];
+
+/// The variables that keep a cloud's SDK from looking for keys or a region elsewhere. Every driver gets them; the key
+/// that Weir issues replaces this one.
+const CLOUD: [(&str, &str); 7] = [
+    ("AWS_EC2_METADATA_DISABLED", "true"),
+    ("AWS_REGION", "us-east-1"),
+    ("AWS_DEFAULT_REGION", "us-east-1"),
+    ("AWS_ACCESS_KEY_ID", "none"),
+    ("AWS_SECRET_ACCESS_KEY", "none"),
+    ("AWS_CONFIG_FILE", "/dev/null"),
+    ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
+];
+
+/// Makes the secrets of this run, starts both brokers, and runs `drivers` between the first and the last driver.
+pub(crate) fn run(drivers: &[Driver], work: &Path) -> Result<Run, AnyError> {
+    let files = work.join("files");
+    let script = paths::tests_dir().join("clients/python/secured_files.py");
+    output_of(Command::new("python3").arg(script).arg(&files))?;
+    let files = files.canonicalize()?;
+    let (reference, reference_broker) = start_reference(&work.join("reference"), &files)?;
+    let (mut weir, weir_broker) = start_weir(&work.join("weir"), &files)?;
+
+    let mut results = run_all(&[SECURED_USERS], &reference, &weir)?;
+    // Without a key the first driver has failed, and the report says so.
+    if let Ok(key) = lines_of(&files.join("access-key.properties")) {
+        let variables = key.iter().filter_map(|line| line.split_once('='));
+        weir.environment.extend(variables.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        results.extend(run_all(drivers, &reference, &weir)?);
+        results.extend(run_all(&[SECRET_SCAN], &reference, &weir)?);
+    }
+    Ok(Run { brokers: [(reference, reference_broker), (weir, weir_broker)], results })
+}
+
+/// The outcomes that a driver must have at Weir, where Apache Kafka lacks what it tests.
+pub(crate) fn expected(driver: &Driver) -> Result<Outcomes, AnyError> {
+    let path = paths::tests_dir().join(format!("clients/secured/expected/{}.txt", driver.name));
+    Ok(Outcomes::parse(&(fs::read_to_string(path)? + "driver.exit = ok\n")))
+}
+
+fn start_reference(dir: &Path, files: &Path) -> Result<(Endpoint, Running), AnyError> {
+    let mut options = ApacheKafkaOptions::new(dir)?;
+    let listeners = Listeners::with(("CONTROLLER", "PLAINTEXT"))?;
+    (options.port, options.controller_port) = (listeners.first_port(), listeners.last_port());
+    options.settings = listeners.settings(files)?;
+    let keys = files.join("jwks.json");
+    options.jvm_flags.push(format!("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file:{}", keys.display()));
+    let kafka = ApacheKafka::start(options)?;
+    println!("Apache Kafka (secured) answered after {} ms", kafka.ready_after().as_millis());
+    Ok((listeners.endpoint("reference", dir, files), Running::ApacheKafka(kafka)))
+}
+
+fn start_weir(dir: &Path, files: &Path) -> Result<(Endpoint, Running), AnyError> {
+    let mut options = WeirOptions::new(dir)?;
+    let listeners = Listeners::with(("IAM", "SASL_SSL"))?;
+    options.port = listeners.first_port();
+    options.settings = listeners.settings(files)?;
+    options.settings.extend(lines_of(&files.join("weir.properties"))?);
+    options.log_filter = Some("debug");
+    let mut weir = Weir::start(options)?;
+    println!("Weir (secured) answered after {} ms", weir.ready_after().as_millis());
+    let mut endpoint = listeners.endpoint("weir", dir, files);
+    endpoint.environment.extend([
+        ("BROKER_LOG".to_owned(), weir.process().log().display().to_string()),
+        ("METRICS".to_owned(), format!("127.0.0.1:{}", weir.options().http_port)),
+    ]);
+    Ok((endpoint, Running::Weir(weir)))
+}
+
+/// The `key=value` lines of a file.
+fn lines_of(path: &Path) -> Result<Vec<String>, AnyError> {
+    let text = fs::read_to_string(path)?;
+    Ok(text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect())
+}
+
+/// The listeners of one broker: [`LISTENERS`] and one of its own.
+struct Listeners {
+    own: (&'static str, &'static str),
+    ports: [u16; LISTENERS.len() + 1],
+}
+
+impl Listeners {
+    fn with(own: (&'static str, &'static str)) -> Result<Listeners, AnyError> {
+        Ok(Listeners { own, ports: ports::free_ports()? })
+    }
+
+    fn first_port(&self) -> u16 {
+        self.ports[0]
+    }
+
+    fn last_port(&self) -> u16 {
+        self.ports[LISTENERS.len()]
+    }
+
+    /// Name, protocol and address of each.
+    fn each(&self) -> impl Iterator<Item = (&'static str, &'static str, String)> {
+        let all = LISTENERS.into_iter().chain([self.own]).zip(self.ports);
+        all.map(|((name, protocol), port)| (name, protocol, format!("127.0.0.1:{port}")))
+    }
+
+    /// All settings that both brokers have. They come after those of the harness, and later ones win.
+    fn settings(&self, files: &Path) -> Result<Vec<String>, AnyError> {
+        let addresses: Vec<String> = self.each().map(|(name, _, address)| format!("{name}://{address}")).collect();
+        let protocols: Vec<String> = self.each().map(|(name, protocol, _)| format!("{name}:{protocol}")).collect();
+        let mut settings = SETTINGS.map(str::to_owned).to_vec();
+        settings.extend([
+            "node.id=1".to_owned(),
+            format!("listeners={}", addresses.join(",")),
+            format!("listener.security.protocol.map={}", protocols.join(",")),
+        ]);
+        settings.extend(lines_of(&files.join("server.properties"))?);
+        Ok(settings)
+    }
+
+    /// Drivers find a listener in the variable `NAME_BOOTSTRAP`.
+    fn endpoint(&self, name: &str, dir: &Path, files: &Path) -> Endpoint {
+        let mut environment: Vec<_> = self.each().map(|(name, _, at)| (format!("{name}_BOOTSTRAP"), at)).collect();
+        environment.push(("SECURED_FILES".to_owned(), files.display().to_string()));
+        environment.extend(CLOUD.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        Endpoint {
+            name: name.to_owned(),
+            bootstrap: format!("127.0.0.1:{}", self.first_port()),
+            // The variable of the listener SSL replaces this.
+            ssl_bootstrap: String::new(),
+            controllers: String::new(),
+            ssl_ca: files.join("authority.pem"),
+            data_dir: dir.join("data"),
+            output_dir: dir.join("outputs"),
+            environment,
+        }
+    }
+}
