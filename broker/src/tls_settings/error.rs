@@ -22,6 +22,10 @@ pub(super) enum Fault {
     Store(#[from] client::TlsConfigError),
     #[error(transparent)]
     Listener(#[from] TlsConfigError),
+    #[error(
+        "this node's certificate has no subject, so ACLs cannot tell it from others without one; issue it with a CN"
+    )]
+    NoSubject,
     #[error("TLS needs ssl.keystore.location, or ssl.keystore.key and ssl.keystore.certificate.chain")]
     NoKeyStore,
     #[error("dialling other nodes needs ssl.truststore.location or ssl.truststore.certificates, to know them by")]

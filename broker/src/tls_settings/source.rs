@@ -116,8 +116,11 @@ impl Source {
     pub(super) fn own_name(&self) -> Result<Option<String>, Fault> {
         let identity = self.keys.identity()?.filter(|_| self.client_auth != ClientAuth::None);
         let name = identity.and_then(|it| Certificate::parse(it.chain().first()?).ok()?.subject_name().ok());
-        let rules = self.rules()?;
-        Ok(name.map(|name| rules.apply(&name).unwrap_or(name)))
+        match name {
+            None => Ok(None),
+            Some(name) if name.is_empty() => Err(Fault::NoSubject),
+            Some(name) => Ok(Some(self.rules()?.apply(&name).unwrap_or(name))),
+        }
     }
 
     fn trust_store(&self) -> Result<Option<TrustStore>, client::TlsConfigError> {

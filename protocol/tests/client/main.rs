@@ -7,3 +7,4 @@ mod key_stores;
 mod produce_consume;
 mod serial;
 mod tls;
+mod trust;

@@ -6,6 +6,8 @@
 //! | is in the trust store itself | trusted, even after it has expired, as by the JDK's `PKIXValidator` |
 //! | has version 1 | trusted if it is valid now and its issuer is in the trust store, without name constraints |
 //! | any other | trusted if rustls finds a valid path to the trust store that has no revoked certificate |
+//!
+//! A certificate of the store vouches for others only if it is an authority's. rustls does not check that.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,9 +29,11 @@ use super::signatures::{ALGORITHMS, is_issued_by};
 pub struct TrustStore {
     /// The store's certificates that are not revoked.
     certificates: Vec<CertificateDer<'static>>,
-    /// The same, as authorities.
+    /// Their subjects.
+    names: Vec<DistinguishedName>,
+    /// The authorities among them.
     roots: Arc<RootCertStore>,
-    /// Finds paths for clients; `None` if every certificate of the store is revoked.
+    /// Finds paths for clients; `None` without an authority.
     clients: Option<Arc<dyn ClientCertVerifier>>,
     revocations: Revocations,
     unusable: usize,
@@ -42,9 +46,10 @@ impl TrustStore {
         let found = store.trusted().map_err(|fault| store.error(fault))?;
         let total = found.len();
         let (mut roots, mut certificates, mut faults) = (RootCertStore::empty(), Vec::new(), Vec::new());
+        let revoked = revoked_among(found.iter().flatten(), &revocations);
         for certificate in found {
             match certificate {
-                Ok(revoked) if is_revoked(&revocations, &revoked) => {}
+                Ok(certificate) if revoked.iter().any(|it| **it == *certificate) => {}
                 Ok(certificate) => match roots.add(certificate.clone()) {
                     Ok(()) => certificates.push(certificate),
                     Err(_) => faults.push(StoreFault::Malformed(Malformed)),
@@ -56,9 +61,13 @@ impl TrustStore {
         if unusable == total {
             return Err(store.error(faults.into_iter().next().unwrap_or(StoreFault::NoCertificate)));
         }
+        let (names, mut each) = (roots.subjects(), certificates.iter());
+        roots.roots.retain(|_| {
+            each.next().is_some_and(|der| Certificate::parse(der).and_then(|it| it.is_authority()) == Ok(true))
+        });
         let (roots, provider) = (Arc::new(roots), Arc::new(aws_lc_rs::default_provider()));
         let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider).build().ok();
-        Ok(Self { certificates, roots, clients, revocations, unusable })
+        Ok(Self { certificates, names, roots, clients, revocations, unusable })
     }
 
     /// The trusted certificates.
@@ -73,7 +82,7 @@ impl TrustStore {
 
     /// The names of the authorities, by which a client chooses its certificate.
     pub fn authority_names(&self) -> &[DistinguishedName] {
-        self.clients.as_ref().map_or(&[], |clients| clients.root_hint_subjects())
+        &self.names
     }
 
     /// Verifies a client's certificate, with the issuers that the client has sent.
@@ -141,6 +150,19 @@ impl TrustStore {
             false => Err(CertificateError::UnknownIssuer),
         }
     }
+}
+
+/// The certificates of a store that are revoked, or all of whose issuers in the store are.
+fn revoked_among<'a>(store: impl Iterator<Item = &'a CertificateDer<'a>>, revocations: &Revocations) -> Vec<Vec<u8>> {
+    let readable = store.filter_map(|der| Some((der, Certificate::parse(der).ok()?)));
+    let (mut revoked, mut others): (Vec<_>, Vec<_>) = readable.partition(|(_, it)| revocations.contains(it));
+    let is_among = |all: &[(_, Certificate<'_>)], name: &[u8]| all.iter().any(|(_, it)| it.subject == name);
+    while let Some(orphan) =
+        others.iter().position(|(_, it)| is_among(&revoked, it.issuer) && !is_among(&others, it.issuer))
+    {
+        revoked.push(others.swap_remove(orphan));
+    }
+    revoked.into_iter().map(|(der, _)| der.to_vec()).collect()
 }
 
 fn is_revoked(revocations: &Revocations, certificate: &CertificateDer<'_>) -> bool {

@@ -1,10 +1,17 @@
-//! The fields of a certificate (RFC 5280, 4.1), without its extensions.
+//! The fields of a certificate (RFC 5280, 4.1).
 
-use super::der::{EXPLICIT_0, Element, INTEGER, Malformed, Reader, SEQUENCE};
+use super::der::{BOOLEAN, EXPLICIT_0, Element, INTEGER, Malformed, Reader, SEQUENCE};
 use super::name;
 
 const UTC_TIME: u8 = 0x17;
 const GENERALIZED_TIME: u8 = 0x18;
+/// The tags of the two unique ids and of the extensions, which follow the public key.
+const UNIQUE_IDS: [u8; 2] = [0x81, 0x82];
+const EXTENSIONS: u8 = 0xa3;
+const BASIC_CONSTRAINTS: &str = "2.5.29.19";
+const KEY_USAGE: &str = "2.5.29.15";
+/// `keyCertSign`, in the first byte of the usages.
+const SIGNS_CERTIFICATES: u8 = 0x04;
 
 /// A certificate that has been read, not verified.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +29,8 @@ pub struct Certificate<'a> {
     pub(crate) subject: &'a [u8],
     /// `SubjectPublicKeyInfo`.
     pub(crate) public_key: Element<'a>,
+    /// The list of extensions; empty if there is none.
+    extensions: &'a [u8],
     /// The bytes that the issuer has signed.
     pub(crate) signed: &'a [u8],
     /// Content of the signature's `AlgorithmIdentifier`.
@@ -45,10 +54,14 @@ impl<'a> Certificate<'a> {
         let (not_before, not_after) = (seconds(validity.any()?)?, seconds(validity.any()?)?);
         let subject = fields.element(SEQUENCE)?.content;
         let public_key = fields.element(SEQUENCE)?;
+        let is_version_1 = !has_version && fields.is_empty();
+        UNIQUE_IDS.into_iter().try_for_each(|tag| fields.optional(tag).map(drop))?;
+        let extensions = fields.optional(EXTENSIONS)?.map_or(&[][..], |it| it.content);
         Ok(Self {
+            extensions,
             not_before,
             not_after,
-            is_version_1: !has_version && fields.is_empty(),
+            is_version_1,
             serial_number,
             issuer,
             subject,
@@ -67,6 +80,29 @@ impl<'a> Certificate<'a> {
     /// Whether it is valid in this second since 1970.
     pub fn is_valid_at(&self, seconds: i64) -> bool {
         (self.not_before..=self.not_after).contains(&seconds)
+    }
+
+    /// Whether its key may sign certificates. One of version 1 cannot say so, and may if it has issued itself.
+    pub(crate) fn is_authority(&self) -> Result<bool, Malformed> {
+        if self.is_version_1 {
+            return Ok(self.issuer == self.subject);
+        }
+        let (mut extensions, mut is_authority, mut signs) =
+            (Reader::new(self.extensions).nested(SEQUENCE)?, false, true);
+        while !extensions.is_empty() {
+            let mut extension = extensions.nested(SEQUENCE)?;
+            let (identifier, _critical, value) =
+                (extension.identifier()?, extension.optional(BOOLEAN)?, extension.octets()?);
+            let mut value = Reader::new(&value);
+            match &*identifier {
+                BASIC_CONSTRAINTS => {
+                    is_authority = value.nested(SEQUENCE)?.optional(BOOLEAN)?.is_some_and(|it| it.content != [0])
+                }
+                KEY_USAGE => signs = value.any()?.content.get(1).is_some_and(|bits| bits & SIGNS_CERTIFICATES != 0),
+                _ => {}
+            }
+        }
+        Ok(is_authority && signs)
     }
 
     /// Whether a common name of the subject is `host`.

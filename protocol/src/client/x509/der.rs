@@ -117,6 +117,10 @@ impl<'a> Reader<'a> {
         }
         let mut text = String::new();
         for digits in content.split_inclusive(|byte| byte & 0x80 == 0) {
+            // A number that begins with a zero would be a second form of the same identifier.
+            if digits[0] == 0x80 {
+                return Err(Malformed);
+            }
             let add = |number: u128, byte: &u8| Some(number.checked_mul(128)? | u128::from(byte & 0x7f));
             let number = digits.iter().try_fold(0, add).ok_or(Malformed)?;
             // The first two numbers are encoded as one.

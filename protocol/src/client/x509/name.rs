@@ -36,22 +36,25 @@ pub(super) fn parts(name: &[u8]) -> Result<Vec<Attributes<'_>>, Malformed> {
         while !set.is_empty() {
             let mut pair = set.nested(SEQUENCE)?;
             attributes.push((pair.identifier()?, pair.any()?));
+            if !pair.is_empty() {
+                return Err(Malformed);
+            }
         }
         parts.push(attributes);
     }
     Ok(parts)
 }
 
-/// The text of a value, if it is a string.
+/// The text of a value, if it is a valid string. No two values of one type have the same text.
 pub(super) fn text(value: &Element<'_>) -> Option<String> {
     match value.tag {
-        UTF8_STRING => Some(String::from_utf8_lossy(value.content).into_owned()),
+        UTF8_STRING => String::from_utf8(value.content.to_vec()).ok(),
         PRINTABLE_STRING | T61_STRING | IA5_STRING | GENERAL_STRING => {
             Some(value.content.iter().copied().map(char::from).collect())
         }
         BMP_STRING => {
-            let unit = |pair: &[u8]| pair.try_into().map_or(0xfffd, u16::from_be_bytes);
-            Some(String::from_utf16_lossy(&value.content.chunks(2).map(unit).collect::<Vec<_>>()))
+            let (units, []) = value.content.as_chunks::<2>() else { return None };
+            String::from_utf16(&units.iter().copied().map(u16::from_be_bytes).collect::<Vec<_>>()).ok()
         }
         _ => None,
     }

@@ -21,9 +21,18 @@ pub struct Revocations {
 }
 
 impl Revocations {
-    /// Adds the entries of a list in DER.
-    pub(crate) fn add(&mut self, list: &[u8]) -> Result<(), Malformed> {
-        let mut fields = Reader::new(list).nested(SEQUENCE)?.nested(SEQUENCE)?;
+    /// Adds the entries of one or more lists in DER.
+    pub(crate) fn add(&mut self, lists: &[u8]) -> Result<(), Malformed> {
+        let mut lists = Reader::new(lists);
+        loop {
+            self.add_list(lists.nested(SEQUENCE)?.nested(SEQUENCE)?)?;
+            if lists.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    fn add_list(&mut self, mut fields: Reader<'_>) -> Result<(), Malformed> {
         let (_version, _algorithm) = (fields.optional(INTEGER)?, fields.element(SEQUENCE)?);
         let mut issuer = name::rfc_2253(fields.element(SEQUENCE)?.content)?;
         // A certificate begins alike, and has its validity here.
