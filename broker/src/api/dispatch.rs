@@ -13,6 +13,7 @@ use weir_protocol::{private_api, response};
 use super::accounts;
 use super::call::Call;
 use super::table::{self, ApiHandler, ListenerKind};
+use super::throttling::meter_without_call;
 use crate::administration::Administration;
 use crate::broker::Broker;
 use crate::gate::Gated;
@@ -42,11 +43,15 @@ impl Handler for Apis {
     fn dispatch(&self, connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
         let (arrived, administration) = (Instant::now(), &self.broker.administration);
         if private_api::is_private(frame.as_slice()) {
+            meter_without_call(connection, &administration.quotas, arrived);
             return accounts::handle(administration.clone(), connection.clone(), frame.share());
         }
         let (handler, header, request) = match open(connection, &mut frame, &administration.requests, Some) {
             Ok(opened) => opened,
-            Err(refused) => return refused,
+            Err(refused) => {
+                meter_without_call(connection, &administration.quotas, arrived);
+                return refused;
+            }
         };
         let (node, connection, api) = (self.broker.clone(), connection.clone(), header.api_key);
         let call = Call { node, connection, listener_kind: ListenerKind::Broker, header };

@@ -23,7 +23,7 @@ use weir_protocol::quota::QuotaKey;
 use super::call::Call;
 use super::table::ListenerKind;
 use crate::administration::Administration;
-use crate::net::Response;
+use crate::net::{ConnectionContext, Response};
 use crate::quota::{ClientAccounts, Quotas};
 use crate::security::{Operation, Resource};
 
@@ -38,9 +38,14 @@ impl<N: AsRef<Administration>> Call<N> {
         if accounts.is_unused(quotas) || self.connection.session.awaits_login() {
             return;
         }
+        if self.is_of_audit_log(request) {
+            return accounts.clear();
+        }
         accounts.update(quotas, (self.principal().name(), self.header.client_id.as_deref().unwrap_or("")), arrived);
         let Some(accounts) = accounts.get() else { return };
         accounts.begin_request(!self.is_time_exempt(request));
+        // Otherwise a request that is exempt could follow, and lift the debt from the answer to this one.
+        mute_while_in_debt(&self.connection, &accounts, quotas, arrived);
         if let RequestKind::Produce(request) = request {
             let key = QuotaKey::ProducerByteRate;
             let time_ms = accounts.charge(quotas, key, (FRAME_LENGTH_BYTES + frame_bytes) as f64, arrived);
@@ -54,12 +59,19 @@ impl<N: AsRef<Administration>> Call<N> {
         }
     }
 
-    /// Whether `request_percentage` ignores a request: those of other nodes, logins, and Produce without an answer.
+    /// Whether another broker writes its audit events. No client's debt may hold them up.
+    fn is_of_audit_log(&self, request: &RequestKind) -> bool {
+        let Some(audit_topic) = (*self.node).as_ref().security.audit.topic() else { return false };
+        let RequestKind::Produce(request) = request else { return false };
+        matches!(&request.topic_data[..], [it] if *it.name.0 == *audit_topic || self.image().topic_id(audit_topic) == Some(it.topic_id))
+            && self.allows(Operation::ClusterAction, Resource::Cluster)
+    }
+
+    /// Whether `request_percentage` ignores a request: those of other nodes, and Produce without an answer.
     fn is_time_exempt(&self, request: &RequestKind) -> bool {
         let is_of_nodes = match request {
             // The members of the quorum begin their connections with ApiVersions, and cannot wait for a second.
             _ if self.listener_kind == ListenerKind::Controller => return true,
-            RequestKind::SaslHandshake(_) | RequestKind::SaslAuthenticate(_) => return true,
             RequestKind::Produce(request) => return request.acks == 0,
             RequestKind::Fetch(request) => request.replica_id.0 >= 0 || request.replica_state.replica_id.0 >= 0,
             RequestKind::OffsetForLeaderEpoch(request) => request.replica_id.0 >= 0,
@@ -146,6 +158,25 @@ impl<N: AsRef<Administration>> Call<N> {
 
     fn quotas(&self) -> &Quotas {
         &(*self.node).as_ref().quotas
+    }
+}
+
+/// Applies `request_percentage` to a request that becomes no call: a private one, or one of an unknown version.
+pub(super) fn meter_without_call(connection: &ConnectionContext, quotas: &Quotas, arrived: Instant) {
+    if connection.accounts.is_unused(quotas) || connection.session.awaits_login() {
+        return;
+    }
+    connection.accounts.update(quotas, (connection.session.principal().name(), ""), arrived);
+    if let Some(accounts) = connection.accounts.get() {
+        accounts.begin_request(true);
+        mute_while_in_debt(connection, &accounts, quotas, arrived);
+    }
+}
+
+fn mute_while_in_debt(connection: &ConnectionContext, accounts: &ClientAccounts, quotas: &Quotas, now: Instant) {
+    let time_ms = accounts.throttle_time_ms(quotas, QuotaKey::RequestPercentage, now);
+    if time_ms > 0 {
+        connection.mute_until(now + duration(time_ms));
     }
 }
 

@@ -60,6 +60,11 @@ impl ConnectionAccounts {
         self.client.replace((self.generation.get() != NO_QUOTAS).then(|| Box::new(client)));
     }
 
+    /// Leaves the connection without accounts until its next request.
+    pub(crate) fn clear(&self) {
+        self.client.take();
+    }
+
     /// The accounts; `None` in a cluster without quotas.
     pub(crate) fn get(&self) -> Option<Ref<'_, ClientAccounts>> {
         Ref::filter_map(self.client.borrow(), Option::as_deref).ok()
