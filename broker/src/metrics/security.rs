@@ -10,6 +10,6 @@ pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, node: &Administration)
     counter(encoder, "logins", "Logins with SASL or a certificate.", None, &counters.logins)?;
     counter(encoder, "login_failures", "SASL logins that were refused.", None, &counters.failed_logins)?;
     counter(encoder, "denials", "Operations that the authoriser refused.", None, &counters.denials)?;
-    counter(encoder, "audit_events_dropped", "Events that the audit log lacks.", None, &*audit.dropped)?;
+    counter(encoder, "audit_events_dropped", "Events that the audit log lacks.", None, &audit.dropped)?;
     gauge(encoder, "acls", "ACLs of the cluster.", node.image().acls().count())
 }

@@ -43,9 +43,12 @@ pub(super) enum Outcome {
     Failed(String),
 }
 
+/// The step that puts loaded settings into effect.
+type Apply<'a> = Box<dyn FnOnce() + 'a>;
+
 impl Target {
-    /// Loads `source` for the same use. The result is the step that puts it into effect.
-    pub(super) fn load(&self, source: &Source, now_seconds: i64) -> Result<(Box<dyn FnOnce() + '_>, Expiries), Fault> {
+    /// Loads `source` for the same use.
+    pub(super) fn load(&self, source: &Source, now_seconds: i64) -> Result<(Apply<'_>, Expiries), Fault> {
         match self {
             Self::Accepting(current) => {
                 let (new, expiries) = source.accepting(now_seconds)?;
@@ -110,7 +113,7 @@ impl InUse {
     }
 
     /// A certificate that peers would refuse does not replace one that they accept.
-    fn load(&self, source: &Source, now_seconds: i64) -> Result<(Box<dyn FnOnce() + '_>, Expiries), Fault> {
+    fn load(&self, source: &Source, now_seconds: i64) -> Result<(Apply<'_>, Expiries), Fault> {
         let (apply, expiries) = self.target.load(source, now_seconds)?;
         match (&self.expiries.own, &expiries.own) {
             (Some(old), Some(new)) if old.is_valid_at(now_seconds) && !new.is_valid_at(now_seconds) => {

@@ -40,9 +40,12 @@ struct Scram {
     user: String,
     password: Secret,
     is_delegation_token: bool,
-    /// The last salt and iterations, with the password salted by them.
-    salted: Mutex<Option<((Vec<u8>, i32), Secret)>>,
+    /// The last salting, with its result.
+    salted: Mutex<Option<(Salting, Secret)>>,
 }
+
+/// A salt, and a number of iterations.
+type Salting = (Vec<u8>, i32);
 
 impl Login {
     /// SASL/PLAIN.

@@ -14,6 +14,9 @@ use std::str::FromStr;
 
 use regex::{Captures, Regex};
 
+/// Turns a name into upper or lower case.
+type ChangeCase = fn(&str) -> String;
+
 /// The rules of a listener. The default keeps every name as it is.
 #[derive(Clone, Debug)]
 pub struct PrincipalRules(Vec<Rule>);
@@ -30,7 +33,7 @@ struct Replacement {
     whole: Regex,
     pattern: Regex,
     pieces: Vec<Piece>,
-    change_case: Option<fn(&str) -> String>,
+    change_case: Option<ChangeCase>,
 }
 
 #[derive(Clone, Debug)]
@@ -129,7 +132,7 @@ fn first_rule(text: &str) -> Result<(Rule, &str), String> {
     }
     let (pattern, rest) = text.strip_prefix("RULE:").and_then(until_slash).ok_or(FORM)?;
     let (replacement, rest) = until_slash(rest).ok_or(FORM)?;
-    let (change_case, rest): (Option<fn(&str) -> String>, _) = match rest.split_at_checked(1) {
+    let (change_case, rest): (Option<ChangeCase>, _) = match rest.split_at_checked(1) {
         Some(("L", rest)) => (Some(str::to_lowercase), rest),
         Some(("U", rest)) => (Some(str::to_uppercase), rest),
         _ => (None, rest),
