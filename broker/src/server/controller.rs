@@ -228,7 +228,14 @@ fn links(
     let tls = |name, is_encrypted: bool| is_encrypted.then(|| certificates.dialling(name)).transpose();
     let first = tls(&quorum.listener_name, quorum.protocol.uses_tls())?;
     let mut links = PeerLinks::new(first, own_login(config, Dialled::Controllers)?);
-    for (name, protocol) in quorum.other_listeners.iter().filter(|(_, protocol)| !protocol.uses_sasl()) {
+    for (name, protocol) in &quorum.other_listeners {
+        if protocol.uses_sasl() {
+            tracing::info!(
+                listener = name,
+                "controllers are dialled at this listener with the settings of the first one"
+            );
+            continue;
+        }
         // A further listener may be for tools alone, and then needs no settings for dialling.
         match tls(name, protocol.uses_tls()) {
             Ok(tls) => links.add_listener(name, tls),

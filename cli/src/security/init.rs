@@ -286,7 +286,9 @@ impl Draft {
             if *step == Step::Close {
                 text += &format!(
                     "   Now give each client a user and its rights (`weir user create`, `weir acl allow`), and move it to\n   \
-                     {}. From here on, commands need --context {context}.\n",
+                     {}. From here on, commands need --context {context}.\n   \
+                     Go on only if `weir user list --context {context}` works: an administrator that existed keeps its password.\n   \
+                     Delete the users, access keys and ACLs that you did not make.\n",
                     joined(&self.bootstrap)
                 );
             }

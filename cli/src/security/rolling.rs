@@ -101,7 +101,13 @@ impl Rolling {
         let before =
             settings.text("super.users").split(';').map(str::trim).filter(|it| !it.is_empty() && *it != ANONYMOUS);
         let super_users = shared.super_users.iter().map(String::as_str).chain(before);
-        let super_users: BTreeSet<_> = super_users.chain((step != Step::Close).then_some(ANONYMOUS)).collect();
+        // ACLs that limit clients in plaintext today stay in force.
+        let has_acls = ["StandardAuthorizer", "AclAuthorizer"]
+            .iter()
+            .any(|it| settings.text("authorizer.class.name").ends_with(it));
+        let was_open = !has_acls || settings.text("super.users").split(';').any(|it| it.trim() == ANONYMOUS);
+        let super_users: BTreeSet<_> =
+            super_users.chain((step != Step::Close && was_open).then_some(ANONYMOUS)).collect();
         file.set("super.users", Vec::from_iter(super_users).join(";"));
         if step == Step::Close {
             file.remove(|key| key == "allow.everyone.if.no.acl.found");

@@ -24,11 +24,12 @@ const ANONYMOUS: &str = "User:ANONYMOUS";
 type Check = fn(&Survey) -> Outcome;
 
 /// Every check by its name in the output, the gravest first.
-const CHECKS: [(&str, Check); 12] = [
+const CHECKS: [(&str, Check); 13] = [
     ("logins", settings::logins),
     ("encryption", settings::encryption),
     ("authoriser", settings::authoriser),
     ("super-users", settings::super_users),
+    ("node-logins", rights::node_logins),
     ("default-rights", settings::default_rights),
     ("acls-for-all", rights::acls_for_all),
     ("tokens", settings::tokens),
@@ -176,6 +177,9 @@ mod tests {
             (findings(&survey), Report::new(&survey).secure),
             (vec!["users without a right: old".to_owned()], true)
         );
+        survey.users = Ok(["CN=weir-node".to_owned()].into());
+        assert_eq!(findings(&survey)[0], "a user with the nodes' name: CN=weir-node");
+        survey.users = Ok(Default::default());
         survey.acls = Ok(vec![acl(Permission::Allow)]);
         assert_eq!(
             findings(&survey)[..2],

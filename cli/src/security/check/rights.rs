@@ -8,6 +8,7 @@ use super::survey::Survey;
 use super::{ANONYMOUS, found};
 use crate::acl_words::{operation_word, resources};
 use crate::finding::{Outcome, Severity};
+use crate::security::authority::NODE_PRINCIPAL;
 
 fn allowing(acls: &[Acl]) -> impl Iterator<Item = &Acl> {
     acls.iter().filter(|acl| acl.permission == Permission::Allow)
@@ -41,6 +42,23 @@ pub(super) fn administrators(survey: &Survey) -> Outcome {
     let effect = "Beside the super users, these can change ACLs and users, or read every topic as a node does.";
     let next = "`weir acl list --cluster` shows their rights";
     found(Severity::Note, "administrators by ACL", principals.into_iter().collect(), effect, next)
+}
+
+/// Any client could make such a user while the cluster was open.
+pub(super) fn node_logins(survey: &Survey) -> Outcome {
+    let users = match &survey.users {
+        Ok(users) => users,
+        Err(reason) => return Outcome::Unanswered(reason.clone()),
+    };
+    let posing = users.iter().filter(|user| format!("User:{user}") == NODE_PRINCIPAL);
+    let effect = "Its password gives every right that a node has.";
+    found(
+        Severity::Problem,
+        "a user with the nodes' name",
+        posing.cloned().collect(),
+        effect,
+        "remove it with `weir user delete NAME`",
+    )
 }
 
 pub(super) fn idle_users(survey: &Survey) -> Outcome {
