@@ -46,7 +46,7 @@ enum Action {
         #[arg(add = completions::contexts())]
         name: String,
         #[command(flatten)]
-        connection: Connection,
+        connection: Box<Connection>,
     },
     /// Forget a named cluster.
     #[command(aliases = ["rm", "delete"], after_help = examples!["weir context remove prod"])]
