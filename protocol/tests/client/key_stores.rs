@@ -147,7 +147,8 @@ fn a_certificate_of_version_1_needs_a_trusted_signature_its_time_and_no_revocati
     }
 }
 
-/// `names.txt` has names in DER, and what `X500Principal.getName()` of JDK 25 returns for each.
+/// `names.txt` has names in DER, and what `X500Principal.getName()` of JDK 25 returns for each. The one that is
+/// not UTF-8 stands in hexadecimal instead: Java gives all such names one text.
 #[test]
 fn a_name_is_printed_as_java_prints_it() {
     let sequence = |content: &[u8]| [&[0x30, 0x81, u8::try_from(content.len()).unwrap()], content].concat();
