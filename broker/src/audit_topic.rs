@@ -57,7 +57,7 @@ async fn write(broker: &Broker, peers: &Peers, name: &str, lines: &[Bytes]) -> R
     }
     let image = broker.image();
     let topic = image.topic_by_name(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let index = PartitionIndex(broker.id().get() % topic.partitions().count().max(1) as i32);
+    let index = PartitionIndex(broker.id().get() % topic.partition_count().max(1) as i32);
     let leader = topic.partition(index).ok_or(ErrorCode::UnknownTopicOrPartition)?.leader;
     let mut batch = batch(lines).map_err(|_| ErrorCode::InvalidRecord)?;
     if leader != broker.id() {

@@ -400,12 +400,9 @@ fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc
 fn replica_settings(config: &BrokerConfig, certificates: &Arc<Certificates>) -> Result<ReplicaSettings, StartError> {
     let settings = &config.settings;
     let name = &config.inter_broker_listener;
-    let is_encrypted = |listener: &ListenerConfig| listener.name == *name && listener.protocol.uses_tls();
     // A node that is a cluster by itself dials no other node, and needs no trust store.
-    let tls = match config.quorum.is_some() && config.listeners.iter().any(is_encrypted) {
-        true => Some(certificates.dialling(name)?),
-        false => None,
-    };
+    let is_encrypted = Dialled::Brokers.listener(config).is_some_and(|(_, protocol)| protocol.uses_tls());
+    let tls = is_encrypted.then(|| certificates.dialling(name)).transpose()?;
     Ok(ReplicaSettings::new(settings, name.clone(), tls, security_settings::own_login(config, Dialled::Brokers)?))
 }
 

@@ -40,8 +40,3 @@ pub(crate) fn sentence(acl: &Acl) -> String {
     let from = if *acl.host == *WILDCARD { String::new() } else { format!(" from {}", acl.host) };
     format!("{permission} {} {} on {}{from}", acl.principal, operation_word(acl.operation), resources(acl))
 }
-
-/// `word` as a shell takes it.
-pub(crate) fn quoted(word: &str) -> String {
-    shlex::try_quote(word).map_or_else(|_| word.to_owned(), String::from)
-}

@@ -86,7 +86,7 @@ impl ConnectionOptions {
 }
 
 /// The value of an environment variable that is set to something.
-fn variable(name: &str) -> Option<String> {
+pub(crate) fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
 

@@ -9,7 +9,6 @@
 
 mod typed_line;
 
-use std::borrow::Cow;
 use std::env;
 use std::ffi::OsString;
 use std::path::Path;
@@ -68,7 +67,7 @@ fn program() -> String {
         true => std::path::absolute(Path::new(&typed)).map_or(typed, |path| path.display().to_string()),
         false => typed,
     };
-    shlex::try_quote(&program).map(Cow::into_owned).unwrap_or(program)
+    output::quoted(&program)
 }
 
 /// An argument of this process. The shell's script passes the line as the second one.

@@ -6,12 +6,13 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use weir_protocol::accounts::{AccountsRequest, AccountsResponse};
-use weir_protocol::acl::{Operation, ResourceType};
+use weir_protocol::acl::{ANONYMOUS, Operation, ResourceType};
 use weir_protocol::client::{Client, ClientConfig, ClientError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
 
-use crate::acl_words::{operation_word, quoted, resource_option};
+use crate::acl_words::{operation_word, resource_option};
+use crate::output::quoted;
 
 /// Longest wait for the broker to name the principal.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -64,7 +65,7 @@ fn principal() -> Option<String> {
     let told = std::thread::scope(|scope| scope.spawn(wait).join().ok().flatten());
     told.or_else(|| match &config.login {
         Some(login) => login.user().map(|user| format!("User:{user}")),
-        None => config.tls.is_none().then(|| "User:ANONYMOUS".to_owned()),
+        None => config.tls.is_none().then(|| ANONYMOUS.to_owned()),
     })
 }
 

@@ -17,8 +17,22 @@ pub const WILDCARD: &str = "*";
 /// The principal that stands for every principal.
 pub const WILDCARD_PRINCIPAL: &str = "User:*";
 
+/// The principal of a client that has not logged in.
+pub const ANONYMOUS: &str = "User:ANONYMOUS";
+
 /// The number that matches every value, in each field of a filter.
 pub const ANY: i8 = 1;
+
+/// The class of Kafka's authoriser, for `authorizer.class.name`.
+pub const STANDARD_AUTHORISER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+/// Kafka's authorisers of today and of its time with ZooKeeper. They decide alike.
+pub const AUTHORISERS: [&str; 2] = [STANDARD_AUTHORISER, "kafka.security.authorizer.AclAuthorizer"];
+
+/// The principals in a value of `super.users`.
+pub fn super_users(value: &str) -> impl Iterator<Item = &str> {
+    value.split(';').map(str::trim).filter(|user| !user.is_empty())
+}
 
 macro_rules! numbered {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $code:literal,)* }) => {

@@ -186,6 +186,7 @@ fn json(cluster: &Cluster, arguments: &[&str]) -> Value {
 }
 
 /// Waits until a condition holds.
+#[track_caller]
 fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !is_so() {

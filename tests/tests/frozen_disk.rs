@@ -134,7 +134,7 @@ fn a_marker_that_waits_for_its_disk_holds_up_no_marker_on_another() {
     let deadline = Instant::now() + PATIENCE;
     let mut until_marked = |partition: usize| {
         let request = wire::fetch_request(TOPIC, partition as i32, 0, 1 << 20).with_isolation_level(1);
-        while wire.call(&request, 12).expect("fetched").responses[0].partitions[0].last_stable_offset < 2 {
+        while wire.call(&request, wire::FETCH).expect("fetched").responses[0].partitions[0].last_stable_offset < 2 {
             assert!(Instant::now() < deadline, "partition {partition} has no marker");
             thread::sleep(Duration::from_millis(5));
         }

@@ -49,10 +49,8 @@ impl<N: AsRef<Administration>> Call<N> {
         if let RequestKind::Produce(request) = request {
             let key = QuotaKey::ProducerByteRate;
             let time_ms = accounts.charge(quotas, key, (FRAME_LENGTH_BYTES + frame_bytes) as f64, arrived);
-            if time_ms > 0 {
-                // The answer may wait for replicas, or there may be none: the requests behind this one must not pass.
-                self.connection.mute_until(arrived + duration(time_ms));
-            }
+            // The answer may wait for replicas, or there may be none: the requests behind this one must not pass.
+            mute(&self.connection, time_ms, arrived);
             if request.acks == 0 {
                 quotas.note_throttle(key, accounts.account(key), time_ms);
             }
@@ -174,7 +172,10 @@ pub(super) fn meter_without_call(connection: &ConnectionContext, quotas: &Quotas
 }
 
 fn mute_while_in_debt(connection: &ConnectionContext, accounts: &ClientAccounts, quotas: &Quotas, now: Instant) {
-    let time_ms = accounts.throttle_time_ms(quotas, QuotaKey::RequestPercentage, now);
+    mute(connection, accounts.throttle_time_ms(quotas, QuotaKey::RequestPercentage, now), now);
+}
+
+fn mute(connection: &ConnectionContext, time_ms: i32, now: Instant) {
     if time_ms > 0 {
         connection.mute_until(now + duration(time_ms));
     }

@@ -54,6 +54,11 @@ pub struct BrokerConfig {
 }
 
 impl BrokerConfig {
+    /// The listeners for clients and brokers, and then those for controllers.
+    pub fn all_listeners(&self) -> impl Iterator<Item = &ListenerConfig> {
+        self.listeners.iter().chain(self.quorum.iter().flat_map(|quorum| &quorum.listeners))
+    }
+
     /// Converts checked settings to their typed form.
     pub fn new(settings: Settings) -> Result<Self, ConfigError> {
         let log_dirs: Vec<PathBuf> =

@@ -25,7 +25,7 @@ struct Kept {
     /// The ACLs that decided. The weak reference keeps their address from being used by later ones.
     acls: Weak<Acls>,
     by_name: AHashMap<Box<str>, Outcomes>,
-    /// Of the questions about any resource of a type.
+    /// The outcomes of asking whether any resource of a type is allowed.
     of_any: Outcomes,
     bytes: usize,
 }

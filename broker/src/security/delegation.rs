@@ -31,6 +31,6 @@ impl DelegationTokens {
         let (salt, iterations) =
             (scram::salt_from(mechanism.sign(&hmac, b"salt").expose()), ScramMechanism::MIN_ITERATIONS);
         let password = BASE64_STANDARD.encode(hmac.expose());
-        mechanism.credential(&mechanism.salt_password(password.as_bytes(), &salt, iterations), &salt, iterations)
+        mechanism.password_credential(password.as_bytes(), &salt, iterations)
     }
 }

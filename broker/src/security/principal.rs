@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use weir_protocol::acl;
+
 const USER_PREFIX: &str = "User:";
 
 /// An authenticated user, or `User:ANONYMOUS` on a listener that does not authenticate: Kafka's `KafkaPrincipal`.
@@ -11,7 +13,7 @@ pub(crate) struct Principal(Cow<'static, str>);
 
 impl Principal {
     /// A client that has not authenticated.
-    pub(crate) const ANONYMOUS: &'static Self = &Self(Cow::Borrowed("User:ANONYMOUS"));
+    pub(crate) const ANONYMOUS: &'static Self = &Self(Cow::Borrowed(acl::ANONYMOUS));
 
     /// The user of this name.
     pub(crate) fn user(name: &str) -> Self {

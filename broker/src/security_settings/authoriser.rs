@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
+use weir_protocol::acl::{self, AUTHORISERS, STANDARD_AUTHORISER};
 
 use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};
@@ -16,10 +17,6 @@ use crate::tls_settings;
 const CLASS: &str = "authorizer.class.name";
 const SUPER_USERS: &str = "super.users";
 
-/// Kafka's authorisers of today and of its time with ZooKeeper. They decide alike.
-const KAFKAS: [&str; 2] =
-    ["org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"];
-
 /// The rights of a node. The topic stands for all, whose offsets followers ask for.
 const NEEDED: [(Operation, Resource<'_>); 3] = [
     (Operation::ClusterAction, Resource::Cluster),
@@ -30,8 +27,8 @@ const NEEDED: [(Operation, Resource<'_>); 3] = [
 /// Another class stops a node that `has_logins`. Any other node starts, as it did before there were ACLs.
 pub(super) fn read(settings: &Settings, has_logins: bool) -> Result<Option<Arc<dyn Authoriser>>, ConfigError> {
     let Some(class) = non_empty(settings, CLASS) else { return Ok(None) };
-    if !KAFKAS.contains(&class) {
-        let kafkas = KAFKAS[0];
+    if !AUTHORISERS.contains(&class) {
+        let kafkas = STANDARD_AUTHORISER;
         if has_logins {
             return Err(wrong(
                 settings,
@@ -59,7 +56,7 @@ pub(super) fn read(settings: &Settings, has_logins: bool) -> Result<Option<Arc<d
 }
 
 fn super_users(settings: &Settings) -> impl Iterator<Item = &str> {
-    settings.text(SUPER_USERS).split(';').map(str::trim).filter(|user| !user.is_empty())
+    acl::super_users(settings.text(SUPER_USERS))
 }
 
 /// Checks that controllers with this node's settings would take its calls. They come before any ACL is read, so only a

@@ -85,11 +85,7 @@ fn credential(mechanism: ScramMechanism, mut fields: BTreeMap<&str, &str>) -> Re
         _ if !fields.is_empty() => Err("has an unknown field; a password with a comma needs double quotes"),
         (Some(password), salt, (None, None, None)) => {
             let salt = salt.unwrap_or_else(scram::new_salt);
-            Ok(mechanism.credential(
-                &mechanism.salt_password(password.as_bytes(), &salt, iterations),
-                &salt,
-                iterations,
-            ))
+            Ok(mechanism.password_credential(password.as_bytes(), &salt, iterations))
         }
         (None, Some(salt), (Some(salted), None, None)) => Ok(mechanism.credential(&salted, &salt, iterations)),
         (None, Some(salt), (None, Some(stored_key), Some(server_key))) => {

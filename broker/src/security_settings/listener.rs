@@ -21,10 +21,6 @@ const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const ALTERNATIVES: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM";
 
-/// The files in which systems keep the authorities that they trust.
-const SYSTEM_AUTHORITIES: [&str; 3] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
-
 /// The listeners that a node dials on other nodes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Dialled {
@@ -253,7 +249,8 @@ impl<'a> Keys<'a> {
         const TRUST_STORE: &str = "ssl.truststore.location";
         let mut options = self.jaas()?.options;
         let of_system = || {
-            let found = || SYSTEM_AUTHORITIES.into_iter().find(|path| Path::new(path).exists()).map(str::to_owned);
+            let found =
+                || SslKeys::SYSTEM_AUTHORITIES.into_iter().find(|path| Path::new(path).exists()).map(str::to_owned);
             std::env::var("SSL_CERT_FILE").ok().or_else(found)
         };
         let keys = SslKeys::new(|key| options.remove(key).or_else(|| (key == TRUST_STORE).then(of_system).flatten()));

@@ -38,8 +38,7 @@ pub(crate) fn security(config: &BrokerConfig) -> Result<(Security, Option<Receiv
     let settings = &config.settings;
     let sealing_key = sealing_key(settings)?;
     let decoy_key = sealing_key.as_ref().map(|key| key.derived("salts of unknown users"));
-    let controllers = config.quorum.iter().flat_map(|quorum| &quorum.listeners);
-    let with_sasl = config.listeners.iter().chain(controllers).filter(|listener| listener.protocol.uses_sasl());
+    let with_sasl = config.all_listeners().filter(|listener| listener.protocol.uses_sasl());
     let listeners =
         with_sasl.map(|it| Ok((it.name.clone(), listener::logins(config, &it.name, sealing_key.is_some())?)));
     let logins = Logins {

@@ -21,9 +21,9 @@ pub(super) struct Expiry {
 pub(super) struct Expiries {
     /// The node's own certificate.
     pub(super) own: Option<Expiry>,
-    /// Of that certificate and its issuers.
+    /// The first to expire among that certificate and its issuers.
     chain: Option<Expiry>,
-    /// Of the trust store.
+    /// The first to expire in the trust store.
     trusted: Option<Expiry>,
 }
 

@@ -12,7 +12,8 @@ use weir_broker::config::properties;
 use weir_protocol::client::{ClientConfig, ClientError, Login};
 use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret, jaas};
 
-use super::HELP_HEADING;
+use super::{HELP_HEADING, read};
+use crate::cluster_options::variable;
 use crate::command_error::{CommandError, Failure};
 use crate::password;
 
@@ -116,7 +117,7 @@ impl LoginOptions {
     pub(crate) fn or_variable(self) -> Self {
         match self.has_identity() {
             true => self,
-            false => Self { user: std::env::var(USER_VARIABLE).ok().filter(|user| !user.is_empty()), ..self },
+            false => Self { user: variable(USER_VARIABLE), ..self },
         }
     }
 
@@ -155,7 +156,7 @@ impl LoginOptions {
     /// `None` if the options name no identity.
     pub(super) fn login(&self) -> Result<Option<Login>, CommandError> {
         if let Some(path) = &self.sasl_config {
-            let bytes = std::fs::read(path).map_err(|source| CommandError::File { path: path.clone(), source })?;
+            let bytes = read(path)?;
             let wrong = |reason| LoginError::ClientFile { path: path.clone(), reason };
             return Ok(Some(of_client_file(&bytes).map_err(wrong)?));
         }
@@ -180,8 +181,7 @@ impl LoginOptions {
         if let Some(known) = KNOWN.get() {
             return Ok(known.clone());
         }
-        let variable = std::env::var(PASSWORD_VARIABLE).ok().filter(|value| !value.is_empty());
-        let password = match (&self.password_file, variable) {
+        let password = match (&self.password_file, variable(PASSWORD_VARIABLE)) {
             (Some(path), _) => password::read(path)?,
             (None, Some(value)) => Secret::new(value),
             (None, None) => password::ask(&format!("password of {owner}"))

@@ -6,12 +6,8 @@ use weir_broker::config::properties;
 use weir_protocol::client::x509::Revocations;
 use weir_protocol::client::{Identity, Offer, SslKeys, Store, TlsConfig, TlsConfigError, Trust, TrustStore};
 
-use super::Connection;
+use super::{Connection, read};
 use crate::command_error::{CommandError, Failure};
-
-/// The files in which Linux distributions keep the public authorities.
-const SYSTEM_AUTHORITIES: [&str; 3] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
 
 impl Failure for TlsConfigError {
     fn hint(&self) -> Option<String> {
@@ -54,7 +50,7 @@ fn of_client_file(path: &Path) -> Result<TlsConfig, CommandError> {
     let trust_store = match keys.trust_store()? {
         Some(named) => named,
         None => {
-            let system = SYSTEM_AUTHORITIES.iter().map(Path::new).find(|path| path.is_file());
+            let system = SslKeys::SYSTEM_AUTHORITIES.iter().map(Path::new).find(|path| path.is_file());
             let missing = "ssl.truststore.location is missing, and this system has no authorities of its own";
             keys.trusting(&open("the system's authorities", system.ok_or_else(|| wrong(&missing))?)?)?
         }
@@ -65,8 +61,4 @@ fn of_client_file(path: &Path) -> Result<TlsConfig, CommandError> {
 /// The store that an option names. It may be a pipe.
 fn open(option: &str, path: &Path) -> Result<Store, CommandError> {
     Ok(Store::new(format!("{option} {}", path.display()), read(path)?))
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, CommandError> {
-    std::fs::read(path).map_err(|source| CommandError::File { path: path.to_owned(), source })
 }

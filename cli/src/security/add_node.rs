@@ -15,10 +15,9 @@ use super::folder::{Folder, Mode};
 use super::init::{AUTHORITY_FOLDER, AUTHORITY_KEY, DEFAULT_DIR, Keys, NODE_FILE, step_file};
 use super::node_file::NodeFile;
 use super::rolling::MOST_STEPS;
-use crate::acl_words::quoted;
 use crate::command_error::CommandError;
 use crate::help::examples;
-use crate::output::{self, Format};
+use crate::output::{self, Format, quoted};
 
 /// Settings that a new node does not take from another, beside those that it gets anew.
 const OF_ONE_NODE: [&str; 5] = ["broker.id", "broker.rack", "log.dir", "metadata.log.dir", "http.listener"];
@@ -48,8 +47,7 @@ pub(super) fn run(arguments: &Arguments, format: Format) -> Result<(), CommandEr
     for (id, path) in node_files(dir)? {
         let file = NodeFile::read(&path)?;
         let config = file.config().map_err(|reason| SetupError::new(format!("{}: {reason}", path.display())))?;
-        let listeners = config.listeners.iter().chain(config.quorum.iter().flat_map(|quorum| &quorum.listeners));
-        let addresses: Vec<Address> = listeners.map(design::address).collect();
+        let addresses: Vec<Address> = config.all_listeners().map(design::address).collect();
         let http = file.get("http.listener").and_then(|it| it.parse::<Address>().ok()).zip(addresses.first());
         used.extend(http.map(|(http, own)| Address::new(&own.host, http.port)));
         if let Some(first) =

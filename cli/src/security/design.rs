@@ -13,6 +13,7 @@ use std::path::Path;
 
 use weir_broker::config::ListenerConfig;
 use weir_broker::net::SecurityProtocol;
+use weir_protocol::acl::STANDARD_AUTHORISER;
 use weir_protocol::client::Address;
 
 use super::SetupError;
@@ -28,7 +29,6 @@ pub(super) const TRUST_STORE: &str = "ca.pem";
 pub(super) const SECRETS_KEY: &str = "secrets.key";
 
 const LOOPBACK: &str = "127.0.0.1";
-const AUTHORISER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 /// The name of a node's folder.
 pub(super) fn folder_of(id: i32) -> String {
@@ -189,7 +189,7 @@ impl Shared {
         // Without a token provider, OAUTHBEARER takes only the tokens that MSK's clients sign with an access key.
         file.set("sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256,AWS_MSK_IAM,OAUTHBEARER");
         file.set("sasl.scram.first.credentials", &self.first_credentials);
-        file.set("authorizer.class.name", AUTHORISER);
+        file.set("authorizer.class.name", STANDARD_AUTHORISER);
         file.set("super.users", self.super_users.join(";"));
     }
 }

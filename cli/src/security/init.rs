@@ -24,13 +24,12 @@ use super::folder::{self, Folder, Mode};
 use super::node_file::NodeFile;
 use super::rolling::{Rolling, Step};
 use super::{SetupError, present};
-use crate::acl_words::quoted;
 use crate::base64;
 use crate::cluster_options::ClusterOptions;
 use crate::command_error::CommandError;
 use crate::connection::{ConfigFile, Connection};
 use crate::help::examples;
-use crate::output::{self, Format, words};
+use crate::output::{self, Format, quoted, words};
 
 pub(super) const DEFAULT_DIR: &str = "secured";
 pub(super) const AUTHORITY_FOLDER: &str = "authority";
@@ -118,7 +117,6 @@ struct Draft {
 }
 
 pub(super) async fn run(arguments: &Arguments, cluster: &ClusterOptions) -> Result<(), CommandError> {
-    let is_running = arguments.from_cluster || !arguments.from.is_empty();
     if cluster.names_cluster() && !arguments.from_cluster {
         return Err(CommandError::Usage(
             "only --from-cluster asks the cluster that --bootstrap or --context names".into(),
@@ -129,12 +127,13 @@ pub(super) async fn run(arguments: &Arguments, cluster: &ClusterOptions) -> Resu
     let contexts = ConfigFile::read()?;
     draft.check_context(&contexts)?;
     let ports = Ports::from(arguments.first_port);
-    let next = match (is_running, arguments.from_cluster) {
-        (false, _) => draft.add_new_cluster(&arguments.hosts(), ports)?,
-        (true, false) => draft.add_steps(&Rolling::new(present::read(&arguments.from)?, ports)?)?,
-        (true, true) => {
-            draft.add_steps(&Rolling::new(present::ask(&Admin::new(cluster.connect().await?)).await?, ports)?)?
-        }
+    let next = if arguments.from_cluster {
+        let nodes = present::ask(&Admin::new(cluster.connect().await?)).await?;
+        draft.add_steps(&Rolling::new(nodes, ports)?)?
+    } else if arguments.from.is_empty() {
+        draft.add_new_cluster(&arguments.hosts(), ports)?
+    } else {
+        draft.add_steps(&Rolling::new(present::read(&arguments.from)?, ports)?)?
     };
     let connection = draft.add_clients(&administrator)?;
     let files = draft.folder.write(&draft.dir)?;

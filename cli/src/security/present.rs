@@ -45,7 +45,7 @@ impl PresentNode {
 
     /// Its listeners for clients and brokers, and then those for controllers.
     pub(super) fn listeners(&self) -> impl Iterator<Item = &ListenerConfig> {
-        self.config.listeners.iter().chain(self.config.quorum.iter().flat_map(|quorum| &quorum.listeners))
+        self.config.all_listeners()
     }
 
     /// The host of its own entry in `controller.quorum.voters`.

@@ -15,6 +15,7 @@ use weir_broker::config::ListenerConfig;
 use weir_broker::config::definition::list;
 use weir_broker::net::SecurityProtocol;
 use weir_controller::quorum::ConfiguredVoters;
+use weir_protocol::acl::{self, ANONYMOUS};
 use weir_protocol::client::Address;
 
 use super::SetupError;
@@ -24,8 +25,6 @@ use super::present::PresentNode;
 
 /// The number of the last step of a cluster of several nodes.
 pub(super) const MOST_STEPS: u32 = 3;
-
-const ANONYMOUS: &str = "User:ANONYMOUS";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
@@ -98,14 +97,14 @@ impl Rolling {
             self.set_controllers(node, &mut file);
         }
         shared.secure(&mut file, folder);
-        let before =
-            settings.text("super.users").split(';').map(str::trim).filter(|it| !it.is_empty() && *it != ANONYMOUS);
+        let (anonymous, before): (Vec<_>, Vec<_>) =
+            acl::super_users(settings.text("super.users")).partition(|it| *it == ANONYMOUS);
         let super_users = shared.super_users.iter().map(String::as_str).chain(before);
         // ACLs that limit clients in plaintext today stay in force.
         let has_acls = ["StandardAuthorizer", "AclAuthorizer"]
             .iter()
             .any(|it| settings.text("authorizer.class.name").ends_with(it));
-        let was_open = !has_acls || settings.text("super.users").split(';').any(|it| it.trim() == ANONYMOUS);
+        let was_open = !has_acls || !anonymous.is_empty();
         let super_users: BTreeSet<_> =
             super_users.chain((step != Step::Close && was_open).then_some(ANONYMOUS)).collect();
         file.set("super.users", Vec::from_iter(super_users).join(";"));

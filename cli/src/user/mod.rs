@@ -13,14 +13,13 @@ use weir_protocol::accounts::AccessKeyListing;
 use weir_protocol::acl::AclFilter;
 use weir_protocol::client::{Admin, ScramUsers};
 
-use crate::acl_words::quoted;
 use crate::cluster_options::ClusterOptions;
 use crate::command_error::{CommandError, Failure};
 use crate::confirm::Confirmation;
 use crate::deletions::Deletions;
 use crate::help::examples;
 use crate::nearest::{did_you_mean, nearest};
-use crate::output::{self, Format, numbers, words};
+use crate::output::{self, Format, numbers, quoted, words};
 
 /// Create, list and delete users, and change their passwords and access keys.
 #[derive(Debug, Args)]

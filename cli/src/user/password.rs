@@ -9,9 +9,8 @@ use weir_protocol::client::Admin;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use super::{UserError, unknown, user_name, users};
-use crate::acl_words::quoted;
 use crate::command_error::CommandError;
-use crate::output::{self, Format};
+use crate::output::{self, Format, quoted};
 use crate::password;
 
 /// A user and its new password.

@@ -1,21 +1,17 @@
 //! DescribeAcls, CreateAcls and DeleteAcls (KIP-140).
 
-use super::admin::retry_code;
+use super::admin::{retry_code, text};
 use super::{Admin, ClientError};
 use crate::acl::{ANY, Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
 use crate::messages::create_acls_request::AclCreation;
 use crate::messages::delete_acls_request::DeleteAclsFilter;
 use crate::messages::{
-    ApiKey, CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest, StrBytes,
+    ApiKey, CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest,
 };
 
 /// Most ACLs in one request that changes them.
 const ACLS_PER_REQUEST: usize = 500;
 const SUBJECT: &str = "the ACLs";
-
-fn text(value: &str) -> StrBytes {
-    StrBytes::from_string(value.to_owned())
-}
 
 impl Admin {
     /// The ACLs that `filter` selects, in order. Those with a value of a newer protocol are left out.

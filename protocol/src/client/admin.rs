@@ -86,7 +86,7 @@ pub struct Admin {
     client: Client,
 }
 
-fn text(value: &str) -> StrBytes {
+pub(super) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 

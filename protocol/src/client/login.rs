@@ -30,7 +30,6 @@ pub struct Login(Arc<Method>);
 enum Method {
     Plain { user: String, password: Secret },
     Scram(Scram),
-    Token(Secret),
     TokenFile(PathBuf),
 }
 
@@ -63,11 +62,6 @@ impl Login {
         Self::with_scram(mechanism, id.into(), hmac, true)
     }
 
-    /// SASL/OAUTHBEARER with this token.
-    pub fn token(token: Secret) -> Self {
-        Self(Arc::new(Method::Token(token)))
-    }
-
     /// SASL/OAUTHBEARER with the token in a file, which is read for each login.
     pub fn token_file(path: PathBuf) -> Self {
         Self(Arc::new(Method::TokenFile(path)))
@@ -88,7 +82,7 @@ impl Login {
         match &*self.0 {
             Method::Plain { .. } => Mechanism::Plain,
             Method::Scram(scram) => Mechanism::Scram(scram.mechanism),
-            Method::Token(_) | Method::TokenFile(_) => Mechanism::OAuthBearer,
+            Method::TokenFile(_) => Mechanism::OAuthBearer,
         }
     }
 
@@ -123,7 +117,6 @@ impl Login {
                 talk.say([b"\0", user.as_bytes(), b"\0", password.expose()].concat()).await?;
             }
             Method::Scram(scram) => scram.prove(&mut talk).await?,
-            Method::Token(token) => talk.present(token.expose()).await?,
             Method::TokenFile(path) => {
                 let token = std::fs::read(path);
                 let token = token.map_err(|error| talk.failed(format!("cannot read {}: {error}", path.display())))?;

@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::admin::retry_code;
+use super::admin::{retry_code, text};
 use super::{Admin, ClientError};
 use crate::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
-use crate::messages::{
-    AlterClientQuotasRequest, AlterClientQuotasResponse, ApiKey, DescribeClientQuotasRequest, StrBytes,
-};
+use crate::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse, ApiKey, DescribeClientQuotasRequest};
 use crate::quota::QuotaEntity;
 
 impl Admin {
@@ -25,7 +23,6 @@ impl Admin {
 
     /// AlterClientQuotas: sets quotas of one entity, and removes those whose value is `None`.
     pub async fn alter_quotas(&self, entity: &QuotaEntity, changes: &[(&str, Option<f64>)]) -> Result<(), ClientError> {
-        let text = |text: &str| StrBytes::from_string(text.to_owned());
         let parts = entity.parts().map(|(entity_type, name)| {
             EntityData::default().with_entity_type(text(entity_type)).with_entity_name(name.map(text))
         });

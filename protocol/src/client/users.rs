@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::admin::{code_of_change, retry_code};
+use super::admin::{code_of_change, retry_code, text};
 use super::{Admin, Client, ClientError, PrivateCallError};
 use crate::accounts::{AccountsRequest, AccountsResponse, VERSION};
 use crate::error_code::ErrorCode;
 use crate::messages::alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion};
 use crate::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, ApiKey, DescribeUserScramCredentialsRequest,
-    StrBytes,
 };
 use crate::private_api::PrivateApi;
 use crate::sasl::{ScramMechanism, Secret, scram};
@@ -61,7 +60,7 @@ impl Admin {
         let salt = scram::new_salt();
         let salted = mechanism.salt_password(password.expose(), &salt, iterations);
         let upsertion = ScramCredentialUpsertion::default()
-            .with_name(StrBytes::from_string(user.to_owned()))
+            .with_name(text(user))
             .with_mechanism(mechanism.code())
             .with_iterations(iterations)
             .with_salt(salt.into())
@@ -71,7 +70,7 @@ impl Admin {
 
     /// Deletes one credential.
     pub async fn delete_password(&self, user: &str, mechanism: ScramMechanism) -> Result<(), ClientError> {
-        let deletion = ScramCredentialDeletion::default().with_name(StrBytes::from_string(user.to_owned()));
+        let deletion = ScramCredentialDeletion::default().with_name(text(user));
         let deletions = vec![deletion.with_mechanism(mechanism.code())];
         self.alter_credential(user, AlterUserScramCredentialsRequest::default().with_deletions(deletions)).await
     }

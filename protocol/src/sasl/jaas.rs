@@ -80,12 +80,6 @@ pub fn parse(text: &str) -> Result<LoginModule, JaasError> {
     }
 }
 
-/// `value` as the value of an option, with its quotes.
-pub fn quote(value: &str) -> String {
-    let escaped = value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n").replace('\r', r"\r");
-    format!("\"{escaped}\"")
-}
-
 fn next_token(chars: &mut Peekable<Chars<'_>>) -> Token {
     loop {
         match chars.next() {
@@ -161,6 +155,12 @@ mod tests {
         assert_eq!(parse("M required a=\"b\" secret;"), Err(JaasError::BadOption(2)));
         assert_eq!(parse("M required a=\"b;"), Err(JaasError::NotTerminated));
         assert_eq!(parse("M required; N required;"), Err(JaasError::SeveralModules));
+    }
+
+    /// `value` as the value of an option, with its quotes.
+    fn quote(value: &str) -> String {
+        let escaped = value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n").replace('\r', r"\r");
+        format!("\"{escaped}\"")
     }
 
     proptest! {

@@ -38,10 +38,14 @@ impl ScramMechanism {
         }
     }
 
+    /// The values that a broker stores for `password`. Takes some milliseconds.
+    pub fn password_credential(self, password: &[u8], salt: &[u8], iterations: i32) -> ScramCredential {
+        self.credential(&self.salt_password(password, salt, iterations), salt, iterations)
+    }
+
     /// A credential for `password`, with a fresh salt.
     pub fn new_credential(self, password: &[u8], iterations: i32) -> ScramCredential {
-        let salt = new_salt();
-        self.credential(&self.salt_password(password, &salt, iterations), &salt, iterations)
+        self.password_credential(password, &new_salt(), iterations)
     }
 
     /// `ClientProof`.

@@ -27,6 +27,8 @@ LEFT_OUT = {"apiKeys", "supportedFeatures", "finalizedFeatures"}
 LABELS = ("name", "topic", "topicName", "groupId", "key", "resourceName", "partitionIndex", "partition", "index")
 # Error codes of a coordinator that is still loading, or whose partitions are still being created.
 NOT_YET = {14, 15, 16}
+# The filter that matches every ACL.
+EVERY_ACL = {"resourceTypeFilter": 1, "resourceNameFilter": None, "patternTypeFilter": 1, "principalFilter": None, "hostFilter": None, "operation": 1, "permissionType": 1}
 
 
 class Broker:

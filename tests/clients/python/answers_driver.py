@@ -1,6 +1,6 @@
 """The answers to requests by hand, field by field: each API that the broker offers, its successes and its usual errors, nulls included."""
 
-from answers import ask, not_asked
+from answers import EVERY_ACL, ask, not_asked
 from answers_topics import NOBODY, id_of, look_up, make, topic
 from kafka_batches import batch, message_set
 from outcome import line
@@ -403,7 +403,6 @@ ask("DeleteTopics", "none", topicNames=[], topics=[], timeoutMs=20_000)
 
 ask("SaslHandshake", "on a plaintext listener", mechanism="PLAIN")
 ask("SaslAuthenticate", "on a plaintext listener", authBytes=b"")
-EVERY_ACL = {"resourceTypeFilter": 1, "resourceNameFilter": None, "patternTypeFilter": 1, "principalFilter": None, "hostFilter": None, "operation": 1, "permissionType": 1}
 ask("DescribeAcls", "all", **EVERY_ACL)
 ask("DeleteAcls", "all", filters=[EVERY_ACL])
 ask("CreateAcls", "one", creations=[

@@ -5,12 +5,12 @@ A request that is allowed changes nothing that a later one sees, or has an `undo
 
 import dataclasses
 
-from answers import codes
+from answers import EVERY_ACL, codes
 from answers_topics import id_of, look_up, topic
 from kafka_batches import batch
 from outcome import until
 from secured import keep_secret, secret
-from secured_requests import EVERY_ACL, LoggedIn, acl, add_users, succeed
+from secured_requests import LoggedIn, acl, add_users, succeed
 
 PREFIX = "matrix-"
 # Each name is that of a topic, of a group and of a transactional id.

@@ -6,7 +6,7 @@ import hashlib
 import hmac
 import secrets
 
-from answers import Broker, answer, codes
+from answers import EVERY_ACL, Broker, answer, codes
 from outcome import until
 from secured import address, keep_secret
 
@@ -18,7 +18,6 @@ OPERATIONS = {name: code for code, name in enumerate(
     "All Read Write Create Delete Alter Describe ClusterAction DescribeConfigs AlterConfigs IdempotentWrite CreateTokens DescribeTokens".split(), 2)}
 LITERAL, PREFIXED = 3, 4
 DENY, ALLOW = 2, 3
-EVERY_ACL = {"resourceTypeFilter": 1, "resourceNameFilter": None, "patternTypeFilter": 1, "principalFilter": None, "hostFilter": None, "operation": 1, "permissionType": 1}
 
 
 @functools.cache

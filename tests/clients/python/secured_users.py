@@ -5,11 +5,11 @@ import os
 import socket
 import struct
 
-from answers import BROKER, answer
+from answers import BROKER, EVERY_ACL, answer
 from answers_topics import make
 from outcome import line
 from secured import FILES, FORBIDDEN, keep_secret, secret
-from secured_requests import EVERY_ACL, PREFIXED, SCRAM, acl, add_acls, add_users
+from secured_requests import PREFIXED, SCRAM, acl, add_acls, add_users
 
 # Users of PLAIN, SCRAM, OAUTHBEARER, a certificate, and an access key.
 NAMES = ("paula", "sam", "olivia", "carol", "ida")

@@ -72,8 +72,7 @@ impl Credentials {
         let password = Secret::new(password);
         let fits = self.hash(move || {
             let ScramCredential { salt, iterations, stored_key, .. } = &*credential;
-            let salted = mechanism.salt_password(password.expose(), salt, *iterations);
-            mechanism.credential(&salted, salt, *iterations).stored_key == *stored_key
+            mechanism.password_credential(password.expose(), salt, *iterations).stored_key == *stored_key
         });
         let fits = fits.await?;
         if fits {

@@ -67,8 +67,7 @@ impl Challenge {
         mechanism: ScramMechanism,
         message: &str,
     ) -> Result<Self, Refusal> {
-        let first = First::parse(message);
-        let first = first.ok_or_else(|| Refusal::new("the first message is not one of SCRAM"))?;
+        let first = First::parse(message).ok_or_else(|| Refusal::new("the first message is not one of SCRAM"))?;
         if first.acts_as.is_some_and(|other| other != first.user) {
             return Err(Refusal::other_identity());
         }

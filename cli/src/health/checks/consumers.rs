@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::{Reader, Survey};
+use crate::output::quoted;
 use crate::quantity::rough_duration;
 
 /// Lag in time from which a group is far behind.
@@ -61,8 +62,7 @@ fn far_behind(readers: &[Reader]) -> Outcome {
 
 /// The command that describes a group, whose name may have blanks.
 fn describe(group: &str) -> String {
-    let name = shlex::try_quote(group).unwrap_or_else(|_| group.into());
-    format!("`weir group describe {name}`")
+    format!("`weir group describe {}`", quoted(group))
 }
 
 #[cfg(test)]

@@ -19,8 +19,6 @@ use crate::help::examples;
 use crate::output::{self, Format};
 use survey::Survey;
 
-const ANONYMOUS: &str = "User:ANONYMOUS";
-
 type Check = fn(&Survey) -> Outcome;
 
 /// Every check by its name in the output, the gravest first.

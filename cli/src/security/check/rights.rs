@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use weir_protocol::acl::{Acl, CLUSTER_NAME, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
+use weir_protocol::acl::{self, ANONYMOUS, Acl, CLUSTER_NAME, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
 
+use super::found;
 use super::survey::Survey;
-use super::{ANONYMOUS, found};
 use crate::acl_words::{operation_word, resources};
 use crate::finding::{Outcome, Severity};
 use crate::security::authority::NODE_PRINCIPAL;
@@ -72,7 +72,7 @@ pub(super) fn idle_users(survey: &Survey) -> Outcome {
     if survey.hides("super.users") {
         return Outcome::Unanswered("the brokers do not tell super.users".to_owned());
     }
-    let super_users = survey.brokers.values().flat_map(|it| it.text("super.users").split(';').map(str::trim));
+    let super_users = survey.brokers.values().flat_map(|it| acl::super_users(it.text("super.users")));
     let with_rights: BTreeSet<&str> = allowing(acls).map(|acl| &*acl.principal).chain(super_users).collect();
     let idle = users.iter().filter(|user| !with_rights.contains(&*format!("User:{user}")));
     let effect = "They can log in, although no ACL allows them anything by name.";

@@ -3,18 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_broker::config::definition::list;
+use weir_protocol::acl::{self, ANONYMOUS, AUTHORISERS};
 use weir_protocol::client::Address;
 
+use super::found;
 use super::survey::{BrokerSettings, HIDDEN, Listener, Survey};
-use super::{ANONYMOUS, found};
 use crate::finding::{Outcome, Severity, named};
 use crate::security::design::is_loopback;
 
 const SECURE_IT: &str = "`weir security init --from-cluster` writes the steps that secure a plaintext cluster";
-
-/// Authorisers that are known to decide by ACLs.
-const AUTHORISERS: [&str; 2] =
-    ["org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"];
 
 /// The things that `find` names, each with the brokers that have it.
 fn of_brokers(survey: &Survey, find: impl Fn(&BrokerSettings) -> Vec<String>) -> Vec<String> {
@@ -45,7 +42,7 @@ fn has_authoriser(settings: &BrokerSettings) -> bool {
 }
 
 fn is_anonymous_super_user(settings: &BrokerSettings) -> bool {
-    settings.text("super.users").split(';').any(|user| user.trim() == ANONYMOUS)
+    acl::super_users(settings.text("super.users")).any(|user| user == ANONYMOUS)
 }
 
 fn takes_anonymous(settings: &BrokerSettings, listener: &Listener) -> bool {

@@ -1,4 +1,4 @@
-//! What a cluster tells about its security, and the questions that collect it.
+//! Collects the facts about a cluster's security that the checks judge.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -41,6 +41,10 @@ const KEYS: [&str; 14] = [
 ];
 
 impl SslKeys {
+    /// The files in which systems keep the authorities that they trust.
+    pub const SYSTEM_AUTHORITIES: [&str; 3] =
+        ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
+
     /// Takes the value of each key from `value`.
     pub fn new(value: impl FnMut(&'static str) -> Option<String>) -> Self {
         Self { values: KEYS.map(value) }

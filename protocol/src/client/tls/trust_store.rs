@@ -129,9 +129,9 @@ impl TrustStore {
             return Ok(self.verify_version_1(&certificate, now)?);
         }
         // An issuer that cannot be read cannot be looked up in the revocation lists, so it is no part of a path either.
-        let readable = issuers.iter().filter(|issuer| Certificate::parse(issuer).is_ok());
-        let (revoked, usable): (Vec<_>, Vec<_>) =
-            readable.map(|issuer| CertificateDer::from(&**issuer)).partition(|it| is_revoked(&self.revocations, it));
+        let readable = issuers.iter().filter_map(|der| Some((der, Certificate::parse(der).ok()?)));
+        let (revoked, usable): (Vec<_>, Vec<_>) = readable.partition(|(_, it)| self.revocations.contains(it));
+        let usable: Vec<_> = usable.into_iter().map(|(der, _)| CertificateDer::from(&**der)).collect();
         find_path(&usable).map_err(|error| if revoked.is_empty() { error } else { CertificateError::Revoked.into() })
     }
 
@@ -163,8 +163,4 @@ fn revoked_among<'a>(store: impl Iterator<Item = &'a CertificateDer<'a>>, revoca
         revoked.push(others.swap_remove(orphan));
     }
     revoked.into_iter().map(|(der, _)| der.to_vec()).collect()
-}
-
-fn is_revoked(revocations: &Revocations, certificate: &CertificateDer<'_>) -> bool {
-    Certificate::parse(certificate).is_ok_and(|certificate| revocations.contains(&certificate))
 }

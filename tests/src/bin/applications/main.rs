@@ -132,18 +132,23 @@ fn create_topics(cluster: &Cluster) -> Result<(), AnyError> {
         (FOLLOWED, PARTITIONS, ("cleanup.policy", "compact")),
     ];
     for (topic, partitions, config) in topics {
-        let load = Load {
-            bootstrap: cluster.bootstrap(),
-            topic: topic.to_owned(),
-            partitions,
-            producer: Vec::new(),
-            pace: None,
-            settle: PATIENCE,
-        };
-        load.create_topic(i32::try_from(NODES)?, &[config])?;
-        cluster.watch().wait_until_whole(topic, PATIENCE)?;
+        create_topic(cluster, topic, partitions, &[config], PATIENCE)?;
     }
     Ok(())
+}
+
+/// Creates a topic with a replica at each node, and waits until all are in sync.
+fn create_topic(
+    cluster: &Cluster,
+    topic: &str,
+    partitions: i32,
+    configs: &[(&str, &str)],
+    settle: Duration,
+) -> Result<(), AnyError> {
+    let bootstrap = cluster.bootstrap();
+    let load = Load { bootstrap, topic: topic.to_owned(), partitions, producer: Vec::new(), pace: None, settle };
+    load.create_topic(i32::try_from(NODES)?, configs)?;
+    Ok(cluster.watch().wait_until_whole(topic, settle)?)
 }
 
 /// Stops or kills a node and starts it again; returns its name once every partition is whole.

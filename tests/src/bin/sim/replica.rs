@@ -1,6 +1,6 @@
 //! One replica of a simulated broker: its log, its role, and what a leader claims and answers.
 
-use weir_broker::replication::{FollowerState, LeaderState, TakenRole};
+use weir_broker::replication::{FollowerState, LeaderState, LocalLog, TakenRole};
 use weir_controller::image::PartitionRegistration;
 use weir_controller::record::PartitionChangeRecord;
 use weir_protocol::error_code::ErrorCode;
@@ -8,7 +8,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use crate::directories::DIRECTORIES;
 use crate::message::{Address, Message};
-use crate::model_log::ModelLog;
+use crate::model_log::{Entry, ModelLog};
 
 /// The state of a broker's role for a partition.
 pub(crate) enum Role {
@@ -33,6 +33,11 @@ impl Replica {
     pub(crate) fn new(partition: usize) -> Self {
         let directory = partition % DIRECTORIES;
         Self { log: ModelLog::default(), role: Role::Idle, directory, is_role_late: false, taken: None, min_insync: 1 }
+    }
+
+    /// Whether it leads with too few replicas in sync.
+    pub(crate) fn is_under_min_isr(&self) -> bool {
+        matches!(&self.role, Role::Leader { state, .. } if state.is_under_min_isr())
     }
 
     /// The epoch in which it leads, if it does.
@@ -71,6 +76,15 @@ impl Outbox {
 }
 
 impl Replica {
+    /// Appends entries, if it leads.
+    pub(crate) fn append(&mut self, partition: usize, entries: &[Entry], now_ms: i64, out: &mut Outbox) {
+        if let (false, Role::Leader { state, .. }) = (entries.is_empty(), &mut self.role) {
+            self.log.append(entries);
+            let moved = state.on_append(self.log.log_end_offset(), now_ms);
+            self.advance(partition, moved, out);
+        }
+    }
+
     /// Takes a new high watermark, and acknowledges the records that waited for it.
     pub(crate) fn advance(&mut self, partition: usize, moved: Option<Offset>, out: &mut Outbox) {
         let Some(high_watermark) = moved else { return };

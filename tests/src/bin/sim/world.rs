@@ -58,7 +58,7 @@ const MAX_SKEW_MS: i64 = 3_600_000;
 /// Clocks run fast or slow by up to this much.
 const MAX_DRIFT_PERCENT: i64 = 3;
 
-/// What the clients of a world do.
+/// The kind of work of a world's clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Load {
     /// They produce.

@@ -13,9 +13,9 @@ pub(super) type Place = (usize, usize);
 /// A member's part of some partitions.
 #[derive(Default)]
 pub(super) struct Share {
-    /// The number of them that it is to have.
+    /// The number of partitions that the member is to have.
     pub(super) size: usize,
-    /// Those of its previous target, the most dispensable last.
+    /// The partitions of the member's previous target. It gives up the last one first.
     pub(super) held: Vec<Place>,
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use weir_tests::cluster::Cluster;
-use weir_tests::load::{AnyError, Load};
+use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
 
 use super::{PARTITIONS, PATIENCE};
@@ -33,16 +33,7 @@ pub(super) fn start(dir: &Path, topics: &[&str]) -> Result<Cluster, AnyError> {
 
 /// Creates a topic with a replica at each node.
 pub(super) fn create_topic(cluster: &Cluster, topic: &str, configs: &[(&str, &str)]) -> Result<(), AnyError> {
-    let load = Load {
-        bootstrap: cluster.bootstrap(),
-        topic: topic.to_owned(),
-        partitions: PARTITIONS,
-        producer: Vec::new(),
-        pace: None,
-        settle: PATIENCE,
-    };
-    load.create_topic(i32::try_from(NODES)?, configs)?;
-    Ok(cluster.watch().wait_until_whole(topic, PATIENCE)?)
+    crate::create_topic(cluster, topic, PARTITIONS, configs, PATIENCE)
 }
 
 /// Kills one node after the other, so that every leader and every coordinator dies at least once. `catch_up` runs

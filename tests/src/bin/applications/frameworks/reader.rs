@@ -1,4 +1,4 @@
-//! What clients see of a topic of numbers: its records, its open transactions, and the offsets of groups in it.
+//! Reads a topic of numbers as a client does: its records, its open transactions, and the offsets of groups in it.
 
 use std::collections::BTreeSet;
 use std::thread;

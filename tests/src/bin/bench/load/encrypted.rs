@@ -16,14 +16,12 @@ use tokio::task::JoinSet;
 use weir_protocol::client::{Address, Connection, TlsConfig};
 use weir_protocol::compression::Codec;
 use weir_protocol::records::{BatchBuilder, batches};
-use weir_tests::wire::fetch_request;
+use weir_tests::wire::{FETCH, fetch_request};
 
 use super::{Both, Load, LoadRun, VALUE_BYTES, values};
 
 /// A version that both brokers answer, with topics by name.
 const PRODUCE: i16 = 9;
-/// The same for Fetch.
-const FETCH: i16 = 12;
 /// Bytes of one fetch: the default of clients for a partition.
 const FETCH_BYTES: i32 = 1 << 20;
 /// Requests in flight for each partition.

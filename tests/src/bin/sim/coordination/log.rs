@@ -16,7 +16,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use super::records::{MAX_BATCH_BYTES, Records};
 use crate::model_log::Entry;
 use crate::planted::Bug;
-use crate::replica::{Outbox, Replica, Role};
+use crate::replica::{Outbox, Replica};
 
 /// State of the replica, as far as the coordinator may know it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -60,7 +60,7 @@ impl<R> ReplicaLog<R> {
 
     /// Notes the state of the replica.
     pub(crate) fn see(&self, replica: &Replica) {
-        let is_under_min_isr = matches!(&replica.role, Role::Leader { state, .. } if state.is_under_min_isr());
+        let is_under_min_isr = replica.is_under_min_isr();
         let (log_end, high_watermark) = (replica.log.log_end_offset(), replica.log.high_watermark());
         self.state().replica_state = ReplicaState { leads: replica.leads(), log_end, high_watermark, is_under_min_isr };
     }
@@ -85,11 +85,7 @@ impl<R> ReplicaLog<R> {
     pub(crate) fn settle(&self, partition: usize, replica: &mut Replica, now_ms: i64, out: &mut Outbox) {
         loop {
             let appended = std::mem::take(&mut self.state().appended);
-            if let (false, Role::Leader { state, .. }) = (appended.is_empty(), &mut replica.role) {
-                replica.log.append(&appended);
-                let moved = state.on_append(replica.log.log_end_offset(), now_ms);
-                replica.advance(partition, moved, out);
-            }
+            replica.append(partition, &appended, now_ms, out);
             self.see(replica);
             let done = self.take_done();
             if done.is_empty() && appended.is_empty() {

@@ -19,7 +19,7 @@ use super::wire::{Answer, Call, Request};
 use crate::coordination::clock::WALL_MS;
 use crate::model_log::Entry;
 use crate::planted::Bug;
-use crate::replica::{Replica, Role};
+use crate::replica::Replica;
 
 /// How long a leader waits for the coordinator's answer.
 const ENLISTMENT_TIMEOUT_MS: i64 = 3_000;
@@ -113,7 +113,7 @@ impl Leader {
         let (partition, ledger) = (call.partition(), self.ledger.clone());
         let replica = &mut at.replicas[partition];
         let epoch = replica.leads().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        if matches!(&replica.role, Role::Leader { state, .. } if state.is_under_min_isr()) {
+        if replica.is_under_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
         }
         let (content, origin, batch) = match call.request {
@@ -131,12 +131,10 @@ impl Leader {
         let (mut batch, real) = (batch.expect("a small batch"), self.real_log(partition, replica));
         let info = real.log.append_admitted(&mut batch, epoch, origin, admission, WALL_MS);
         let info = info.map_err(|error| append_error(&error))?;
-        if let (false, Role::Leader { state, .. }) = (info.duplicate, &mut replica.role) {
+        if !info.duplicate {
             let entry = Entry { epoch, value: ledger.keep(content, batch.freeze()), continues_batch: false };
             real.entries.push(entry);
-            replica.log.append(&[entry]);
-            let moved = state.on_append(replica.log.log_end_offset(), at.now_ms);
-            replica.advance(partition, moved, at.out);
+            replica.append(partition, &[entry], at.now_ms, at.out);
         }
         Ok(Appended { call, epoch, end: info.last_offset + 1 })
     }

@@ -1,4 +1,4 @@
-//! What all machines of a world share: the content of the records, of which replicas hold only numbers, and a counter.
+//! State that all machines of a world share: a counter, and the content of the records. Replicas hold only numbers.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};

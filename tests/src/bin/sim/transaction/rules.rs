@@ -31,7 +31,7 @@ pub(crate) enum Rule {
     NothingStaysOpen,
 }
 
-/// What is known of a transaction's end. `true` stands for a commit.
+/// The end of a transaction, as far as it is known. `true` stands for a commit.
 #[derive(Clone, Copy, Debug, Default)]
 struct Fate {
     is_commit_asked: bool,
