@@ -41,6 +41,7 @@ mod runtime_thread;
 mod security;
 mod security_settings;
 pub mod server;
+pub mod serverless;
 pub mod start;
 mod survey;
 pub mod tls_settings;

@@ -321,7 +321,7 @@ impl Settings {
 }
 
 /// The definition of a key, with or without a listener's prefix.
-pub(super) fn definition_of(key: &str) -> Option<&'static Definition> {
+pub(crate) fn definition_of(key: &str) -> Option<&'static Definition> {
     broker_key(key).or_else(|| listener_key(key))
 }
 
@@ -398,7 +398,7 @@ fn is_service_link(name: &str, value: &str) -> bool {
 }
 
 /// The variable that [`environment_key`] translates to `key`.
-fn environment_variable(key: &str) -> String {
+pub(crate) fn environment_variable(key: &str) -> String {
     let name = key.replace('_', "__").replace('.', "_").replace('-', "___").to_ascii_uppercase();
     format!("{ENVIRONMENT_PREFIX}{name}")
 }

@@ -7,9 +7,11 @@ mod cluster;
 mod group;
 mod log;
 mod network;
+mod provisioners;
 mod row;
 mod sasl;
 mod security;
+mod serverless;
 mod share;
 mod tiered;
 mod tls;
@@ -26,13 +28,15 @@ use super::definition::Update::{ClusterWide, ReadOnly};
 
 /// Every broker key that is listed, by name.
 pub static BROKER_KEYS: LazyLock<Vec<&'static Definition>> = LazyLock::new(|| {
-    let families: [&'static [Definition]; 10] = [
+    let families = [
         cluster::KEYS,
         group::KEYS,
         log::KEYS,
         network::KEYS,
+        provisioners::KEYS,
         sasl::KEYS,
         security::KEYS,
+        serverless::KEYS,
         share::KEYS,
         tiered::KEYS,
         tls::KEYS,

@@ -1,0 +1,86 @@
+//! The figures that ride on heartbeats: a broker's load to the active controller, and the other brokers' claims back.
+//!
+//! Every node has one exchange, which stays empty outside of serverless mode. Nothing in it is durable, and a lost
+//! report is not repeated: the next one follows a second later.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use arc_swap::ArcSwap;
+use parking_lot::Mutex;
+use weir_controller::autoscale::{BrokerLoad, Claims};
+use weir_protocol::ids::BrokerId;
+
+/// Age from which a report no longer counts.
+const MAX_AGE: Duration = Duration::from_secs(5);
+
+/// A node's side of the exchange.
+#[derive(Debug, Default)]
+pub struct LoadExchange {
+    /// This broker's newest report, until a heartbeat takes it.
+    unsent: Mutex<Option<Arc<BrokerLoad>>>,
+    others_claims: ArcSwap<Claims>,
+    /// On the active controller: the newest report of each broker, with the time of its arrival.
+    heard: Mutex<BTreeMap<BrokerId, (Instant, Arc<BrokerLoad>)>>,
+}
+
+impl LoadExchange {
+    /// Leaves a report for the next heartbeat.
+    pub fn report(&self, load: BrokerLoad) {
+        *self.unsent.lock() = Some(Arc::new(load));
+    }
+
+    /// The report for a heartbeat, if there is a new one.
+    pub fn take_report(&self) -> Option<Arc<BrokerLoad>> {
+        self.unsent.lock().take()
+    }
+
+    /// The sum of the other brokers' claims, as the active controller last told it: about a second old.
+    pub fn others_claims(&self) -> Arc<Claims> {
+        self.others_claims.load_full()
+    }
+
+    /// Keeps the answer to a report.
+    pub fn on_answer(&self, others_claims: Claims) {
+        self.others_claims.store(Arc::new(others_claims));
+    }
+
+    /// Keeps a broker's report on the active controller. Returns the sum of the other brokers' claims.
+    pub fn on_report(&self, now: Instant, broker: BrokerId, load: Arc<BrokerLoad>) -> Claims {
+        let mut heard = self.heard.lock();
+        heard.retain(|id, (arrived, _)| *id != broker && now.saturating_duration_since(*arrived) < MAX_AGE);
+        let mut sum = Claims::new();
+        for (name, amount) in heard.values().flat_map(|(_, load)| &load.claims) {
+            let sum = sum.entry(name.clone()).or_default();
+            *sum = sum.saturating_add(*amount);
+        }
+        heard.insert(broker, (now, load));
+        sum
+    }
+
+    /// The reports that still count.
+    pub fn reports(&self, now: Instant) -> BTreeMap<BrokerId, Arc<BrokerLoad>> {
+        let heard = self.heard.lock();
+        let fresh = heard.iter().filter(|(_, (arrived, _))| now.saturating_duration_since(*arrived) < MAX_AGE);
+        fresh.map(|(id, (_, load))| (*id, load.clone())).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_is_told_the_claims_of_the_others_that_were_heard_lately() {
+        let (exchange, start) = (LoadExchange::default(), Instant::now());
+        let claim = |seconds, broker, amount| {
+            let load = BrokerLoad { claims: Claims::from([("in".into(), amount)]), ..BrokerLoad::default() };
+            let now = start + Duration::from_secs(seconds);
+            exchange.on_report(now, BrokerId(broker), Arc::new(load)).get("in").copied()
+        };
+        assert_eq!([claim(0, 1, 10), claim(1, 2, 20), claim(2, 3, 40)], [None, Some(10), Some(30)]);
+        assert_eq!([claim(3, 3, 5), claim(5, 3, 5)], [Some(30), Some(20)]);
+        assert_eq!(exchange.reports(start + Duration::from_secs(7)).into_keys().collect::<Vec<_>>(), [BrokerId(3)]);
+    }
+}

@@ -1,0 +1,4 @@
+//! Serverless mode: the shell around [`weir_controller::autoscale`].
+
+pub mod exchange;
+pub mod provisioner;

@@ -1,0 +1,54 @@
+//! Provisioners: the sources of the brokers that a cluster adds by itself.
+//!
+//! A provisioner decides nothing, and is not believed: the metadata say which brokers serve. Its caller gives each call
+//! a time limit, drops the future when that is over, and repeats calls that failed. So every call must be safe to repeat,
+//! also by another controller.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::Arc;
+
+pub use weir_controller::autoscale::Instance;
+use weir_protocol::ids::BrokerId;
+
+/// The outcome of a call. An error is a sentence for the operator, with cause and way out, and without secrets.
+pub type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
+
+/// Starts and removes brokers.
+pub trait Provisioner: Send + Sync {
+    /// Every instance of this cluster, running or not.
+    fn list(&self) -> Call<'_, Vec<Instance>>;
+
+    /// Starts a broker, with its old disk if it has one. Does nothing if it runs. Need not wait until it serves.
+    fn start<'a>(&'a self, order: &'a Order) -> Call<'a, ()>;
+
+    /// Stops an instance and releases its disk. Does nothing if it is gone. Never touches another instance.
+    fn remove<'a>(&'a self, instance: &'a Instance) -> Call<'a, ()>;
+
+    /// Whether each broker brings a disk of its own, so that more brokers store more.
+    fn adds_disks(&self) -> bool;
+
+    /// Called when this node stops. Instances that cannot outlive it are stopped, and keep their disks.
+    fn close(&self) {}
+}
+
+/// The cluster that a provisioner works for.
+#[derive(Clone, Debug)]
+pub struct Customer {
+    /// The cluster's id.
+    pub cluster_id: Arc<str>,
+    /// `serverless.broker.id.base`.
+    pub first_id: BrokerId,
+}
+
+/// A broker to start. It may hold secrets, so it has no `Debug`.
+#[derive(Clone)]
+pub struct Order {
+    /// Its `node.id`.
+    pub broker: BrokerId,
+    /// Its zone.
+    pub zone: Option<Arc<str>>,
+    /// Its settings: those of this node, made fit for a broker on the same host, with listeners on free ports.
+    /// `log.dirs` is left to the provisioner.
+    pub settings: BTreeMap<String, String>,
+}

@@ -1,0 +1,53 @@
+//! The load that a broker reports with its heartbeats. Soft state: it is never stored.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use weir_protocol::ids::TopicPartition;
+
+/// Use of limits that hold for the whole cluster, by the name of each limit. The active controller adds up those of all
+/// brokers, and knows no name's meaning.
+pub type Claims = BTreeMap<Arc<str>, u64>;
+
+/// A broker's load, on average since its last report.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BrokerLoad {
+    /// Bytes a second that producers write to its leaders, counted once for each replica of their partition. Copies
+    /// for moves do not count: they would make a cluster that grows look busier.
+    pub written_bytes_per_s: u64,
+    /// Bytes a second that it sends to consumers.
+    pub consumed_bytes_per_s: u64,
+    /// Requests a second.
+    pub requests_per_s: u64,
+    /// Open connections.
+    pub connections: u64,
+    /// Processor time, in percent of one core.
+    pub cpu_percent: u64,
+    /// Bytes of all its logs.
+    pub stored_bytes: u64,
+    /// Bytes that can still be written to its disks, if they tell.
+    pub free_bytes: Option<u64>,
+    /// Time until its fullest disk refuses clients, if that is foreseen: 0 if it does already.
+    pub full_in_s: Option<u64>,
+    /// Partitions that it leads with a follower out of sync. Replicas that a move adds do not count.
+    pub lagging_partitions: u64,
+    /// The partitions that it leads: the busiest and the largest, if they are many.
+    pub partitions: Vec<PartitionTraffic>,
+    /// Its use of the cluster's limits.
+    pub claims: Claims,
+}
+
+/// The load of one partition at its leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionTraffic {
+    /// The partition.
+    pub partition: TopicPartition,
+    /// Bytes a second from producers.
+    pub in_bytes_per_s: u64,
+    /// Bytes a second to consumers.
+    pub out_bytes_per_s: u64,
+    /// Bytes of its log.
+    pub size_bytes: u64,
+}
