@@ -5,6 +5,7 @@
 
 mod cluster;
 mod group;
+mod limits;
 mod log;
 mod network;
 mod provisioners;
@@ -31,6 +32,7 @@ pub static BROKER_KEYS: LazyLock<Vec<&'static Definition>> = LazyLock::new(|| {
     let families = [
         cluster::KEYS,
         group::KEYS,
+        limits::KEYS,
         log::KEYS,
         network::KEYS,
         provisioners::KEYS,
