@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout_at};
+use weir_controller::autoscale::Status;
 use weir_controller::decide::{ControllerRequest, ControllerResponse};
 use weir_controller::forward::{
     ForwardDecodeError, ForwardedOutcome, ForwardedQuorumRequest, ForwardedRequest, QuorumOutcome,
@@ -20,6 +21,7 @@ use weir_protocol::private_api::PrivateApi;
 
 use crate::clock::now_ms;
 use crate::quorum::{Lane, PeerLinks};
+use crate::serverless::exchange::LoadExchange;
 
 /// Time limit for a change, unless the caller sets another.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,6 +36,9 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// not wait.
 const VISIBLE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Time limit for the status of scaling: longer than an election.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// No active controller is known, or it did not answer.
 const NO_ACTIVE_CONTROLLER: SubmitError = SubmitError::NotController { leader: None };
 
@@ -42,11 +47,17 @@ pub(crate) struct ControllerClient {
     controller: Arc<Controller>,
     /// Connections to other controllers, if the node has any.
     links: Option<Arc<PeerLinks>>,
+    exchange: Arc<LoadExchange>,
 }
 
 impl ControllerClient {
-    pub(crate) fn new(controller: Arc<Controller>, links: Option<Arc<PeerLinks>>) -> Self {
-        Self { controller, links }
+    pub(crate) fn new(controller: Arc<Controller>, links: Option<Arc<PeerLinks>>, exchange: Arc<LoadExchange>) -> Self {
+        Self { controller, links, exchange }
+    }
+
+    /// The figures that ride on this node's heartbeats.
+    pub(crate) fn exchange(&self) -> &LoadExchange {
+        &self.exchange
     }
 
     /// Whether this node is a cluster by itself.
@@ -109,7 +120,10 @@ impl ControllerClient {
                     }
                     None if self.controller.failure().is_none() => Err(NO_ACTIVE_CONTROLLER),
                     // This node's own controller answers in a bounded time, and is not asked again before that.
-                    _ => self.controller.submit(forwarding.request.clone()).await.map(|response| (response, None)),
+                    _ => {
+                        self.report_to_own_controller(&forwarding.request);
+                        self.controller.submit(forwarding.request.clone()).await.map(|response| (response, None))
+                    }
                 }
             };
             let outcome = timeout_at(deadline, attempt).await.unwrap_or(Err(SubmitError::TimedOut));
@@ -130,6 +144,32 @@ impl ControllerClient {
                 }
             };
             timeout_at(deadline, pause).await.map_err(|_| SubmitError::TimedOut)?;
+        }
+    }
+
+    /// Hands over the load that a heartbeat would carry to another node.
+    fn report_to_own_controller(&self, request: &ControllerRequest) {
+        if let ControllerRequest::BrokerHeartbeat(heartbeat) = request
+            && let Some(load) = self.exchange.take_report()
+        {
+            self.exchange.on_answer(self.exchange.on_report(std::time::Instant::now(), heartbeat.broker, load));
+        }
+    }
+
+    /// The active controller's explanation of the cluster's size; `None` if none is given in time.
+    pub(crate) async fn scaling_status(&self) -> Option<Status> {
+        let (links, deadline) = (self.links.as_ref()?, Instant::now() + STATUS_TIMEOUT);
+        loop {
+            let status = if self.controller.active_controller() == Some(self.controller.node_id()) {
+                self.exchange.status()
+            } else {
+                let answer =
+                    self.call_active(links, Lane::Changes, PrivateApi::Autoscale, Bytes::new(), deadline).await;
+                answer.ok().and_then(|answer| serde_json::from_slice(&answer).ok())
+            };
+            if status.is_some() || timeout_at(deadline, sleep(RETRY_INTERVAL)).await.is_err() {
+                return status;
+            }
         }
     }
 
@@ -184,10 +224,15 @@ impl ControllerClient {
         forwarding: &mut Forwarding,
         deadline: Instant,
     ) -> Result<(ControllerResponse, Option<Offset>), SubmitError> {
-        let body = forwarding.body(self.controller.cluster_id());
+        let body = forwarding.body(self.controller.cluster_id(), &self.exchange);
         let answer = self.call_active(links, forwarding.lane, PrivateApi::Submit, body, deadline).await?;
         match ForwardedOutcome::decode(&answer) {
-            Ok(ForwardedOutcome::Done { applied, response }) => Ok((response, Some(applied))),
+            Ok(ForwardedOutcome::Done { applied, response, claims }) => {
+                if let Some(claims) = claims {
+                    self.exchange.on_answer(claims);
+                }
+                Ok((response, Some(applied)))
+            }
             Ok(ForwardedOutcome::Refused(refusal)) => Err(refusal.into()),
             Err(error) => Err(undecodable_answer(&error)),
         }
@@ -220,18 +265,19 @@ fn undecodable_answer(error: &ForwardDecodeError) -> SubmitError {
 struct Forwarding {
     request: ControllerRequest,
     lane: Lane,
-    /// Encoded once for all attempts, except for a heartbeat, which carries the time.
+    /// Encoded once for all attempts, except for a heartbeat, which carries the time and the load.
     body: Option<Bytes>,
 }
 
 impl Forwarding {
-    fn body(&mut self, cluster_id: &Arc<str>) -> Bytes {
+    fn body(&mut self, cluster_id: &Arc<str>, exchange: &LoadExchange) -> Bytes {
         let clock_ms = matches!(self.request, ControllerRequest::BrokerHeartbeat(_)).then(now_ms);
         if let (Some(body), None) = (&self.body, clock_ms) {
             return body.clone();
         }
         let (cluster_id, request) = (Arc::clone(cluster_id), self.request.clone());
-        let body = ForwardedRequest { cluster_id, request, clock_ms }.encode();
+        let load = clock_ms.and_then(|_| exchange.take_report());
+        let body = ForwardedRequest { cluster_id, request, clock_ms, load }.encode();
         self.body = Some(body.clone());
         body
     }

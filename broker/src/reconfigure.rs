@@ -54,12 +54,14 @@ impl Reconfigurer {
             Err(error) => tracing::warn!(%error, "the settings of the log cleaner stay as they are"),
         }
         let local = self.partitions.local();
+        let of_moves = layers.text("serverless.move.bytes.per.second").parse().ok();
+        let of_moves = of_moves.filter(|_| self.settings.flag("serverless.enable"));
         for (side, key) in [
             (ReplicaSide::Leader, "leader.replication.throttled.rate"),
             (ReplicaSide::Follower, "follower.replication.throttled.rate"),
         ] {
             // Without a rate there is no limit.
-            local.throttles().of(side).set_limit(local.now_ms(), layers.text(key).parse().ok());
+            local.throttles().of(side).set_limit(local.now_ms(), layers.text(key).parse().ok().or(of_moves));
         }
     }
 

@@ -58,6 +58,7 @@ use crate::replication::is_outdated;
 use crate::request_metrics::RequestMetrics;
 use crate::runtime_thread::RuntimeThread;
 use crate::security_settings::{self, Dialled};
+use crate::serverless::{Scaling, Sensor};
 use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::survey::{Leaders, Surveyor, Surveys};
 use crate::tls_settings::Certificates;
@@ -94,6 +95,8 @@ pub struct Server {
     /// Writes audit events to their topic, if they have one.
     audit: Option<RuntimeThread>,
     files: JoinHandle<()>,
+    /// The parts of serverless mode.
+    serverless: (Option<Scaling>, Option<Sensor>),
 }
 
 impl Server {
@@ -126,19 +129,19 @@ impl Server {
         let http = HttpServer::start(http_listener).map_err(StartError::Thread)?;
         let side = RuntimeThread::spawn("weir-side").map_err(StartError::Thread)?;
         let survey = RuntimeThread::spawn("weir-survey").map_err(StartError::Thread)?;
-        let RunningController { controller, network: controller_network, links } = controller::start(
-            &config,
-            &security,
-            metadata_logs.as_ref().unwrap_or(&logs),
-            controllers,
-            &certificates,
-            interrupt,
-        )?;
+        let RunningController { controller, network: controller_network, client: controller_client } =
+            controller::start(
+                &config,
+                &security,
+                metadata_logs.as_ref().unwrap_or(&logs),
+                controllers,
+                &certificates,
+                interrupt,
+            )?;
         metadata_logs.iter().chain([&*logs]).try_for_each(|logs| logs.record_cluster_id(controller.cluster_id()))?;
         security_settings::check_broker_principal(&config, &security, &controller.image())?;
         let replica_settings = replica_settings(&config, &certificates)?;
         let client = |purpose| replica_settings.client(format!("broker-{}-{purpose}", config.node_id));
-        let controller_client = Arc::new(ControllerClient::new(controller.clone(), links));
         let local = local_broker(&config, &replica_settings, &logs);
         let leaders = Leaders::new(replica_settings.listener.clone(), client("lag"));
         let partitions = Arc::new(PartitionTable::new(local));
@@ -246,6 +249,8 @@ impl Server {
         if let Some(controllers) = &controller_network {
             controllers.handler().inner.set_apis(Arc::new(ControllerApis::new(broker.administration.clone())));
         }
+        let sensor = Sensor::start(&broker, network.metrics()).map_err(StartError::Thread)?;
+        let scaling = Scaling::start(&config, &broker.administration)?;
         broker.coordinators.expect_loads(&broker.partitions);
         let network =
             network.start(Arc::new(Gate { inner: Apis::new(broker.clone()), security })).map_err(StartError::Thread)?;
@@ -264,6 +269,7 @@ impl Server {
             survey,
             audit,
             files,
+            serverless: (scaling, sensor),
         })
     }
 
@@ -291,6 +297,8 @@ impl Server {
     /// Stops the broker: hands leaderships over, answers waiting requests, ends the controller, flushes every log and
     /// marks the directories clean.
     fn shutdown(self) {
+        // Added processes stop while the controller can still let them go.
+        drop(self.serverless);
         // Events that are still queued for the topic are lost; the file gets all.
         drop(self.audit);
         self.broker.lifecycle.stop();
@@ -392,7 +400,8 @@ fn log_manager_config(config: &BrokerConfig) -> LogManagerConfig {
 /// This broker, as its partitions see it.
 fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc<LogManager>) -> LocalBroker {
     let burst_seconds = config.settings.number("replication.quota.window.size.seconds").max(1) as u64;
-    let throttles = Throttles::new(burst_seconds.saturating_mul(1_000));
+    let throttles =
+        Throttles::new(burst_seconds.saturating_mul(1_000)).for_moves(config.settings.flag("serverless.enable"));
     LocalBroker::new(config.node_id, logs.clone(), replication.max_lag_ms, throttles)
 }
 

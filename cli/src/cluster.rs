@@ -1,5 +1,6 @@
 //! `weir cluster`: the cluster as a whole: its brokers (DescribeCluster, KIP-700) and its metadata quorum (KIP-595, KIP-853).
 
+mod autoscale;
 mod balance;
 mod describe;
 mod dirs;
@@ -39,6 +40,8 @@ enum Action {
     AddVoter(voter::AddArguments),
     /// Take away a controller's vote.
     RemoveVoter(voter::RemoveArguments),
+    /// Show how many brokers a serverless cluster wants, why, and what would change that.
+    Autoscale(autoscale::Arguments),
     /// Spread replicas, leaders, disk and throughput evenly over brokers, without crowding zones.
     Balance(balance::Arguments),
     /// Move everything off a broker and keep new replicas from it.
@@ -51,16 +54,18 @@ enum Action {
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let format = arguments.cluster.output;
-    let admin = Admin::new(arguments.cluster.connect().await?);
+    // A simulation needs no cluster.
+    let admin = async || Ok::<_, CommandError>(Admin::new(arguments.cluster.connect().await?));
     match arguments.action {
-        Action::Describe => describe::run(&admin, format).await,
-        Action::Dirs(dirs) => dirs::run(&admin, &dirs, format).await,
-        Action::Quorum => quorum::run(&admin, format).await,
-        Action::AddVoter(add) => voter::add(&admin, add, format).await,
-        Action::RemoveVoter(remove) => voter::remove(&admin, &remove, format).await,
-        Action::Balance(balance) => balance::run(&admin, &balance, format).await,
-        Action::Drain(drain) => drain::drain(&admin, &drain, format).await,
-        Action::Undrain(undrain) => drain::undrain(&admin, &undrain, format).await,
-        Action::Unregister(unregister) => unregister::run(&admin, &unregister, format).await,
+        Action::Autoscale(autoscale) => autoscale::run(&arguments.cluster, &autoscale).await,
+        Action::Describe => describe::run(&admin().await?, format).await,
+        Action::Dirs(dirs) => dirs::run(&admin().await?, &dirs, format).await,
+        Action::Quorum => quorum::run(&admin().await?, format).await,
+        Action::AddVoter(add) => voter::add(&admin().await?, add, format).await,
+        Action::RemoveVoter(remove) => voter::remove(&admin().await?, &remove, format).await,
+        Action::Balance(balance) => balance::run(&admin().await?, &balance, format).await,
+        Action::Drain(drain) => drain::drain(&admin().await?, &drain, format).await,
+        Action::Undrain(undrain) => drain::undrain(&admin().await?, &undrain, format).await,
+        Action::Unregister(unregister) => unregister::run(&admin().await?, &unregister, format).await,
     }
 }

@@ -20,7 +20,12 @@ pub(crate) struct NodeOptions {
 impl NodeOptions {
     /// The settings, and the warnings about them.
     pub(crate) fn settings(&self) -> Result<(Settings, Vec<SettingsWarning>), String> {
-        let loaded = Settings::load(self.config.as_deref(), environment()?, &self.overrides);
+        self.settings_with(&[])
+    }
+
+    /// The same, with further overrides in the form `KEY=VALUE`.
+    pub(crate) fn settings_with(&self, more: &[String]) -> Result<(Settings, Vec<SettingsWarning>), String> {
+        let loaded = Settings::load(self.config.as_deref(), environment()?, &[&self.overrides, more].concat());
         loaded.map_err(|error| error.to_string())
     }
 }

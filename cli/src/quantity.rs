@@ -98,7 +98,8 @@ fn unit_ms(name: &str) -> Option<u64> {
 }
 
 fn is_size(name: &str) -> bool {
-    name.rsplit('.').next() == Some("bytes")
+    let mut words = name.split('.');
+    if name.starts_with("serverless.") { words.any(|word| word == "bytes") } else { words.next_back() == Some("bytes") }
 }
 
 /// A duration as a whole number of units; `None` if a part of a unit would be left.

@@ -1,10 +1,12 @@
 //! `weir serve`: runs a broker until it is told to stop.
 
+use std::sync::Arc;
+
 use clap::{Args, ValueEnum};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::oneshot;
-use weir_broker::config::BrokerConfig;
+use tokio::sync::{Notify, oneshot};
+use weir_broker::config::{BrokerConfig, serverless};
 use weir_broker::logging::{self, LogFormat};
 use weir_broker::server::Node;
 use weir_broker::start::{StartError, StartInterrupt};
@@ -21,6 +23,7 @@ use crate::terminal;
 #[command(after_help = examples![
     "weir serve",
     "weir serve --config server.properties",
+    "weir serve --mode serverless",
     "weir serve -o listeners=PLAINTEXT://:9092 -o log.dirs=/data",
 ])]
 pub(crate) struct Arguments {
@@ -29,6 +32,29 @@ pub(crate) struct Arguments {
     /// How log lines look; WEIR_LOG filters them.
     #[arg(long, value_enum, default_value = "text")]
     log_format: Format,
+    /// Whether the cluster keeps its size, or adds and removes brokers by itself.
+    #[arg(long, value_enum)]
+    mode: Option<Mode>,
+    /// Where serverless mode gets its brokers; by default they are processes of this machine.
+    #[arg(long, value_parser = ["process", "docker", "kubernetes", "webhook"])]
+    provisioner: Option<String>,
+    /// Stop when the standard input ends: the process that started this one has gone.
+    #[arg(long, hide = true)]
+    until_input_ends: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Mode {
+    Fixed,
+    Serverless,
+}
+
+impl Arguments {
+    /// The settings that the options stand for.
+    fn overrides(&self) -> Vec<String> {
+        let mode = self.mode.map(|mode| format!("{}={}", serverless::ENABLE, mode == Mode::Serverless));
+        mode.into_iter().chain(self.provisioner.iter().map(|name| format!("serverless.provisioner={name}"))).collect()
+    }
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -43,7 +69,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
         Format::Json => LogFormat::Json,
     };
     logging::init(format, terminal::shows_styles(&std::io::stderr()));
-    let (settings, warnings) = arguments.node.settings()?;
+    let (settings, warnings) = arguments.node.settings_with(&arguments.overrides())?;
+    if arguments.provisioner.is_some() && !settings.flag(serverless::ENABLE) {
+        return Err("--provisioner needs --mode serverless".to_owned());
+    }
     let config = BrokerConfig::new(settings);
     // The process that is started again tells the warnings.
     if let Err(error) = config.as_ref().map_or(Ok(()), data_owner::become_owner) {
@@ -60,10 +89,20 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     // Signals are watched before the start, so that one that comes during it is not lost.
     let watch = |kind| signal(kind).map_err(|error| format!("cannot wait for signals: {error}"));
     let (mut interrupt, mut terminate) = (watch(SignalKind::interrupt())?, watch(SignalKind::terminate())?);
+    let input_ended = Arc::new(Notify::new());
+    if arguments.until_input_ends {
+        let input_ended = input_ended.clone();
+        std::thread::spawn(move || {
+            // An input that cannot be read has ended too.
+            let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+            input_ended.notify_one();
+        });
+    }
     let mut told_to_stop = async || {
         tokio::select! {
             _ = interrupt.recv() => "SIGINT",
             _ = terminate.recv() => "SIGTERM",
+            () = input_ended.notified() => "the end of the input",
         }
     };
     let data = config.data_dirs();

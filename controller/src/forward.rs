@@ -21,6 +21,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::Offset;
 
+use crate::autoscale::{BrokerLoad, Claims};
 use crate::decide::{ControllerRequest, ControllerResponse};
 use crate::quorum::{QuorumRequest, QuorumResponse, SubmitError};
 
@@ -40,6 +41,9 @@ pub struct ForwardedRequest {
     /// its own clock; no decision depends on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ms: Option<i64>,
+    /// The load of a heartbeat's sender, once a second in serverless mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub load: Option<Arc<BrokerLoad>>,
 }
 
 /// Outcome of a [`ForwardedRequest`].
@@ -52,6 +56,9 @@ pub enum ForwardedOutcome {
         applied: Offset,
         /// The controller's answer.
         response: ControllerResponse,
+        /// For a heartbeat with a load: the sum of the other brokers' claims.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        claims: Option<Claims>,
     },
     /// It has no answer.
     Refused(ForwardRefusal),
@@ -209,7 +216,7 @@ mod tests {
             configs: vec![("cleanup.policy".into(), Some("compact".into())), ("x".into(), None)],
         };
         let request = CreateTopicsRequest { topics: vec![topic], validate_only: true }.into();
-        ForwardedRequest { cluster_id: "ours".into(), request, clock_ms: None }
+        ForwardedRequest { cluster_id: "ours".into(), request, clock_ms: None, load: None }
     }
 
     #[test]
@@ -218,14 +225,19 @@ mod tests {
         assert_eq!(ForwardedRequest::decode(&sent.encode()).unwrap(), sent);
         let by_id = TopicRef::id(uuid::Uuid::from_u128(7));
         let request = crate::decide::DeleteTopicsRequest { topics: vec![by_id] }.into();
-        let sent = ForwardedRequest { cluster_id: "ours".into(), request, clock_ms: Some(1_700_000_000_000) };
+        let sent = ForwardedRequest {
+            cluster_id: "ours".into(),
+            request,
+            clock_ms: Some(1_700_000_000_000),
+            load: Some(Arc::default()),
+        };
         assert_eq!(ForwardedRequest::decode(&sent.encode()).unwrap(), sent);
     }
 
     #[test]
     fn an_outcome_arrives_as_it_was_sent() {
         let refused = ControllerResponse::AllocateProducerIds(Err(ErrorCode::StaleBrokerEpoch.into()));
-        let done = ForwardedOutcome::Done { applied: Offset(i64::MAX), response: refused };
+        let done = ForwardedOutcome::Done { applied: Offset(i64::MAX), response: refused, claims: None };
         assert_eq!(ForwardedOutcome::decode(&done.encode()).unwrap(), done);
         let refused = ForwardedOutcome::Refused(ForwardRefusal::TooLarge("much".into()));
         assert_eq!(ForwardedOutcome::decode(&refused.encode()).unwrap(), refused);

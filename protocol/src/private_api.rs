@@ -1,4 +1,4 @@
-//! The APIs that Weir's nodes use among themselves on controller listeners, and one for `weir` on the others.
+//! The APIs that Weir's nodes use among themselves on controller listeners, and a few for `weir` on the others.
 //!
 //! ```text
 //! request   int16 key   int16 version   int32 correlation id   nullable string client id   body
@@ -45,11 +45,14 @@ pub enum PrivateApi {
     Quorum = 20_003,
     /// A question of a client about users: see [`crate::accounts`].
     Accounts = 20_004,
+    /// A question about the scaling of the cluster: from a client, and from its broker to the active controller.
+    Autoscale = 20_005,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 5] = [Self::PeerCall, Self::Submit, Self::TakeCall, Self::Quorum, Self::Accounts];
+    pub const ALL: [Self; 6] =
+        [Self::PeerCall, Self::Submit, Self::TakeCall, Self::Quorum, Self::Accounts, Self::Autoscale];
 
     /// The API with this key.
     pub fn from_key(key: i16) -> Option<Self> {

@@ -7,13 +7,14 @@ use std::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{RequestKind, StrBytes};
+use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::request::{self, RequestError, RequestHeader};
 use weir_protocol::{private_api, response};
 
-use super::accounts;
 use super::call::Call;
 use super::table::{self, ApiHandler, ListenerKind};
 use super::throttling::meter_without_call;
+use super::{accounts, autoscale};
 use crate::administration::Administration;
 use crate::broker::Broker;
 use crate::gate::Gated;
@@ -44,7 +45,13 @@ impl Handler for Apis {
         let (arrived, administration) = (Instant::now(), &self.broker.administration);
         if private_api::is_private(frame.as_slice()) {
             meter_without_call(connection, &administration.quotas, arrived);
-            return accounts::handle(administration.clone(), connection.clone(), frame.share());
+            let (node, connection) = (administration.clone(), connection.clone());
+            return match private_api::decode(frame.share()) {
+                Ok(PrivateRequest { api: PrivateApi::Autoscale, version: 0, correlation_id, .. }) => {
+                    autoscale::handle(node, connection, correlation_id)
+                }
+                _ => accounts::handle(node, connection, frame.share()),
+            };
         }
         let (handler, header, request) = match open(connection, &mut frame, &administration.requests, Some) {
             Ok(opened) => opened,

@@ -15,6 +15,7 @@ mod alter_replica_log_dirs;
 mod api_versions;
 #[cfg(test)]
 mod authorisation_tests;
+mod autoscale;
 mod call;
 mod client_quotas;
 mod consumer_groups;

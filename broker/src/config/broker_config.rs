@@ -13,6 +13,7 @@ use super::effective::Layers;
 use super::listener::{ListenerConfig, Listeners, listeners};
 use super::quorum::QuorumConfig;
 use super::roles::Roles;
+use super::serverless;
 use super::settings::Settings;
 use crate::security::Authoriser;
 
@@ -71,11 +72,24 @@ impl BrokerConfig {
         let http_listener = settings.text("http.listener").trim();
         let (node_id, roles) = (node_id(&settings)?, Roles::of(&settings));
         let Listeners { broker, controller, inter_broker } = listeners(&settings, roles)?;
+        let quorum = QuorumConfig::new(&settings, node_id, roles, &controller)?;
+        if settings.flag(serverless::ENABLE) {
+            serverless::policy_at_start(&settings)?;
+            if quorum.is_none() {
+                let reason =
+                    "Added brokers must find this node: give its listener a port, or set controller.quorum.voters";
+                return Err(ConfigError {
+                    key: serverless::ENABLE.into(),
+                    value: "true".into(),
+                    reason: reason.into(),
+                });
+            }
+        }
         Ok(Self {
             node_id,
             cluster_id: settings.value("cluster.id").filter(|id| !id.is_empty()).map(str::to_owned),
             roles,
-            quorum: QuorumConfig::new(&settings, node_id, roles, &controller)?,
+            quorum,
             rack: settings.value("broker.rack").map(str::to_owned),
             metadata_log_dir: settings.value("metadata.log.dir").map_or_else(|| first_dir.clone(), PathBuf::from),
             log_dirs,

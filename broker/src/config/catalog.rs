@@ -10,9 +10,10 @@ use super::broker_keys::{STORE_KEYS, broker_key};
 use super::cleaner::cleaner_config;
 use super::client_metrics_keys::{self, client_metrics_key};
 use super::connection_limits::{MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
-use super::definition::{Definition, Effect, Update};
+use super::definition::{ConfigError, Definition, Effect, Update};
 use super::effective::Layers;
 use super::group_keys::{self, group_key};
+use super::serverless::checked_policy;
 use super::settings::{Settings, listener_key, nearest};
 use super::topic_keys::topic_key;
 use crate::config::in_metadata::min_insync_replicas;
@@ -42,11 +43,15 @@ impl Catalog {
         connection_limits(layers, |_| Vec::new()).map(drop).map_err(invalid_request)
     }
 
-    /// Validates the settings of the log cleaner together, as at a node's start.
-    fn validate_cleaner(&self, configs: &ResourceConfigs, existing: &ResourceConfigs) -> Result<(), ApiError> {
-        let cleaner = |cluster| cleaner_config(Layers { cluster, ..Layers::of_settings(&self.settings) });
+    /// Validates settings that are read together, as at a node's start.
+    fn validate_together<T>(
+        &self,
+        read: fn(Layers<'_>) -> Result<T, ConfigError>,
+        (configs, existing): (&ResourceConfigs, &ResourceConfigs),
+    ) -> Result<(), ApiError> {
+        let read = |cluster| read(Layers { cluster, ..Layers::of_settings(&self.settings) });
         // If the current settings are invalid already, that is no reason to refuse another one.
-        if cleaner(existing).is_err() { Ok(()) } else { cleaner(configs).map(drop).map_err(invalid_request) }
+        if read(existing).is_err() { Ok(()) } else { read(configs).map(drop).map_err(invalid_request) }
     }
 }
 
@@ -66,7 +71,8 @@ impl ConfigCatalog for Catalog {
                     return Ok(());
                 }
                 self.validate_connection_limits(configs, existing)?;
-                self.validate_cleaner(configs, existing)
+                self.validate_together(cleaner_config, (configs, existing))?;
+                self.validate_together(checked_policy, (configs, existing))
             }
             ConfigResourceType::Group => group_keys::validate(configs, &self.settings),
             ConfigResourceType::ClientMetrics => client_metrics_keys::validate(&resource.name, configs),

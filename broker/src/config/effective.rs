@@ -11,7 +11,7 @@ use super::broker_keys::{BROKER_KEYS, broker_key, unlisted_key};
 use super::definition::Definition;
 use super::group_keys::GROUP_KEYS;
 use super::settings::{Settings, listener_key};
-use super::topic_keys::{TOPIC_KEYS, TopicKey};
+use super::topic_keys::{TOPIC_KEYS, TopicKey, UNLISTED_TOPIC_KEYS};
 
 /// The layer that a value comes from, with the protocol's number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -206,7 +206,8 @@ impl Layers<'_> {
 
     /// Every topic key's value.
     pub fn topic_values(&self, topic: &ResourceConfigs) -> Vec<Effective> {
-        TOPIC_KEYS.iter().map(|key| self.topic_value(topic, key)).collect()
+        let unlisted = UNLISTED_TOPIC_KEYS.iter().filter(|key| topic.contains_key(key.definition.name));
+        TOPIC_KEYS.iter().chain(unlisted).map(|key| self.topic_value(topic, key)).collect()
     }
 
     /// A group key's value: the group's own, or that of the broker key of the same name with the prefix `group.`

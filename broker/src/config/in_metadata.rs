@@ -1,5 +1,6 @@
 //! The settings that apply on a broker and to its topics, with those that the cluster's metadata hold.
 
+use weir_controller::autoscale::short_of_disk;
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_protocol::ids::BrokerId;
 
@@ -14,7 +15,17 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
     let mut config = TopicConfig::new(layers, set);
     config.log.internal = is_internal(topic);
     config.min_insync_replicas = adapted_min_insync_replicas(config.min_insync_replicas, (layers, set), image, topic);
+    if let Some(shortest_ms) = shortest_retention_ms(set).filter(|_| short_of_disk(layers.cluster).contains(&id)) {
+        // -1 is no limit.
+        let usual_ms = Some(config.log.retention_ms).filter(|usual_ms| *usual_ms >= 0);
+        config.log.retention_ms = usual_ms.map_or(shortest_ms, |usual_ms| usual_ms.min(shortest_ms));
+    }
     config
+}
+
+/// The retention that a topic accepts on a broker whose disk runs full, if it accepts a shorter one.
+fn shortest_retention_ms(set: &ResourceConfigs) -> Option<i64> {
+    set.get("serverless.retention.min.ms")?.trim().parse().ok().filter(|shortest_ms| *shortest_ms >= 0)
 }
 
 /// `min.insync.replicas` of a topic, as it applies on every broker, or on `id` if that has its own value.

@@ -23,6 +23,7 @@ pub mod quorum;
 pub mod reference;
 pub mod roles;
 pub(crate) mod secrets;
+pub mod serverless;
 pub mod settings;
 pub mod throttled_replicas;
 pub mod topic_config;

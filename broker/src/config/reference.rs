@@ -6,7 +6,7 @@ use super::broker_keys::BROKER_KEYS;
 use super::client_metrics_keys::CLIENT_METRICS_KEYS;
 use super::definition::{Definition, Effect, Update};
 use super::group_keys::GROUP_KEYS;
-use super::topic_keys::TOPIC_KEYS;
+use super::topic_keys::{TOPIC_KEYS, UNLISTED_TOPIC_KEYS};
 
 /// Keys whose default differs from Kafka's: the key, Kafka's default, and the reason.
 const DIFFERENCES: &[(&str, &str, &str)] = &[
@@ -44,7 +44,7 @@ pub fn page() -> String {
     page.push_str(RECORDS);
     page.push_str("\n## Topic keys\n\nSet on a topic, or for all topics by the broker key beside.\n\n");
     page.push_str("| key | default | values | broker keys | meaning |\n|---|---|---|---|---|\n");
-    for key in TOPIC_KEYS.iter().filter(|key| acts(&key.definition)) {
+    for key in TOPIC_KEYS.iter().chain(UNLISTED_TOPIC_KEYS).filter(|key| acts(&key.definition)) {
         let synonyms: Vec<_> = key.synonyms.iter().map(|(name, _)| format!("`{name}`")).collect();
         let Definition { name, kind, doc, .. } = &key.definition;
         let _ =

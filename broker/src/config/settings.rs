@@ -12,7 +12,7 @@ use super::consumer_intervals;
 use super::definition::{ConfigError, Definition, Effect, Kind, list};
 use super::kafka_images::{self, FormerDataDir, ImageSettings};
 use super::properties::{self, Property};
-use super::secrets;
+use super::{secrets, serverless};
 
 /// The prefix of environment variables that set keys: `WEIR_LOG_RETENTION_MS` sets `log.retention.ms`.
 pub const ENVIRONMENT_PREFIX: &str = "WEIR_";
@@ -236,6 +236,7 @@ impl Settings {
             }
         }
         settings.name_node_in_both_ways();
+        settings.values.extend(serverless::derived(&settings));
         settings.derive_min_insync_replicas();
         warnings.extend(settings.correct_consumer_intervals());
         let without_effect = without_effect.into_iter();
@@ -261,6 +262,8 @@ impl Settings {
         let several = |key| self.set(key).is_some_and(|nodes| nodes.contains(','));
         let replicated = match self.set("default.replication.factor") {
             Some(_) => self.number("default.replication.factor") >= 3,
+            // With a lower floor, serverless mode sets the factor.
+            None if self.flag(serverless::ENABLE) => true,
             None => several("controller.quorum.voters") || several("controller.quorum.bootstrap.servers"),
         };
         if replicated && self.set("min.insync.replicas").is_none() {

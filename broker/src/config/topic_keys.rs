@@ -1,5 +1,7 @@
 //! The configuration keys of a topic, and the broker keys that supply their defaults.
 
+use weir_controller::autoscale::MAX_PARTITIONS;
+
 use super::broker_keys::why::{LZ4, TIERED};
 use super::definition::Kind::{self, Boolean, Double, Int, IntOr, ListOf, Long, OneOf, ThrottledReplicas};
 use super::definition::{Definition, Update};
@@ -112,9 +114,20 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
         "Whether a replica that is not in sync can be elected if no other can. Acknowledged records can be lost."),
 ];
 
+/// Weir's own keys. They are listed only if they are set, so that tools do not copy them to Kafka.
+#[rustfmt::skip]
+pub static UNLISTED_TOPIC_KEYS: &[TopicKey] = &[
+    key(MAX_PARTITIONS, Int(0, MAX_INT), "0", &[],
+        "In serverless mode, the number of partitions up to which the topic grows while it is hot. Keys then change their partition."),
+    key("serverless.retention.min.ms", Long(-1, MAX_LONG), "-1", &[],
+        "In serverless mode, the age at which segments are deleted on a broker whose disk runs full, in milliseconds; -1 means \
+         never before retention.ms."),
+];
+
 /// The topic key of that name.
 pub fn topic_key(name: &str) -> Option<&'static TopicKey> {
-    TOPIC_KEYS.binary_search_by(|key| key.definition.name.cmp(name)).ok().map(|found| &TOPIC_KEYS[found])
+    let listed = TOPIC_KEYS.binary_search_by(|key| key.definition.name.cmp(name)).ok().map(|found| &TOPIC_KEYS[found]);
+    listed.or_else(|| UNLISTED_TOPIC_KEYS.iter().find(|key| key.definition.name == name))
 }
 
 #[cfg(test)]

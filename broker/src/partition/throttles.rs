@@ -24,6 +24,8 @@ pub enum ReplicaSide {
 pub struct Throttles {
     leader: SharedThrottle,
     follower: SharedThrottle,
+    /// Whether every move is throttled, as in serverless mode, and not only the replicas that topics list.
+    holds_for_moves: bool,
 }
 
 /// A rate limit, with the bytes it has counted.
@@ -37,7 +39,12 @@ impl Throttles {
     /// Without limits; once a limit is set, up to `burst_ms` worth of it may pass at once.
     pub fn new(burst_ms: u64) -> Self {
         let throttle = || SharedThrottle { throttle: Mutex::new(Throttle::new(burst_ms)), bytes: AtomicU64::new(0) };
-        Self { leader: throttle(), follower: throttle() }
+        Self { leader: throttle(), follower: throttle(), holds_for_moves: false }
+    }
+
+    /// The same, for every move or only for the replicas that topics list.
+    pub fn for_moves(self, holds_for_moves: bool) -> Self {
+        Self { holds_for_moves, ..self }
     }
 
     /// The rate limit of one side.
@@ -80,6 +87,10 @@ impl Partition {
             ReplicaSide::Leader => &config.leader_throttled,
             ReplicaSide::Follower => &config.follower_throttled,
         };
-        throttled.contains(self.index, self.local.id())
+        let is_moving = || match side {
+            ReplicaSide::Leader => !self.registration().adding_replicas().is_empty(),
+            ReplicaSide::Follower => self.registration().adding_replicas().contains(&self.local.id()),
+        };
+        throttled.contains(self.index, self.local.id()) || (self.local.throttles().holds_for_moves && is_moving())
     }
 }

@@ -9,10 +9,12 @@
 use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
 use bytes::Buf;
 use parking_lot::Mutex;
 use uuid::Uuid;
+use weir_controller::autoscale::Claims;
 use weir_controller::decide::ControllerRequest;
 use weir_controller::forward::{
     ForwardRefusal, ForwardedOutcome, ForwardedQuorumRequest, ForwardedRequest, QuorumOutcome,
@@ -28,9 +30,13 @@ use crate::clock::now_ms;
 use crate::gate::Gated;
 use crate::net::{ConnectionContext, Dispatch, Frame, Handler, Response};
 use crate::security::{Operation, Resource, Security};
+use crate::serverless::exchange::LoadExchange;
 
 /// Version of all private APIs.
 const VERSION: i16 = 0;
+
+/// A forwarded change with the controller that decides it, and the answer to the load that came with it.
+type Taken = (Arc<Controller>, ControllerRequest, Option<Claims>);
 
 /// Handles the requests on controller listeners.
 pub(crate) struct ControllerListener {
@@ -42,6 +48,7 @@ pub(crate) struct ControllerListener {
     /// The administration APIs, set once the node is ready.
     apis: OnceLock<Arc<dyn Handler>>,
     sessions: Sessions,
+    exchange: Arc<LoadExchange>,
 }
 
 /// The broker process heard over each connection: the last one that registered or sent a heartbeat there.
@@ -73,7 +80,12 @@ impl Sessions {
 }
 
 impl ControllerListener {
-    pub(crate) fn new(security: Arc<Security>, service: PeerService, session_calls: Arc<SessionCalls>) -> Self {
+    pub(crate) fn new(
+        security: Arc<Security>,
+        service: PeerService,
+        session_calls: Arc<SessionCalls>,
+        exchange: Arc<LoadExchange>,
+    ) -> Self {
         Self {
             security,
             service,
@@ -81,6 +93,7 @@ impl ControllerListener {
             controller: OnceLock::new(),
             apis: OnceLock::new(),
             sessions: Sessions::default(),
+            exchange,
         }
     }
 
@@ -132,6 +145,10 @@ impl ControllerListener {
                 Ok(Dispatch::Waiting(Box::pin(async move { Response::private(correlation_id, taken.await) })))
             }
             PrivateApi::Accounts => Err("only brokers answer questions about users".to_owned()),
+            PrivateApi::Autoscale => {
+                let status = serde_json::to_vec(&self.exchange.status()).map_err(|error| error.to_string())?;
+                Ok(Dispatch::Ready(Response::private(correlation_id, status.into())))
+            }
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
                 Ok(Dispatch::Waiting(Box::pin(
@@ -148,21 +165,21 @@ impl ControllerListener {
     fn submit(&self, connection: u64, body: &[u8]) -> impl Future<Output = ForwardedOutcome> + use<> {
         let taken = self.take(connection, body);
         async move {
-            let (controller, request) = match taken {
+            let (controller, request, claims) = match taken {
                 Ok(taken) => taken,
                 Err(refusal) => return ForwardedOutcome::Refused(refusal),
             };
             match controller.submit(request).await {
                 Ok(response) => {
                     let applied = controller.image().applied().map_or(Offset(-1), |applied| applied.offset);
-                    ForwardedOutcome::Done { applied, response }
+                    ForwardedOutcome::Done { applied, response, claims }
                 }
                 Err(error) => ForwardedOutcome::Refused(error.into()),
             }
         }
     }
 
-    fn take(&self, connection: u64, body: &[u8]) -> Result<(Arc<Controller>, ControllerRequest), ForwardRefusal> {
+    fn take(&self, connection: u64, body: &[u8]) -> Result<Taken, ForwardRefusal> {
         let forwarded =
             ForwardedRequest::decode(body).map_err(|error| ForwardRefusal::Unreadable(error.to_string()))?;
         let controller = self.controller_of(&forwarded.cluster_id)?;
@@ -171,7 +188,13 @@ impl ControllerListener {
         {
             controller.broker_clock_heard(request.broker, request.broker_epoch, clock_ms, now_ms());
         }
-        Ok((Arc::clone(controller), forwarded.request))
+        let claims = match (&forwarded.request, forwarded.load) {
+            (ControllerRequest::BrokerHeartbeat(request), Some(load)) => {
+                Some(self.exchange.on_report(Instant::now(), request.broker, load))
+            }
+            _ => None,
+        };
+        Ok((Arc::clone(controller), forwarded.request, claims))
     }
 
     /// Answers a request about the quorum itself.

@@ -21,6 +21,7 @@ use weir_storage::manager::{LogManager, MetadataLogRecord};
 use super::{login_max_bytes, net_listeners};
 use crate::config::catalog::Catalog;
 use crate::config::{BrokerConfig, QuorumConfig, Settings};
+use crate::controller_client::ControllerClient;
 use crate::coordinator::INTERNAL_TOPICS;
 use crate::features::FEATURES;
 use crate::gate::Gate;
@@ -28,6 +29,7 @@ use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig};
 use crate::quorum::{ControllerListener, PeerLinks, SessionCalls, Sessions, TcpPeerTransport, liveness_config};
 use crate::security::Security;
 use crate::security_settings::{Dialled, own_login};
+use crate::serverless::exchange::LoadExchange;
 use crate::start::{StartError, StartInterrupt, host_name};
 use crate::tls_settings::Certificates;
 
@@ -49,7 +51,7 @@ pub(super) struct RunningController {
     pub(super) controller: Arc<Controller>,
     /// The controller listeners, on a node with other controllers.
     pub(super) network: Option<Network<Gate<ControllerListener>>>,
-    pub(super) links: Option<Arc<PeerLinks>>,
+    pub(super) client: Arc<ControllerClient>,
 }
 
 /// Binds the controller listeners of a node with other controllers.
@@ -83,10 +85,12 @@ pub(super) fn start(
     interrupt: &StartInterrupt,
 ) -> Result<RunningController, StartError> {
     let Some(quorum) = &config.quorum else {
-        let controller = Controller::start(controller_config(config, logs))?;
-        return Ok(RunningController { controller: Arc::new(controller), network: None, links: None });
+        let controller = Arc::new(Controller::start(controller_config(config, logs))?);
+        let client = Arc::new(ControllerClient::new(controller.clone(), None, Arc::default()));
+        return Ok(RunningController { controller, network: None, client });
     };
     let links = Arc::new(links(config, quorum, certificates)?);
+    let exchange = Arc::new(LoadExchange::default());
     let session_calls = Arc::new(SessionCalls::default());
     let ports = bound.iter().flat_map(|bound| bound.local_addresses());
     let ports: Vec<u16> = ports.map(|(_, address)| address.port()).collect();
@@ -110,7 +114,7 @@ pub(super) fn start(
     let (mut network, mut sessions) = (None, None);
     match bound {
         Some(bound) => {
-            let inner = ControllerListener::new(security.clone(), service, session_calls);
+            let inner = ControllerListener::new(security.clone(), service, session_calls, exchange.clone());
             let listener = Arc::new(Gate { inner, security: security.clone() });
             network = Some(bound.start(listener).map_err(StartError::Thread)?);
         }
@@ -138,7 +142,8 @@ pub(super) fn start(
         let configured = configured_endpoints(&quorum.voters);
         controller.runtime().spawn(sessions.follow(configured, Arc::downgrade(&controller)));
     }
-    Ok(RunningController { controller, network, links: Some(links) })
+    let client = Arc::new(ControllerClient::new(controller.clone(), Some(links), exchange));
+    Ok(RunningController { controller, network, client })
 }
 
 /// The controllers' addresses in the configuration.

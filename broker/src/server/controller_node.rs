@@ -16,7 +16,6 @@ use crate::administration::Administration;
 use crate::api::ControllerApis;
 use crate::client_address::ClientAddresses;
 use crate::config::BrokerConfig;
-use crate::controller_client::ControllerClient;
 use crate::gate::Gate;
 use crate::http::{self, HttpServer, Monitored, Text};
 use crate::metrics::render_controller;
@@ -25,6 +24,7 @@ use crate::quorum::ControllerListener;
 use crate::quota::Quotas;
 use crate::request_metrics::RequestMetrics;
 use crate::security_settings;
+use crate::serverless::Scaling;
 use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::tls_settings::Certificates;
 
@@ -35,6 +35,7 @@ pub struct ControllerNode {
     logs: Arc<LogManager>,
     addresses: Vec<(Arc<str>, SocketAddr)>,
     http: HttpServer,
+    scaling: Option<Scaling>,
 }
 
 impl ControllerNode {
@@ -50,14 +51,14 @@ impl ControllerNode {
         let logs = LogManagerConfig { dirs: config.directories(), ..log_manager_config(config) };
         let logs = Arc::new(LogManager::open(logs)?);
         let http = HttpServer::start(http_listener).map_err(StartError::Thread)?;
-        let RunningController { controller, network, links } =
+        let RunningController { controller, network, client } =
             controller::start(config, &security, &logs, bound, &certificates, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
         let administration = Arc::new(Administration {
             quotas: Quotas::follow(&controller, &config.settings),
             id: config.node_id,
             settings: config.settings.clone(),
-            controller_client: Arc::new(ControllerClient::new(controller.clone(), links)),
+            controller_client: client,
             controller,
             reconfigurer: None,
             certificates,
@@ -70,7 +71,8 @@ impl ControllerNode {
             network.handler().inner.set_apis(Arc::new(ControllerApis::new(administration.clone())));
         }
         http.has_started(Arc::new(Monitor(administration.clone())));
-        Ok(Self { administration, network, logs, addresses, http })
+        let scaling = Scaling::start(config, &administration)?;
+        Ok(Self { administration, network, logs, addresses, http, scaling })
     }
 
     pub(super) fn addresses(&self) -> &[(Arc<str>, SocketAddr)] {
@@ -87,6 +89,7 @@ impl ControllerNode {
 
     /// Stops the node; an active controller hands over first.
     pub(super) fn shutdown(self) {
+        drop(self.scaling);
         drop(self.http);
         // An active controller hands over before it stops, and must stay reachable for that.
         self.administration.controller.shutdown();

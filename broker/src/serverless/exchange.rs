@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use weir_controller::autoscale::{BrokerLoad, Claims};
+use weir_controller::autoscale::{BrokerLoad, Claims, Status};
 use weir_protocol::ids::BrokerId;
 
 /// Age from which a report no longer counts.
@@ -23,6 +23,8 @@ pub struct LoadExchange {
     others_claims: ArcSwap<Claims>,
     /// On the active controller: the newest report of each broker, with the time of its arrival.
     heard: Mutex<BTreeMap<BrokerId, (Instant, Arc<BrokerLoad>)>>,
+    /// On the active controller: its explanation of the cluster's size.
+    status: Mutex<Option<Status>>,
 }
 
 impl LoadExchange {
@@ -57,6 +59,16 @@ impl LoadExchange {
         }
         heard.insert(broker, (now, load));
         sum
+    }
+
+    /// The explanation of the cluster's size, if this node scales it.
+    pub fn status(&self) -> Option<Status> {
+        self.status.lock().clone()
+    }
+
+    /// Replaces that explanation, and returns the one before.
+    pub fn set_status(&self, status: Option<Status>) -> Option<Status> {
+        std::mem::replace(&mut self.status.lock(), status)
     }
 
     /// The reports that still count.

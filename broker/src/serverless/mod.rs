@@ -1,4 +1,67 @@
 //! Serverless mode: the shell around [`weir_controller::autoscale`].
+//!
+//! | file | runs on | owns |
+//! |---|---|---|
+//! | `sensor` | each broker | the measurement of its load |
+//! | `exchange` | each node | the figures that ride on heartbeats; the active controller's explanation |
+//! | `driver` | each controller, while it is the active one | the loop that asks the core and does what it says |
+//! | `orders`, `provisioner` | the same | the settings of an added broker; its start and its removal |
 
+mod driver;
 pub mod exchange;
+mod orders;
 pub mod provisioner;
+mod sensor;
+
+use std::sync::Arc;
+
+use weir_controller::autoscale::Fleet;
+use weir_protocol::ids::BrokerId;
+
+use crate::administration::Administration;
+use crate::config::BrokerConfig;
+use crate::config::serverless::ENABLE;
+use crate::runtime_thread::RuntimeThread;
+use crate::start::StartError;
+use driver::Driver;
+use provisioner::{Customer, Provisioner};
+pub(crate) use sensor::Sensor;
+
+/// The part of a controller that scales the cluster. Dropping it stops the brokers that cannot outlive this node.
+pub(crate) struct Scaling {
+    thread: Option<RuntimeThread>,
+    provisioner: Arc<dyn Provisioner>,
+}
+
+impl Scaling {
+    /// Starts to scale whenever this node is the active controller; `None` on a node that never does.
+    pub(crate) fn start(config: &BrokerConfig, node: &Arc<Administration>) -> Result<Option<Self>, StartError> {
+        if !config.roles.controller {
+            return Ok(None);
+        }
+        if !config.settings.flag(ENABLE) {
+            if !Fleet::of(&node.image()).0.is_empty() {
+                tracing::warn!(
+                    "this cluster has brokers that it added by itself, and this node will not start them: run it with \
+                     --mode serverless; to leave that mode, first let the cluster shrink with serverless.brokers.max=1"
+                );
+            }
+            return Ok(None);
+        }
+        let first_id = BrokerId(config.settings.number("serverless.broker.id.base") as i32);
+        let customer = Customer { cluster_id: node.controller.cluster_id().clone(), first_id };
+        let provisioner = provisioner::named_by(config, &customer)?;
+        let thread = RuntimeThread::spawn("weir-scale").map_err(StartError::Thread)?;
+        let driver = Driver { config: config.clone(), node: node.clone(), provisioner: provisioner.clone() };
+        thread.handle().spawn(driver.run());
+        Ok(Some(Self { thread: Some(thread), provisioner }))
+    }
+}
+
+impl Drop for Scaling {
+    fn drop(&mut self) {
+        // First, or it would start the brokers again.
+        drop(self.thread.take());
+        self.provisioner.close();
+    }
+}

@@ -1,7 +1,58 @@
 //! Serverless mode: decides how many brokers a cluster has, and which replicas they carry.
+//!
+//! Pure: the [`Autoscaler`] gets the time, the metadata and the brokers' reports, and returns what is to be done. Its
+//! shell runs beside the active controller. Kafka has no counterpart.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `load`, `demand` | a broker's report; the sum of the reports, in brokers |
+//! | `policy`, `schedule` | the operator's settings |
+//! | `fleet` | the brokers that the cluster has added, and their stages: the only durable state |
+//! | `census` | what the metadata say about brokers and replicas |
+//! | `target` | the number of brokers, and its reason |
+//! | `staffing` | the next stage of each added broker, and its zone |
+//! | `provisioning`, `instance` | the next call of the provisioner |
+//! | `spreading`, `traffic` | moves of replicas and leaderships; the load of each partition |
+//! | `disks`, `hot_topics` | brokers and retention for data that grows; partitions for topics that are hot |
+//! | `autoscaler`, `status` | the order of all this; its explanation |
+//! | `replay` | a recorded load, played against `target` |
+//!
+//! Invariants:
+//!
+//! - A disk is released only after the metadata have retired its broker. They do that only for a broker without
+//!   replicas, and never give a replica to a retired one.
+//! - A broker that an operator started is never drained or removed.
+//! - The provisioner's word changes no replica of a broker that serves, and removes nothing.
+//! - All other state is soft. A new active controller adds brokers within seconds, and removes none before it has watched
+//!   the load for as long as any controller must.
 
+mod autoscaler;
+mod census;
+mod demand;
+mod disks;
+mod fleet;
+mod hot_topics;
 mod instance;
 mod load;
+mod policy;
+mod provisioning;
+mod replay;
+mod schedule;
+mod spreading;
+mod staffing;
+mod status;
+mod target;
+mod traffic;
 
+pub use autoscaler::{Autoscaler, Reports, SAMPLE_INTERVAL_MS, Steps};
+pub use demand::Measure;
+pub use disks::{SHORT_OF_DISK, short_of_disk};
+pub use fleet::{FLEET, Fleet, Stage};
+pub use hot_topics::MAX_PARTITIONS;
 pub use instance::Instance;
 pub use load::{BrokerLoad, Claims, PartitionTraffic};
+pub use policy::{Capacity, Policy};
+pub use provisioning::{Outcome, ProvisionerCall};
+pub use replay::{Cluster as ReplayedCluster, MAX_TRACE_SECONDS, Replay, TracePoint, replay};
+pub use schedule::{Schedule, ScheduleError};
+pub use status::{BrokerStatus, Decision, Status, Use};

@@ -15,6 +15,7 @@ use super::config_changes::{self, Existence, trimmed};
 use super::placement::ReplicaPlacer;
 use super::topic_name::{CLUSTER_METADATA_TOPIC, check_topic_name};
 use super::{ApiError, Context, Decision, Defaults, MAX_PARTITIONS_PER_REQUEST, ReplicaAssignment, manual_assignment};
+use crate::autoscale::Fleet;
 use crate::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use crate::record::{ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord};
 
@@ -259,7 +260,9 @@ fn or_default<T: PartialEq + From<i8>>(value: T, default: T) -> T {
 
 /// Number of replicas for a topic whose request does not give one.
 fn default_replication(image: &MetadataImage, defaults: &Defaults) -> i16 {
-    let brokers = i16::try_from(image.broker_count()).unwrap_or(i16::MAX).max(1);
+    let fleet = Fleet::of(image);
+    let staying = image.brokers().filter(|broker| !fleet.is_departing(broker.id));
+    let brokers = i16::try_from(staying.count()).unwrap_or(i16::MAX).max(1);
     match defaults.replication_follows_brokers {
         true => defaults.replication_factor.min(brokers),
         false => defaults.replication_factor,

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
 use super::PartitionReassignment;
+use crate::autoscale::Fleet;
 use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration, Topic};
 
 /// Returns the moves that give partitions the number of replicas `wanted` for their topic, or as many as the brokers
@@ -21,8 +22,9 @@ pub fn internal_replication_raises(
     wanted: &BTreeMap<Arc<str>, i16>,
     in_progress: usize,
 ) -> Vec<PartitionReassignment> {
-    let brokers: Vec<&BrokerRegistration> =
-        image.brokers().map(|broker| &**broker).filter(|broker| takes_replicas(broker)).collect();
+    let fleet = Fleet::of(image);
+    let takes_replicas = |it: &&BrokerRegistration| it.is_active() && !it.is_cordoned() && !fleet.is_departing(it.id);
+    let brokers: Vec<&BrokerRegistration> = image.brokers().map(|broker| &**broker).filter(takes_replicas).collect();
     let topics = || wanted.iter().filter_map(|(name, count)| Some((image.topic_by_name(name)?, *count)));
     let moving = topics().flat_map(|(topic, _)| topic.partitions()).filter(|(_, it)| it.is_reassigning()).count();
     let mut room = in_progress.saturating_sub(moving);
@@ -43,10 +45,6 @@ pub fn internal_replication_raises(
         }
     }
     raises
-}
-
-fn takes_replicas(broker: &BrokerRegistration) -> bool {
-    broker.is_active() && (broker.log_dirs.is_empty() || broker.uncordoned_log_dirs().next().is_some())
 }
 
 fn reassignment(topic: &Topic, index: PartitionIndex, replicas: Vec<BrokerId>) -> PartitionReassignment {

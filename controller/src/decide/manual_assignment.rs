@@ -7,6 +7,7 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionIndex, 
 
 use super::ApiError;
 use super::placement::default_directory;
+use crate::autoscale::{Fleet, Stage};
 use crate::image::MetadataImage;
 use crate::record::{LeaderRecoveryState, PartitionRecord};
 
@@ -31,10 +32,16 @@ pub(super) fn check(
     }
     let mut sorted = brokers.to_vec();
     sorted.sort();
+    let fleet = Fleet::of(image);
     for (position, broker) in sorted.iter().enumerate() {
         if image.broker(*broker).is_none() {
             return refuse(format!(
                 "The manual partition assignment includes broker {broker}, but no such broker is registered."
+            ));
+        }
+        if fleet.stage(*broker) == Some(Stage::Retired) {
+            return refuse(format!(
+                "The manual partition assignment includes broker {broker}, which is being removed."
             ));
         }
         if position > 0 && sorted[position - 1] == *broker {

@@ -39,6 +39,7 @@ mod internal_replication;
 mod lost_directories;
 mod manual_assignment;
 mod metered;
+mod note_fleet;
 mod note_vote;
 mod placement;
 mod preferred_leaders;
@@ -102,6 +103,7 @@ pub use internal_replication::internal_replication_raises;
 pub use lost_directories::is_on_other_disks;
 pub use manual_assignment::ReplicaAssignment;
 pub use metered::{MeteredRequest, MeteredResponse};
+pub use note_fleet::{NoteFleetRequest, NoteFleetResponse};
 pub use note_vote::{NoteVoteRequest, NoteVoteResponse, REMOVED_VOTERS, removed_voters};
 pub use preferred_leaders::returnable_leaderships;
 pub use register_broker::{LogState, RegisterBrokerRequest, RegisterBrokerResponse};
@@ -286,6 +288,8 @@ requests! {
     ReportLogs(ReportLogsRequest) -> ReportLogsResponse = report_logs::decide;
     /// Record that an operator removed a controller's vote, or gave it back.
     NoteVote(NoteVoteRequest) -> NoteVoteResponse = note_vote::decide;
+    /// Record the stages of the brokers that serverless mode has added.
+    NoteFleet(NoteFleetRequest) -> NoteFleetResponse = note_fleet::decide;
     /// Finalize feature levels.
     UpdateFeatures(UpdateFeaturesRequest) -> UpdateFeaturesResponse = update_features::decide;
     /// Create ACLs.

@@ -16,6 +16,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
 use super::ApiError;
+use crate::autoscale::Fleet;
 use crate::image::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, MetadataImage};
 
 /// The brokers and directories of one partition's replicas.
@@ -49,17 +50,16 @@ pub(super) struct ReplicaPlacer {
 }
 
 impl ReplicaPlacer {
-    /// Makes a placer over the brokers of an image. Brokers whose directories are all cordoned get no replicas.
+    /// Makes a placer over the brokers of an image. Brokers that are cordoned, or that serverless mode removes, get
+    /// no replicas.
     pub(super) fn new(image: &MetadataImage, seed: u64) -> Self {
         let mut random = SplitMix64(seed);
         let mut zones: BTreeMap<Option<Arc<str>>, Zone> = BTreeMap::new();
         let mut directories = BTreeMap::new();
         let (mut brokers, mut unfenced_brokers) = (0, 0);
-        for broker in image.brokers() {
+        let fleet = Fleet::of(image);
+        for broker in image.brokers().filter(|broker| !broker.is_cordoned() && !fleet.is_departing(broker.id)) {
             let usable: Vec<Uuid> = broker.uncordoned_log_dirs().copied().collect();
-            if usable.is_empty() && !broker.log_dirs.is_empty() {
-                continue;
-            }
             let zone = zones.entry(broker.rack.clone()).or_default();
             brokers += 1;
             if broker.fenced {

@@ -53,6 +53,11 @@ impl BrokerRegistration {
         self.log_dirs.iter().filter(move |dir| !cordoned.contains(dir))
     }
 
+    /// Whether it has directories, and none of them takes new replicas.
+    pub fn is_cordoned(&self) -> bool {
+        !self.log_dirs.is_empty() && self.uncordoned_log_dirs().next().is_none()
+    }
+
     /// Whether the directory that the metadata names for a replica is online. A directory that is not chosen yet counts
     /// as online, a lost one does not.
     pub fn has_online(&self, directory: Option<Uuid>) -> bool {

@@ -84,6 +84,21 @@ impl MoveRun {
         self.under_way.extend(moves.into_iter().map(|it| (it.partition.clone(), it)));
     }
 
+    /// Replaces the moves that have not begun, in a run without a throttle.
+    pub fn replace_waiting(&mut self, moves: Vec<PlannedMove>) {
+        self.waiting = moves.into();
+    }
+
+    /// Whether a move has yet to begin.
+    pub fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// Whether the move of a partition has begun and not ended.
+    pub fn is_under_way(&self, partition: &TopicPartition) -> bool {
+        self.under_way.contains_key(partition)
+    }
+
     /// Whether every move has ended or was refused.
     pub fn is_done(&self) -> bool {
         self.waiting.is_empty() && self.under_way.is_empty()

@@ -99,7 +99,8 @@ fn no_quota_is_stored_before_every_node_can_read_it() {
 fn every_value_is_forwarded_as_it_is() {
     let changes = [f64::NAN, f64::INFINITY, 0.1 + 0.2].map(|value| (TIME, Some(value)));
     let request = AlterClientQuotasRequest { alterations: vec![alteration(ALICE, &changes)], validate_only: false };
-    let forwarded = ForwardedRequest { cluster_id: "cluster".into(), request: request.into(), clock_ms: None };
+    let forwarded =
+        ForwardedRequest { cluster_id: "cluster".into(), request: request.into(), clock_ms: None, load: None };
     assert_eq!(ForwardedRequest::decode(&forwarded.encode()).unwrap(), forwarded);
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::admin::{code_of_change, retry_code, text};
-use super::{Admin, Client, ClientError, PrivateCallError};
+use super::{Address, Admin, Client, ClientError, PrivateCallError};
 use crate::accounts::{AccountsRequest, AccountsResponse, VERSION};
 use crate::error_code::ErrorCode;
 use crate::messages::alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion};
@@ -18,7 +18,7 @@ use crate::sasl::{ScramMechanism, Secret, scram};
 /// The mechanisms of each user, with their iterations.
 pub type ScramUsers = BTreeMap<String, BTreeMap<ScramMechanism, i32>>;
 
-/// Why an [`AccountsRequest`] has no answer.
+/// Why a request of one of Weir's own APIs, such as an [`AccountsRequest`], has no answer.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum AccountsError {
     /// The broker closed the connection, as Apache Kafka does.
@@ -87,16 +87,26 @@ impl Admin {
 }
 
 impl Client {
+    /// Calls one of Weir's own APIs at any broker, once, on a connection of its own. Returns the broker and its answer.
+    pub async fn ask_private(
+        &self,
+        api: PrivateApi,
+        version: i16,
+        body: &[u8],
+    ) -> Result<(Address, Bytes), AccountsError> {
+        let (connection, _) = self.dedicated().any_connection::<DescribeUserScramCredentialsRequest>().await?;
+        match connection.call_private(api, version, body, self.config().request_timeout).await {
+            Ok(answer) => Ok((connection.address().clone(), answer)),
+            Err(PrivateCallError::Disconnected(_)) => Err(AccountsError::Closed),
+            Err(other) => Err(AccountsError::Unanswered(other.to_string())),
+        }
+    }
+
     /// Asks any broker once, on a connection of its own. A refusal names the API of Kafka that needs the same right.
     pub async fn ask_accounts(&self, request: &AccountsRequest) -> Result<AccountsResponse, AccountsError> {
         let unanswered = |error: &dyn std::fmt::Display| AccountsError::Unanswered(error.to_string());
         let body = serde_json::to_vec(request).map_err(|error| unanswered(&error))?;
-        let (connection, _) = self.dedicated().any_connection::<DescribeUserScramCredentialsRequest>().await?;
-        let answer = connection.call_private(PrivateApi::Accounts, VERSION, &body, self.config().request_timeout).await;
-        let answer = answer.map_err(|error| match error {
-            PrivateCallError::Disconnected(_) => AccountsError::Closed,
-            other => unanswered(&other),
-        })?;
+        let (address, answer) = self.ask_private(PrivateApi::Accounts, VERSION, &body).await?;
         // The parser's error could quote a secret.
         match serde_json::from_slice(&answer).map_err(|_| unanswered(&"the broker's answer cannot be read"))? {
             AccountsResponse::Refused(code, message) => {
@@ -104,7 +114,7 @@ impl Client {
                     AccountsRequest::ListAccessKeys => ApiKey::DescribeUserScramCredentials,
                     _ => ApiKey::AlterUserScramCredentials,
                 };
-                let (address, subject) = (connection.address().clone(), "the access keys".to_owned());
+                let subject = "the access keys".to_owned();
                 let message = Some(message).filter(|message| !message.is_empty());
                 Err(ClientError::Refused { address, api, subject, code, message }.into())
             }

@@ -4,12 +4,16 @@
 //! a time limit, drops the future when that is over, and repeats calls that failed. So every call must be safe to repeat,
 //! also by another controller.
 
+mod process;
+
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
 
 pub use weir_controller::autoscale::Instance;
 use weir_protocol::ids::BrokerId;
+
+use crate::config::{BrokerConfig, ConfigError};
 
 /// The outcome of a call. An error is a sentence for the operator, with cause and way out, and without secrets.
 pub type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
@@ -30,6 +34,17 @@ pub trait Provisioner: Send + Sync {
 
     /// Called when this node stops. Instances that cannot outlive it are stopped, and keep their disks.
     fn close(&self) {}
+}
+
+/// The provisioner that `serverless.provisioner` names.
+pub(super) fn named_by(config: &BrokerConfig, customer: &Customer) -> Result<Arc<dyn Provisioner>, ConfigError> {
+    Ok(match config.settings.text("serverless.provisioner") {
+        "process" => Arc::new(process::Processes::new(config, customer)?),
+        other => {
+            let (key, reason) = ("serverless.provisioner".to_owned(), "There is no such provisioner".to_owned());
+            return Err(ConfigError { key, value: other.to_owned(), reason });
+        }
+    })
 }
 
 /// The cluster that a provisioner works for.

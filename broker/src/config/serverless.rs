@@ -1,0 +1,194 @@
+//! The settings of serverless mode: the defaults that it changes, and the policy by which a cluster scales.
+
+use std::sync::Arc;
+
+use weir_controller::autoscale::{Capacity, Policy};
+use weir_protocol::ids::BrokerId;
+
+use super::definition::{ConfigError, list};
+use super::effective::Layers;
+use super::listener::{ListenerConfig, Listeners, listeners};
+use super::{Roles, Settings};
+use crate::start::host_name;
+
+/// The key that turns the mode on.
+pub const ENABLE: &str = "serverless.enable";
+
+const FLOOR: &str = "serverless.brokers.min";
+const CEILING: &str = "serverless.brokers.max";
+const SCHEDULE: &str = "serverless.schedule";
+/// The name of the controller listener that a single node gets.
+const CONTROLLER: &str = "CONTROLLER";
+/// Replicas that a cluster with enough brokers gives its topics.
+const USUAL_REPLICAS: usize = 3;
+
+/// The policy by these settings; an error if they contradict each other.
+pub(crate) fn checked_policy(layers: Layers<'_>) -> Result<Policy, ConfigError> {
+    let wrong = |key: &str, reason: String| ConfigError { key: key.to_owned(), value: layers.text(key), reason };
+    let schedule = layers.text(SCHEDULE).parse().map_err(|error| wrong(SCHEDULE, format!("{error}")))?;
+    let policy = Policy { schedule, ..policy(layers, false) };
+    if policy.floor > policy.ceiling {
+        return Err(wrong(FLOOR, format!("The floor is above the ceiling of {}: raise {CEILING}", policy.ceiling)));
+    }
+    Ok(policy)
+}
+
+/// The policy by these settings, for a provisioner that `adds_disks` or not. Their values were checked when they were set.
+pub fn policy(layers: Layers<'_>, adds_disks: bool) -> Policy {
+    let number = |key| layers.text(key).parse::<i64>().unwrap_or(0);
+    let amount = |key| number(key).max(1).unsigned_abs();
+    let capacity = Capacity {
+        written_bytes_per_s: amount("serverless.broker.bytes.in"),
+        consumed_bytes_per_s: amount("serverless.broker.bytes.out"),
+        requests_per_s: amount("serverless.broker.requests"),
+        cpu_percent: amount("serverless.broker.cpu.percent"),
+        replicas: amount("serverless.broker.replicas"),
+    };
+    // A partition has one leader, so a broker's capacity limits it in any case.
+    let limit = |key, capacity: u64| u64::try_from(number(key)).map_or(capacity, |limit| limit.min(capacity));
+    Policy {
+        floor: amount(FLOOR) as usize,
+        ceiling: amount(CEILING) as usize,
+        schedule: layers.text(SCHEDULE).parse().unwrap_or_default(),
+        headroom: number("serverless.headroom.percent") as f64 / 100.0,
+        scale_in_after_ms: number("serverless.scale.in.after.ms"),
+        sleep_after_ms: number("serverless.sleep.after.ms"),
+        lost_after_ms: number("serverless.broker.lost.ms"),
+        first_id: BrokerId(number("serverless.broker.id.base") as i32),
+        zones: list(&layers.text("serverless.zones")).map(Arc::from).collect(),
+        partition_in_bytes_per_s: limit("serverless.limit.partition.bytes.in", capacity.written_bytes_per_s),
+        partition_out_bytes_per_s: limit("serverless.limit.partition.bytes.out", capacity.consumed_bytes_per_s),
+        capacity,
+        adds_disks,
+    }
+}
+
+/// The policy of a node that is started with these settings.
+pub fn policy_at_start(settings: &Settings) -> Result<Policy, ConfigError> {
+    checked_policy(Layers::of_settings(settings))
+}
+
+/// The values that serverless mode gives to keys, beside those that are set.
+pub(super) fn derived(settings: &Settings) -> Vec<(String, String)> {
+    if !settings.flag(ENABLE) {
+        return Vec::new();
+    }
+    let controllers = |key| list(settings.text(key)).count();
+    let controllers = controllers("controller.quorum.voters").max(controllers("controller.quorum.bootstrap.servers"));
+    let mut values = if controllers == 0 { own_quorum(settings).unwrap_or_default() } else { Vec::new() };
+    // More replicas than the floor has brokers would keep the cluster from shrinking to it.
+    let replicas = controllers.max(settings.number(FLOOR) as usize);
+    if replicas < USUAL_REPLICAS {
+        let keys = ["default", "offsets.topic", "transaction.state.log"].map(|it| format!("{it}.replication.factor"));
+        values
+            .extend(keys.into_iter().filter(|key| settings.set(key).is_none()).map(|key| (key, replicas.to_string())));
+    }
+    values
+}
+
+/// Makes a single node a quorum that added brokers can join. Its controller listener is secured like the listener
+/// between brokers, on the next port. `None` if the listeners are wrong, which the start reports.
+fn own_quorum(settings: &Settings) -> Option<Vec<(String, String)>> {
+    let Listeners { broker, controller, inter_broker } = listeners(settings, Roles::of(settings)).ok()?;
+    let voters = |listener: &ListenerConfig| {
+        let voter = format!("{}@{}", settings.number("node.id"), address(&dialled_host(listener), listener.port));
+        ("controller.quorum.voters".to_owned(), voter)
+    };
+    if let Some(listener) = controller.first() {
+        return Some(vec![voters(listener)]);
+    }
+    let model = broker.iter().find(|listener| listener.name == inter_broker).filter(|listener| listener.port != 0)?;
+    let port = (model.port..=u16::MAX).find(|port| broker.iter().all(|listener| listener.port != *port))?;
+    let mut listener = ListenerConfig { port, ..model.clone() };
+    // A certificate names hosts; without one, processes of this machine need no more than the loopback.
+    if settings.text("serverless.provisioner") == "process" && !model.protocol.uses_tls() {
+        (listener.host, listener.advertised) = ("127.0.0.1".to_owned(), None);
+    }
+    let with = |key: &str, entry: String| (key.to_owned(), format!("{},{entry}", settings.text(key)));
+    let mut values = vec![
+        voters(&listener),
+        ("controller.listener.names".to_owned(), CONTROLLER.to_owned()),
+        with("listeners", format!("{CONTROLLER}://{}", address(&listener.host, port))),
+        with("listener.security.protocol.map", format!("{CONTROLLER}:{}", model.protocol.name())),
+    ];
+    if model.protocol.uses_sasl() {
+        let mechanism = settings.text("sasl.mechanism.inter.broker.protocol");
+        values.push(("sasl.mechanism.controller.protocol".to_owned(), mechanism.to_owned()));
+    }
+    let prefix = format!("listener.name.{}.", model.name.to_ascii_lowercase());
+    let own = |key: &str| {
+        Some((format!("listener.name.controller.{}", key.strip_prefix(&prefix)?), settings.set(key)?.to_owned()))
+    };
+    values.extend(settings.keys().filter_map(own));
+    Some(values)
+}
+
+/// The host at which other nodes reach a listener.
+fn dialled_host(listener: &ListenerConfig) -> String {
+    match &listener.advertised {
+        Some((host, _)) if !host.is_empty() => host.clone(),
+        _ if listener.is_wildcard() => host_name().unwrap_or_else(|| "localhost".to_owned()),
+        _ => listener.host.clone(),
+    }
+}
+
+/// Writes host and port as the keys of listeners take them.
+pub(crate) fn address(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::BrokerConfig;
+
+    fn config(pairs: &[&str]) -> Result<BrokerConfig, ConfigError> {
+        let pairs: Vec<_> = ["serverless.enable=true"].iter().chain(pairs).map(|pair| (*pair).to_owned()).collect();
+        BrokerConfig::new(Settings::load(None, std::iter::empty(), &pairs).unwrap().0)
+    }
+
+    #[test]
+    fn a_single_node_gets_a_controller_listener_on_the_loopback_and_the_next_free_port() {
+        let config = config(&["listeners=PLAINTEXT://:7000,SSL://:7001"]).unwrap();
+        assert_eq!(config.settings.text("controller.quorum.voters"), "1@127.0.0.1:7002");
+        let listener = &config.quorum.unwrap().listeners[0];
+        assert_eq!((&*listener.host, listener.port), ("127.0.0.1", 7002));
+    }
+
+    #[test]
+    fn that_listener_is_secured_like_the_one_between_brokers() {
+        let config = config(&[
+            "listeners=SASL_SSL://:7000",
+            "advertised.listeners=SASL_SSL://one.example:7000",
+            "sasl.mechanism.inter.broker.protocol=PLAIN",
+            "listener.name.sasl_ssl.ssl.client.auth=required",
+        ]);
+        let BrokerConfig { settings, quorum, .. } = config.unwrap();
+        assert_eq!(quorum.unwrap().protocol.name(), "SASL_SSL");
+        assert_eq!(settings.text("controller.quorum.voters"), "1@one.example:7001");
+        assert_eq!(settings.text("sasl.mechanism.controller.protocol"), "PLAIN");
+        assert_eq!(settings.set("listener.name.controller.ssl.client.auth"), Some("required"));
+    }
+
+    #[test]
+    fn topics_get_no_more_replicas_than_the_cluster_has_brokers_at_its_floor() {
+        let replicas = |pairs| {
+            let settings = config(pairs).unwrap().settings;
+            ["default", "offsets.topic"].map(|it| settings.set(&format!("{it}.replication.factor")).map(str::to_owned))
+        };
+        assert_eq!(replicas(&[]), [Some("1".into()), Some("1".into())]);
+        assert_eq!(
+            replicas(&["serverless.brokers.min=2", "default.replication.factor=3"]),
+            [Some("3".into()), Some("2".into())]
+        );
+        assert_eq!(replicas(&["serverless.brokers.min=3"]), [None, None]);
+    }
+
+    #[test]
+    fn settings_that_contradict_each_other_stop_a_start() {
+        let refusal = |pairs| config(pairs).unwrap_err().to_string();
+        assert!(refusal(&["serverless.brokers.min=17"]).contains("above the ceiling of 16"));
+        assert!(refusal(&["serverless.schedule=always"]).contains("mon-fri 08:00-18:00=4"));
+        assert!(refusal(&["listeners=PLAINTEXT://:0"]).contains("controller.quorum.voters"));
+    }
+}

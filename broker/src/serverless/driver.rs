@@ -1,0 +1,122 @@
+//! The loop that scales a cluster: asks the [`Autoscaler`] for the next steps, takes them, and reports back.
+//!
+//! It runs only while this node is the active controller. Its requests go to this node's own controller and are never
+//! forwarded, so a node that has been replaced changes nothing. A call of the provisioner runs beside the loop.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::task::JoinSet;
+use tokio::time::{sleep, sleep_until, timeout};
+use weir_controller::autoscale::{Autoscaler, Outcome, Policy, ProvisionerCall, Status, Steps};
+use weir_controller::image::MetadataImage;
+use weir_protocol::ids::{BrokerId, Offset};
+
+use super::orders::order;
+use super::provisioner::Provisioner;
+use crate::administration::Administration;
+use crate::clock::now_ms;
+use crate::config::in_metadata::layers;
+use crate::config::{BrokerConfig, serverless};
+
+/// Time limit of a call of the provisioner.
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// Least pause between two steps, however often the metadata change.
+const MIN_PAUSE: Duration = Duration::from_millis(20);
+/// Least pause as a multiple of the last step's time: a large cluster takes a fifth of a core at most.
+const PAUSE_PER_WORK: u32 = 4;
+
+/// The parts of a node that scaling uses.
+pub(super) struct Driver {
+    pub(super) config: BrokerConfig,
+    pub(super) node: Arc<Administration>,
+    pub(super) provisioner: Arc<dyn Provisioner>,
+}
+
+impl Driver {
+    pub(super) async fn run(self) {
+        let controller = &self.node.controller;
+        loop {
+            let active = controller.active_controller();
+            let replaced = controller.active_controller_other_than(active);
+            if active != Some(controller.node_id()) {
+                // The wait does not end if this node's disk has room again and it still leads.
+                let _ = timeout(Duration::from_secs(5), replaced).await;
+                continue;
+            }
+            tokio::select! {
+                () = replaced => {}
+                () = self.scale() => {}
+            }
+            self.node.controller_client.exchange().set_status(None);
+        }
+    }
+
+    /// Scales for as long as it is polled.
+    async fn scale(&self) {
+        let (controller, exchange) = (&self.node.controller, self.node.controller_client.exchange());
+        let start = Instant::now();
+        let elapsed_ms = || start.elapsed().as_millis() as i64;
+        let mut autoscaler = Autoscaler::new(0);
+        let mut calls = JoinSet::new();
+        loop {
+            let (began, image) = (Instant::now(), controller.image());
+            let policy = self.policy(&image);
+            let steps = autoscaler.next((elapsed_ms(), now_ms()), &policy, &image, exchange.reports(began));
+            let pause = MIN_PAUSE.max(began.elapsed() * PAUSE_PER_WORK);
+            let before = exchange.set_status(Some(autoscaler.status().clone()));
+            log(&steps, autoscaler.status(), before.as_ref());
+            if let Some(call) = steps.call {
+                calls.spawn(self.call(call));
+            }
+            for request in steps.requests {
+                match controller.submit(request).await {
+                    Ok(response) => tracing::debug!(?response, "a step of scaling was decided"),
+                    Err(error) => tracing::warn!(%error, "a step of scaling failed; it is decided again"),
+                }
+            }
+            let applied = image.applied().map_or(-1, |applied| applied.offset.get());
+            let deadline = start + Duration::from_millis(autoscaler.next_deadline_ms().unsigned_abs());
+            tokio::select! {
+                Some(outcome) = calls.join_next() => {
+                    let outcome = outcome.unwrap_or_else(|error| Err(error.to_string()));
+                    autoscaler.on_outcome(elapsed_ms(), &policy, outcome);
+                }
+                Ok(()) = controller.until_applied(Offset(applied + 1)) => sleep(pause).await,
+                () = sleep_until(deadline.into()) => {}
+            }
+        }
+    }
+
+    /// The settings of all brokers apply: those of this one alone would change with the active controller.
+    fn policy(&self, image: &MetadataImage) -> Policy {
+        serverless::policy(layers(BrokerId::NONE, &self.config.settings, image), self.provisioner.adds_disks())
+    }
+
+    fn call(&self, call: ProvisionerCall) -> impl Future<Output = Outcome> + use<> {
+        let (provisioner, config) = (self.provisioner.clone(), self.config.clone());
+        let outcome = async move {
+            match call {
+                ProvisionerCall::List => return provisioner.list().await,
+                ProvisionerCall::Start(broker, zone) => provisioner.start(&order(&config, broker, zone)?).await?,
+                ProvisionerCall::Remove(instance) => {
+                    provisioner.remove(&instance).await?;
+                    tracing::info!(broker = %instance.broker, "an empty broker was removed, and its disk released");
+                }
+            }
+            Ok(Vec::new())
+        };
+        let late = || Err(format!("it has not answered within {} s", CALL_TIMEOUT.as_secs()));
+        async move { timeout(CALL_TIMEOUT, outcome).await.unwrap_or_else(|_| late()) }
+    }
+}
+
+/// Logs decisions, and each problem when it appears.
+fn log(steps: &Steps, status: &Status, before: Option<&Status>) {
+    for decision in &steps.decisions {
+        tracing::info!("{}: {}", decision.change, decision.reason);
+    }
+    for problem in status.problems.iter().filter(|it| before.is_none_or(|before| !before.problems.contains(it))) {
+        tracing::warn!("{problem}");
+    }
+}

@@ -1,0 +1,203 @@
+//! Brokers as processes of this machine.
+//!
+//! ```text
+//! <serverless.process.dir>/<cluster id>/<node id>/data       its log directory
+//!                                                 log        its standard error
+//!                                                 instance   a random name: the handle
+//!                                                 lock       its process id; locked for as long as it runs
+//! ```
+//!
+//! The lock is the process's standard output, so the kernel releases it however the process ends. Its standard input is a
+//! pipe from this node, and it stops when that closes: no broker outlives the node that started it. Settings go through
+//! the environment, because they may hold passwords.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rustix::process::{Pid, Signal, kill_process};
+use weir_protocol::ids::BrokerId;
+
+use super::{Call, Customer, Instance, Order, Provisioner};
+use crate::config::settings::environment_variable;
+use crate::config::{BrokerConfig, ConfigError, ENVIRONMENT_PREFIX};
+
+/// Time that a broker gets to stop before it is killed.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// Interval between checks whether it has.
+const STOP_POLL: Duration = Duration::from_millis(10);
+/// Size from which a broker's log is begun anew at its next start.
+const MAX_LOG_BYTES: u64 = 10 << 20;
+
+/// The provisioner.
+pub(super) struct Processes {
+    program: PathBuf,
+    dir: PathBuf,
+    children: Mutex<BTreeMap<BrokerId, Child>>,
+}
+
+impl Processes {
+    pub(super) fn new(config: &BrokerConfig, customer: &Customer) -> Result<Self, ConfigError> {
+        let wrong = |reason| ConfigError { key: "serverless.provisioner".into(), value: "process".into(), reason };
+        if !config.roles.broker {
+            return Err(wrong("Added processes copy this node's listeners, so it must be a broker too".to_owned()));
+        }
+        let program = std::env::current_exe().map_err(|error| wrong(format!("This program is not found: {error}")))?;
+        let dir = config
+            .settings
+            .set("serverless.process.dir")
+            .map_or_else(|| beside(&config.metadata_log_dir), PathBuf::from);
+        // The id is an operator's text.
+        let name = customer.cluster_id.replace(|letter: char| !letter.is_alphanumeric() && letter != '-', "_");
+        Ok(Self { program, dir: dir.join(name), children: Mutex::default() })
+    }
+
+    fn folder(&self, broker: BrokerId) -> PathBuf {
+        self.dir.join(broker.to_string())
+    }
+
+    fn instances(&self) -> io::Result<Vec<Instance>> {
+        let entries = match fs::read_dir(&self.dir) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries?,
+        };
+        let mut instances = Vec::new();
+        for entry in entries {
+            let (name, folder) = entry.map(|entry| (entry.file_name(), entry.path()))?;
+            if let Some(broker) = name.to_str().and_then(|name| name.parse().ok()).map(BrokerId) {
+                instances.push(Instance { broker, handle: handle(&folder), is_running: lock(&folder)?.is_none() });
+            }
+        }
+        Ok(instances)
+    }
+
+    /// Starts the broker unless it runs. Returns the last words of its last process, if that failed.
+    fn spawn(&self, order: &Order) -> io::Result<Option<String>> {
+        let folder = self.folder(order.broker);
+        fs::create_dir_all(&folder)?;
+        let Some(mut lock) = lock(&folder)? else { return Ok(None) };
+        lock.set_len(0)?;
+        if handle(&folder).is_empty() {
+            fs::write(folder.join("instance"), uuid::Uuid::new_v4().to_string())?;
+        }
+        let log = File::options().create(true).append(true).open(folder.join("log"))?;
+        if log.metadata()?.len() > MAX_LOG_BYTES {
+            log.set_len(0)?;
+        }
+        let has_failed = self.collect(order.broker).is_some_and(|code| code != 0);
+        let last_words = has_failed.then(|| last_line(&folder.join("log")));
+        let mut command = Command::new(&self.program);
+        let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+        for name in names.filter(|name| name.starts_with(ENVIRONMENT_PREFIX) && name != "WEIR_LOG") {
+            command.env_remove(name);
+        }
+        command.envs(order.settings.iter().map(|(key, value)| (environment_variable(key), value)));
+        command.env(environment_variable("log.dirs"), folder.join("data"));
+        // In a group of its own, Ctrl-C reaches it only through this node, which is still there to let it go.
+        command.args(["serve", "--until-input-ends"]).process_group(0);
+        let child = command.stdin(Stdio::piped()).stdout(lock.try_clone()?).stderr(log).spawn()?;
+        let id = child.id();
+        self.children.lock().insert(order.broker, child);
+        tracing::info!(broker = %order.broker, pid = id, folder = %folder.display(), "a broker was started");
+        write!(lock, "{id}")?;
+        Ok(last_words)
+    }
+
+    /// Waits for a process that has released its lock, and returns its exit code.
+    fn collect(&self, broker: BrokerId) -> Option<i32> {
+        self.children.lock().remove(&broker)?.wait().ok()?.code()
+    }
+
+    async fn stop_and_delete(&self, instance: &Instance) -> io::Result<()> {
+        let (folder, began) = (self.folder(instance.broker), Instant::now());
+        let mut sent = None;
+        let _lock = loop {
+            if !folder.exists() || handle(&folder) != instance.handle {
+                return Ok(());
+            }
+            if let Some(lock) = lock(&folder)? {
+                break lock;
+            }
+            // The process may be that of another controller on this machine.
+            let pid =
+                fs::read_to_string(folder.join("lock"))?.parse().ok().filter(|id| *id > 1).and_then(Pid::from_raw);
+            let signal = if began.elapsed() < STOP_TIMEOUT { Signal::TERM } else { Signal::KILL };
+            if let Some(pid) = pid.filter(|_| sent.replace(signal) != Some(signal)) {
+                // It may have ended just now.
+                let _ = kill_process(pid, signal);
+            }
+            tokio::time::sleep(STOP_POLL).await;
+        };
+        self.collect(instance.broker);
+        tokio::task::spawn_blocking(|| fs::remove_dir_all(folder)).await?
+    }
+
+    fn failure(&self, error: &io::Error) -> String {
+        format!("{}: {error}; serverless.process.dir names another folder", self.dir.display())
+    }
+}
+
+impl Provisioner for Processes {
+    fn list(&self) -> Call<'_, Vec<Instance>> {
+        Box::pin(async { self.instances().map_err(|error| self.failure(&error)) })
+    }
+
+    fn start<'a>(&'a self, order: &'a Order) -> Call<'a, ()> {
+        Box::pin(async {
+            match self.spawn(order).map_err(|error| self.failure(&error))? {
+                Some(last_words) => Err(format!("its last process ended with: {last_words}")),
+                None => Ok(()),
+            }
+        })
+    }
+
+    fn remove<'a>(&'a self, instance: &'a Instance) -> Call<'a, ()> {
+        Box::pin(async { self.stop_and_delete(instance).await.map_err(|error| self.failure(&error)) })
+    }
+
+    fn adds_disks(&self) -> bool {
+        false
+    }
+
+    fn close(&self) {
+        let mut children: Vec<_> = std::mem::take(&mut *self.children.lock()).into_values().collect();
+        children.iter_mut().for_each(|child| drop(child.stdin.take()));
+        // One that takes longer is flushing its logs, and ends by itself.
+        let deadline = Instant::now() + STOP_TIMEOUT;
+        while children.iter_mut().any(|child| matches!(child.try_wait(), Ok(None))) && Instant::now() < deadline {
+            std::thread::sleep(STOP_POLL);
+        }
+    }
+}
+
+/// The folder for added brokers beside a node's own directory, which may hold nothing but logs.
+fn beside(dir: &Path) -> PathBuf {
+    let mut name = dir.canonicalize().unwrap_or_else(|_| dir.to_owned()).into_os_string();
+    name.push("-brokers");
+    name.into()
+}
+
+/// Takes a broker's lock; `None` while the broker runs.
+fn lock(folder: &Path) -> io::Result<Option<File>> {
+    let file = File::options().create(true).append(true).open(folder.join("lock"))?;
+    match file.try_lock() {
+        Ok(()) => Ok(Some(file)),
+        Err(fs::TryLockError::WouldBlock) => Ok(None),
+        Err(fs::TryLockError::Error(error)) => Err(error),
+    }
+}
+
+/// The handle of a broker's folder; empty if a start or a removal was cut off.
+fn handle(folder: &Path) -> String {
+    fs::read_to_string(folder.join("instance")).unwrap_or_default()
+}
+
+fn last_line(log: &Path) -> String {
+    let log = fs::read(log).unwrap_or_default();
+    String::from_utf8_lossy(&log).lines().next_back().unwrap_or_default().to_owned()
+}

@@ -1,0 +1,126 @@
+//! Measures a broker's load once a second, and leaves the report for the next heartbeat.
+//!
+//! Reads the counters that metrics use, so the data path does nothing for it. It has a thread of its own, `weir-sense`,
+//! because it asks the disks for their free space: a disk that hangs stops the reports, and the controller says so.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use rustix::time::{ClockId, clock_gettime};
+use weir_controller::autoscale::{BrokerLoad, Claims, PartitionTraffic, SAMPLE_INTERVAL_MS};
+use weir_storage::manager::usable_bytes;
+
+use crate::broker::Broker;
+use crate::config::serverless::ENABLE;
+use crate::net::NetworkMetrics;
+use crate::partition::PartitionKey;
+
+/// The most partitions in a report: half of them the busiest, the others the largest.
+const MAX_REPORTED_PARTITIONS: usize = 1_000;
+
+/// The thread that measures. It ends when this is dropped.
+pub(crate) struct Sensor {
+    _running: Sender<()>,
+}
+
+/// The counters at one moment.
+struct Counters {
+    time: Instant,
+    requests: u64,
+    cpu_us: u64,
+    /// Bytes produced and consumed.
+    partitions: HashMap<PartitionKey, (u64, u64)>,
+}
+
+impl Sensor {
+    /// Starts to measure; `None` outside of serverless mode.
+    pub(crate) fn start(broker: &Arc<Broker>, network: Arc<NetworkMetrics>) -> io::Result<Option<Self>> {
+        if !broker.settings().flag(ENABLE) {
+            return Ok(None);
+        }
+        let ((running, stopped), broker) = (channel(), Arc::downgrade(broker));
+        let interval = Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs());
+        std::thread::Builder::new().name("weir-sense".into()).spawn(move || {
+            let mut counters = Counters::of(&network);
+            while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                let Some(broker) = Weak::upgrade(&broker) else { return };
+                broker.administration.controller_client.exchange().report(measure(&broker, &network, &mut counters));
+            }
+        })?;
+        Ok(Some(Self { _running: running }))
+    }
+}
+
+impl Counters {
+    /// Those of the process, without partitions.
+    fn of(network: &NetworkMetrics) -> Self {
+        let cpu = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
+        let requests = network.total(|thread| &thread.requests);
+        Self { time: Instant::now(), requests, cpu_us: cpu.as_micros() as u64, partitions: HashMap::new() }
+    }
+}
+
+/// The load since `counters`, which are renewed.
+fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -> BrokerLoad {
+    let before = std::mem::replace(counters, Counters::of(network));
+    let seconds = counters.time.duration_since(before.time).as_secs_f64();
+    // A counter that has gone back is that of a new replica. The slightest traffic is more than none.
+    let rate = |now: u64, before: u64| (now.checked_sub(before).unwrap_or(now) as f64 / seconds).ceil() as u64;
+    let mut load = BrokerLoad {
+        requests_per_s: rate(counters.requests, before.requests),
+        cpu_percent: rate(counters.cpu_us, before.cpu_us) / 10_000,
+        connections: network.listeners.iter().map(|listener| listener.connections.load(Ordering::Relaxed)).sum(),
+        claims: Claims::new(),
+        ..disks(broker)
+    };
+    for (partition, registration) in broker.partitions.registered(&broker.image()) {
+        let (produced, consumed) = (partition.traffic().produced.bytes(), partition.traffic().consumed.bytes());
+        counters.partitions.insert(partition.key(), (produced, consumed));
+        let (produced_before, consumed_before) = before.partitions.get(&partition.key()).copied().unwrap_or_default();
+        let (in_bytes_per_s, out_bytes_per_s) = match partition.topic().config.load().log.internal {
+            // Offsets and markers are not traffic: consumers commit them in an idle cluster too.
+            true => (0, 0),
+            false => (rate(produced, produced_before), rate(consumed, consumed_before)),
+        };
+        load.written_bytes_per_s += in_bytes_per_s * registration.target_replication_factor() as u64;
+        load.consumed_bytes_per_s += out_bytes_per_s;
+        if registration.leader != broker.id() {
+            continue;
+        }
+        let is_lagging = |id| !registration.isr.contains(id) && !registration.adding_replicas().contains(id);
+        load.lagging_partitions += u64::from(registration.replicas.iter().any(is_lagging));
+        let size_bytes = partition.opened_log().map_or(0, |log| log.size_bytes());
+        if size_bytes > 0 {
+            let partition = partition.topic_partition();
+            load.partitions.push(PartitionTraffic { partition, in_bytes_per_s, out_bytes_per_s, size_bytes });
+        }
+    }
+    if load.partitions.len() > MAX_REPORTED_PARTITIONS {
+        load.partitions.sort_unstable_by_key(|it| Reverse(it.in_bytes_per_s + it.out_bytes_per_s));
+        load.partitions[MAX_REPORTED_PARTITIONS / 2..].sort_unstable_by_key(|it| Reverse(it.size_bytes));
+        load.partitions.truncate(MAX_REPORTED_PARTITIONS);
+    }
+    load
+}
+
+/// The figures of the disks.
+fn disks(broker: &Broker) -> BrokerLoad {
+    let dirs: Vec<_> = broker.logs.usage().into_iter().filter(|dir| !dir.offline).collect();
+    // Directories on one disk share its space.
+    let free = |path| Some((std::fs::metadata(path).ok()?.dev(), usable_bytes(path).ok()?));
+    let free: Option<BTreeMap<_, _>> = dirs.iter().map(|dir| free(&*dir.path)).collect();
+    let full_in_s =
+        dirs.iter().filter_map(|dir| if dir.full { Some(0) } else { Some(dir.full_in?.0.as_secs().max(1)) });
+    BrokerLoad {
+        stored_bytes: dirs.iter().map(|dir| dir.size_bytes).sum(),
+        free_bytes: free.map(|free| free.values().sum()),
+        full_in_s: full_in_s.min(),
+        ..BrokerLoad::default()
+    }
+}

@@ -1,0 +1,114 @@
+//! Room for data that grows: first more brokers, then shorter retention where a topic allows it.
+//!
+//! Where brokers bring their own disks, the cluster keeps room for a day of growth. A broker whose disk will be full all
+//! the same is noted in the metadata, and then keeps only `serverless.retention.min.ms` of the topics that set it.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use weir_protocol::ids::BrokerId;
+
+use super::census::Census;
+use super::target::Target;
+use super::{Policy, Reports};
+use crate::balance::Resource;
+use crate::image::{ConfigResource, MetadataImage, ResourceConfigs};
+
+/// The config that lists the brokers that are short of disk.
+pub const SHORT_OF_DISK: &str = "serverless.brokers.short.of.disk";
+
+const MINUTE_MS: i64 = 60_000;
+/// Growth is measured over up to an hour, and not believed before ten minutes.
+const LONGEST_MS: i64 = 60 * MINUTE_MS;
+const SHORTEST_MS: i64 = 10 * MINUTE_MS;
+/// Time of growth for which room is kept.
+const AHEAD_MS: i64 = 24 * 60 * MINUTE_MS;
+/// Share of the disks that may be used.
+const USABLE: f64 = 0.8;
+/// Time until a disk is full at which retention is shortened: if no broker can be added, and in any case.
+const SHORT_S: u64 = 3_600;
+const VERY_SHORT_S: u64 = 600;
+/// Time for which retention stays short after the disk has room again. Data that was deleted does not come back, so
+/// the shortage would.
+const RELIEF_MS: i64 = 10 * MINUTE_MS;
+
+/// The history of the disks.
+#[derive(Debug, Default)]
+pub(super) struct Disks {
+    /// The bytes on all brokers, once a minute, oldest first.
+    stored: VecDeque<(i64, u64)>,
+    /// The mean size of a broker's disks.
+    disk_bytes: f64,
+    /// The last time at which each broker that is short of disk was so.
+    short_ms: BTreeMap<BrokerId, i64>,
+}
+
+/// The brokers that are short of disk, by the configs of all brokers.
+pub fn short_of_disk(cluster: &ResourceConfigs) -> BTreeSet<BrokerId> {
+    let ids = cluster.get(SHORT_OF_DISK).into_iter().flat_map(|list| list.split(','));
+    ids.filter_map(|id| id.parse().ok().map(BrokerId)).collect()
+}
+
+/// The same, by the metadata.
+pub(super) fn noted_as_short(image: &MetadataImage) -> BTreeSet<BrokerId> {
+    image.configs(&ConfigResource::default_broker()).map(|configs| short_of_disk(configs)).unwrap_or_default()
+}
+
+impl Disks {
+    pub(super) fn on_sample(&mut self, census: &Census<'_>, reports: &Reports) {
+        let now_ms = census.now_ms;
+        let can_add = census.policy.adds_disks && census.staff().count() < census.policy.ceiling;
+        let short_s = if can_add { VERY_SHORT_S } else { SHORT_S };
+        let short = reports.iter().filter(|(_, load)| load.full_in_s.is_some_and(|left_s| left_s <= short_s));
+        self.short_ms.extend(short.map(|(id, _)| (*id, now_ms)));
+        self.short_ms.retain(|id, short_ms| now_ms - *short_ms < RELIEF_MS && census.image.broker(*id).is_some());
+
+        // A copy under way counts twice, and a silent broker not at all.
+        let is_whole =
+            census.replicas.moving.is_empty() && census.replicas.by_broker.keys().all(|id| reports.contains_key(id));
+        if !is_whole || self.stored.back().is_some_and(|(last_ms, _)| now_ms - last_ms < MINUTE_MS) {
+            return;
+        }
+        self.stored.retain(|(time_ms, _)| now_ms - time_ms <= LONGEST_MS);
+        self.stored.push_back((now_ms, reports.values().fold(0, |sum, load| load.stored_bytes.saturating_add(sum))));
+        let sizes = reports.values().filter_map(|load| Some(load.free_bytes? as f64 + load.stored_bytes as f64));
+        self.disk_bytes = sizes.clone().sum::<f64>() / sizes.count().max(1) as f64;
+    }
+
+    /// The brokers that are short of disk.
+    pub(super) fn short(&self) -> BTreeSet<BrokerId> {
+        self.short_ms.keys().copied().collect()
+    }
+
+    /// The fewest brokers whose disks hold the data and a day of its growth.
+    pub(super) fn fewest_brokers(&self, policy: &Policy) -> Target {
+        let (Some((first_ms, first)), Some((last_ms, stored))) = (self.stored.front(), self.stored.back()) else {
+            return Target::default();
+        };
+        if !policy.adds_disks || self.disk_bytes < 1.0 {
+            return Target::default();
+        }
+        let growth = match last_ms - first_ms {
+            ..SHORTEST_MS => 0.0,
+            elapsed_ms => stored.saturating_sub(*first) as f64 * AHEAD_MS as f64 / elapsed_ms as f64,
+        };
+        let brokers = ((*stored as f64 + growth) / (self.disk_bytes * USABLE)).ceil() as usize;
+        let [stored, growth, disk] = [*stored as f64, growth, self.disk_bytes].map(|it| Resource::DiskBytes.figure(it));
+        Target::new(brokers, format!("{stored} of data and {growth} more in a day need {brokers} disks of {disk}"))
+    }
+
+    /// What the operator should know about disks.
+    pub(super) fn problems(&self, reports: &Reports) -> Vec<String> {
+        let problem = |(id, load): (&BrokerId, &std::sync::Arc<super::BrokerLoad>)| {
+            let state = match load.full_in_s? {
+                0 => "is full".to_owned(),
+                left_s => format!("is full within {} h", left_s.div_ceil(3_600)),
+            };
+            let remedy = match self.short_ms.contains_key(id) {
+                true => "it keeps only serverless.retention.min.ms of the topics that set it",
+                false => "free some space, or let topics give way with serverless.retention.min.ms",
+            };
+            Some(format!("the disk of broker {id} {state}: {remedy}"))
+        };
+        reports.iter().filter_map(problem).collect()
+    }
+}

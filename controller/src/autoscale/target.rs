@@ -1,0 +1,192 @@
+//! The number of brokers that a cluster should have, and the reason.
+//!
+//! Up is quick and down is slow. The cluster grows for a load that has lasted three samples, or that is too high on
+//! average over thirty; no single sample changes anything. It shrinks to the most brokers that were needed at any time
+//! within `scale_in_after_ms`. That time is also the cool-down after growth, and the load must fit with a margin.
+
+use std::collections::VecDeque;
+
+use super::demand::Demand;
+use super::{Measure, Policy};
+
+/// Samples for which a load must last to count in full.
+const LASTING_SAMPLES: usize = 3;
+/// Samples over which a load that jumps is averaged.
+const MEAN_SAMPLES: usize = 30;
+/// Factor by which the load could rise on fewer brokers without calling the removed one back.
+const HYSTERESIS: f64 = 1.05;
+
+/// The history of the load.
+#[derive(Debug)]
+pub(super) struct History {
+    start_ms: i64,
+    /// The newest samples, in fully used brokers, oldest first.
+    samples: VecDeque<f64>,
+    measure: Measure,
+    traffic_ms: i64,
+    /// At index n, the last time at which more than n brokers were needed. Beyond its end that is `start_ms`: the time
+    /// before is unknown.
+    needed_ms: Vec<i64>,
+}
+
+/// The facts besides the load that bound the number of brokers.
+#[derive(Clone, Debug)]
+pub(super) struct Bounds {
+    /// The brokers that the cluster has or waits for.
+    pub(super) present: usize,
+    /// The fewest that keep every partition as safe as it is. It only holds brokers back, also above the ceiling.
+    pub(super) safe: Target,
+    /// The fewest that have room for the replicas and their data.
+    pub(super) roomy: Target,
+    /// The most that can share the load.
+    pub(super) useful: usize,
+    /// The reason why no broker may be removed now, if there is one.
+    pub(super) hold: Option<String>,
+}
+
+/// A number of brokers with its reason.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Target {
+    pub(super) brokers: usize,
+    pub(super) reason: String,
+}
+
+impl Target {
+    pub(super) fn new(brokers: usize, reason: impl Into<String>) -> Self {
+        Self { brokers, reason: reason.into() }
+    }
+
+    /// The one with more brokers; this one if they are as many.
+    pub(super) fn at_least(self, other: Self) -> Self {
+        if other.brokers > self.brokers { other } else { self }
+    }
+}
+
+impl History {
+    pub(super) fn new(now_ms: i64) -> Self {
+        let (samples, needed_ms) = Default::default();
+        Self { start_ms: now_ms, samples, measure: Measure::default(), traffic_ms: now_ms, needed_ms }
+    }
+
+    pub(super) fn on_sample(&mut self, now_ms: i64, demand: Demand) {
+        if self.samples.len() == MEAN_SAMPLES {
+            self.samples.pop_front();
+        }
+        self.samples.push_back(demand.brokers);
+        self.measure = demand.measure;
+        if demand.has_traffic {
+            self.traffic_ms = now_ms;
+        }
+    }
+
+    /// The measure that needed the most brokers in the last sample.
+    pub(super) fn measure(&self) -> Measure {
+        self.measure
+    }
+
+    /// Decides on the number of brokers. `wall_ms` is the time of day, for the schedule.
+    pub(super) fn target(&mut self, (now_ms, wall_ms): (i64, i64), policy: &Policy, bounds: &Bounds) -> Target {
+        let load = self.load(now_ms, policy);
+        let for_load = |load| policy.brokers_for(load).min(bounds.useful);
+        self.note_need(now_ms, for_load(load * HYSTERESIS).max(bounds.roomy.brokers).min(policy.ceiling));
+        let floor = self.floor((now_ms, wall_ms), policy);
+        let needed = Target::new(for_load(load), self.load_reason(load, policy, bounds));
+        let needed = if needed.brokers > 1 { needed.at_least(floor) } else { floor.at_least(needed) };
+        let mut needed = needed.at_least(bounds.roomy.clone());
+        if needed.brokers > policy.ceiling {
+            needed = Target::new(policy.ceiling, format!("{}; the ceiling is {}", needed.reason, policy.ceiling));
+        }
+        if needed.brokers >= bounds.present {
+            return needed;
+        }
+        let smaller = needed.at_least(self.lately_needed(now_ms, policy, bounds.present)).at_least(bounds.safe.clone());
+        match &bounds.hold {
+            Some(hold) if smaller.brokers < bounds.present => {
+                Target::new(bounds.present, format!("{} would do, but {hold}", smaller.brokers))
+            }
+            _ => Target { brokers: smaller.brokers.min(bounds.present), ..smaller },
+        }
+    }
+
+    /// The time until the load alone lets a cluster of `present` brokers shrink, if it stays as it is.
+    pub(super) fn shrinks_in_ms(&self, now_ms: i64, policy: &Policy, present: usize) -> i64 {
+        self.last_needed_ms(present) + self.patience_ms(now_ms, policy) - now_ms
+    }
+
+    /// The load, in fully used brokers, below which one broker of `present` is not needed.
+    pub(super) fn shrinks_below(policy: &Policy, present: usize) -> f64 {
+        present.saturating_sub(1) as f64 * policy.usable() / HYSTERESIS
+    }
+
+    /// The load that counts, in fully used brokers.
+    fn load(&self, now_ms: i64, policy: &Policy) -> f64 {
+        if self.samples.len() < LASTING_SAMPLES {
+            return 0.0;
+        }
+        let newest = self.samples.iter().rev().take(LASTING_SAMPLES).copied();
+        let lasting = newest.clone().fold(f64::INFINITY, f64::min);
+        if self.is_asleep(now_ms, policy) || newest.fold(0.0, f64::max) * 2.0 < self.mean() {
+            // The mean tells of a load that has gone.
+            return lasting;
+        }
+        lasting.max(self.mean())
+    }
+
+    /// The mean of the samples. The few highest count as no more than the next, for they may be wrong.
+    fn mean(&self) -> f64 {
+        let mut sorted: Vec<f64> = self.samples.iter().copied().collect();
+        sorted.sort_by(|a, b| b.total_cmp(a));
+        let highest = sorted.get(LASTING_SAMPLES).copied().unwrap_or(0.0);
+        sorted.iter().map(|sample| sample.min(highest)).sum::<f64>() / MEAN_SAMPLES as f64
+    }
+
+    fn load_reason(&self, load: f64, policy: &Policy, bounds: &Bounds) -> String {
+        let (measure, capacity) = (self.measure, self.measure.capacity(&policy.capacity) as f64);
+        let (amount, each) = (measure.figure(load * capacity), measure.figure(capacity * policy.usable()));
+        let needed = policy.brokers_for(load);
+        let reason = format!("the load ({measure}: {amount}) needs {needed} at {each} each");
+        match needed > bounds.useful {
+            true => format!("{reason}, but its partitions have only {} replicas: add partitions", bounds.useful),
+            false => reason,
+        }
+    }
+
+    fn floor(&self, (now_ms, wall_ms): (i64, i64), policy: &Policy) -> Target {
+        let state = if self.is_asleep(now_ms, policy) { "there is no traffic" } else { "the load fits" };
+        let scheduled = policy.schedule.floor_at(wall_ms);
+        Target::new(policy.floor, format!("{state}, and the floor is {}", policy.floor))
+            .at_least(Target::new(scheduled, format!("the schedule asks for {scheduled}")))
+    }
+
+    fn note_need(&mut self, now_ms: i64, brokers: usize) {
+        self.needed_ms.resize(self.needed_ms.len().max(brokers), self.start_ms);
+        self.needed_ms[..brokers].fill(now_ms);
+    }
+
+    fn last_needed_ms(&self, brokers: usize) -> i64 {
+        self.needed_ms.get(brokers.wrapping_sub(1)).copied().unwrap_or(self.start_ms)
+    }
+
+    /// The most brokers, up to `present`, that were needed within the time that the cluster waits before it shrinks.
+    fn lately_needed(&self, now_ms: i64, policy: &Policy, present: usize) -> Target {
+        let patience_ms = self.patience_ms(now_ms, policy);
+        let mut counts = (1..=present.min(policy.ceiling)).rev();
+        let brokers = counts.find(|count| now_ms - self.last_needed_ms(*count) < patience_ms).unwrap_or(0);
+        let seconds = patience_ms / 1000;
+        match self.last_needed_ms(brokers) == self.start_ms {
+            true => Target::new(brokers, format!("this controller has watched the load for less than {seconds} s")),
+            false => Target::new(brokers, format!("{brokers} were needed within the last {seconds} s")),
+        }
+    }
+
+    fn patience_ms(&self, now_ms: i64, policy: &Policy) -> i64 {
+        match self.is_asleep(now_ms, policy) {
+            true => policy.scale_in_after_ms.min(policy.sleep_after_ms),
+            false => policy.scale_in_after_ms,
+        }
+    }
+
+    fn is_asleep(&self, now_ms: i64, policy: &Policy) -> bool {
+        now_ms - self.traffic_ms >= policy.sleep_after_ms
+    }
+}
