@@ -121,13 +121,15 @@ fn nodes_that_check_no_host_names_form_a_cluster_whatever_their_certificates_nam
 }
 
 #[test]
-fn a_certificate_that_names_its_host_in_the_common_name_alone_is_refused_with_that_reason() {
+fn a_host_in_the_common_name_alone_is_refused_with_that_reason_also_under_an_unknown_algorithm() {
     let dir = TempDir::new().unwrap();
     let mut nodes: Vec<_> = with_common_name(&dir).into_iter().map(weir_tests::cluster::Node::new).collect();
+    nodes[0].options_mut().settings.push("ssl.endpoint.identification.algorithm=none".to_owned());
     nodes.iter_mut().for_each(|node| node.spawn().unwrap());
     let deadline = Instant::now() + PATIENCE;
     while !nodes[0].log_tail(500).contains("the host 127.0.0.1 in its common name (CN) alone") {
         assert!(Instant::now() < deadline, "{}", nodes[0].log_tail(50));
         std::thread::sleep(Duration::from_millis(20));
     }
+    assert!(nodes[0].log_tail(500).contains("host names are checked as for https"));
 }

@@ -184,7 +184,7 @@ fn expired_and_strange_certificates_are_refused_unless_they_are_in_the_trust_sto
 
 #[test]
 fn a_name_that_no_rule_of_the_listener_matches_closes_the_connection() {
-    let own = "listener.name.ssl.ssl.principal.mapping.rules=RULE:^CN=app-(.*)$/$1/L";
+    let own = "listener.name.ssl.ssl.principal.mapping.rules=RULE:^CN=(?!guest)(.*)$/$1/L";
     let broker = Broker::start(&["ssl.principal.mapping.rules=DEFAULT", own]);
     broker.client(&broker.authority.issue("app-Billing").unwrap()).connect(broker.port).unwrap();
     broker.client(&broker.authority.issue("guest").unwrap()).connect(broker.port).unwrap_err();
@@ -269,6 +269,7 @@ fn a_dialled_broker_must_have_the_dialled_name_and_not_be_revoked() {
     assert_eq!(complaint("127.0.0.1", ""), None);
     assert!(complaint("localhost", "").unwrap().contains("not valid for name \"localhost\""));
     assert_eq!(complaint("localhost", "ssl.endpoint.identification.algorithm="), None);
+    assert!(complaint("localhost", "ssl.endpoint.identification.algorithm=none").unwrap().contains("not valid for"));
     assert!(complaint("127.0.0.1", "ssl.crl.location=revoked").unwrap().contains("Revoked"));
 }
 

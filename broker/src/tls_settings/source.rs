@@ -108,6 +108,12 @@ impl Source {
     pub(super) fn dialling(&self, now_seconds: i64) -> Result<(TlsConfig, Expiries), Fault> {
         let identity = self.keys.identity()?;
         let trust_store = self.trust_store()?.ok_or(Fault::NoTrustStore)?;
+        if self.keys.has_unknown_host_check() {
+            tracing::warn!(
+                "ssl.endpoint.identification.algorithm is unknown, so host names are checked as for https; set it to \
+                 https, or to nothing for no check"
+            );
+        }
         let expiries = Expiries::of(identity.as_ref(), Some(&trust_store), now_seconds);
         Ok((self.keys.dialling(trust_store, identity.as_ref())?, expiries))
     }

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use weir_broker::net::PrincipalRules;
 
-/// `kafka.tsv` has rules, a name, and what kafka-clients 4.3.1 on JDK 25 makes of them.
+/// `kafka.tsv` has rules, a name, and what kafka-clients 4.3.1 on JDK 25 or 17 makes of them.
 #[test]
 fn rules_map_names_as_in_kafka() {
     for line in include_str!("kafka.tsv").lines() {
@@ -21,10 +21,8 @@ fn rules_map_names_as_in_kafka() {
 #[test]
 fn what_has_no_translation_is_refused_by_name() {
     for (pattern, construct) in [
-        ("^CN=(?!admin)(.*)$", "a look-ahead"),
-        ("^(.*)(?<!x)$", "a look-behind"),
-        (r"^(.)\1$", "a back reference"),
-        ("^(.*+)$", "a possessive quantifier"),
+        (r"(?i)^(.)\1$", "a back reference that ignores case or has two digits"),
+        ("(?x)^(.*)$", "a flag other than i and s"),
         (r"^(\p{L}*)$", "a class of Unicode properties"),
     ] {
         let error = format!("DEFAULT,RULE:{pattern}/$1/").parse::<PrincipalRules>().unwrap_err();
@@ -32,12 +30,26 @@ fn what_has_no_translation_is_refused_by_name() {
     }
 }
 
+#[test]
+fn a_name_on_which_a_rule_gives_up_reaches_no_later_rule() {
+    let rules: PrincipalRules = "RULE:^((?=a)a|(?!b)a)*b$/user/,DEFAULT".parse().unwrap();
+    assert_eq!(rules.apply("aaa").as_deref(), Some("aaa"));
+    assert_eq!(rules.apply(&"a".repeat(40)), None);
+}
+
+#[test]
+fn in_a_look_around_the_end_is_also_before_a_last_line_end() {
+    let rules: PrincipalRules = "RULE:(?s)^CN=(?!admin$)(.*)$/$1/".parse().unwrap();
+    assert_eq!(["CN=admin\n", "CN=admin\r\n"].map(|name| rules.apply(name)), [None, None]);
+    assert_eq!(rules.apply("CN=admin\nx").as_deref(), Some("admin\nx"));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2_000, rng_seed: RngSeed::Fixed(371), ..ProptestConfig::default() })]
 
     #[test]
     fn no_rule_and_no_name_panics(
-        pattern in r"[-\\\[\]()?*+{}^$|.&<>:,/1aßxuQEipw]{0,8}",
+        pattern in r"[-\\\[\]()?*+{}^$|.&<>=!:,/1aßxuQEipw]{0,8}",
         replacement in r"[\\${}01aß]{0,4}",
         name in "[aß1,]{0,4}",
     ) {

@@ -1,14 +1,18 @@
-//! Translates a regular expression of Java for the `regex` crate, where the same text would mean something else.
+//! Translates a regular expression of Java for the `fancy-regex` crate, where the same text would mean something else.
 //!
 //! In Java `\d`, `\w`, `\s`, `\p{Alpha}` and `(?i)` know only ASCII, `.` matches no line end of any kind, and a
-//! backslash before punctuation always stands for that character. What cannot be matched in linear time is refused,
-//! never approximated: look-around, back references, atomic groups and possessive quantifiers.
+//! backslash before punctuation always stands for that character. What has no exact translation is refused, never
+//! approximated.
 
 use std::fmt::Write;
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// The pattern for the `regex` crate, or the construct that it cannot express.
+/// Java's `$`, which also matches before a last line end.
+const END: &str = r"(?:\z|(?=(?:\r\n|[\r\x{85}\x{2028}\x{2029}])\z)|(?<!\r)(?=\n\z))";
+const WORD: &str = "[0-9A-Za-z_]";
+
+/// The pattern for the crate, or the construct that it cannot express.
 pub(super) fn translate(pattern: &str) -> Result<String, &'static str> {
     let mut translator = Translator {
         input: pattern.chars().peekable(),
@@ -26,6 +30,7 @@ pub(super) fn translate(pattern: &str) -> Result<String, &'static str> {
 struct Flags {
     ignores_case: bool,
     dot_matches_all: bool,
+    is_in_look_around: bool,
 }
 
 struct Translator<'a> {
@@ -61,22 +66,27 @@ impl Translator<'_> {
                     let counts = self.until('}').ok_or("a { without its }")?;
                     let _ = write!(self.out, "{counts}}}");
                 }
-                if self.input.peek() == Some(&'+') {
-                    return Err("a possessive quantifier");
-                }
             }
-            '^' | '$' | '|' => self.out.push(letter),
+            '$' => self.end(),
+            '^' | '|' => self.out.push(letter),
             _ => self.letter(letter),
         }
         Ok(())
     }
 
     fn backslash(&mut self) -> Result<(), &'static str> {
-        match self.input.next_if(|letter| "AzZbBQ".contains(*letter)) {
+        match self.input.next_if(|letter| "AzZbBQ123456789".contains(*letter)) {
             Some('A') => self.out.push_str(r"\A"),
-            Some('z' | 'Z') => self.out.push_str(r"\z"),
-            Some('b') => self.out.push_str(r"(?-u:\b)"),
-            Some('B') => self.out.push_str(r"(?-u:\B)"),
+            Some('z') => self.out.push_str(r"\z"),
+            Some('Z') => self.end(),
+            Some('b') => self.out.push_str(&format!("(?:(?<={WORD})(?!{WORD})|(?<!{WORD})(?={WORD}))")),
+            Some('B') => self.out.push_str(&format!("(?:(?<={WORD})(?={WORD})|(?<!{WORD})(?!{WORD}))")),
+            Some(group @ '1'..='9') => {
+                if self.flags.ignores_case || self.input.peek().is_some_and(char::is_ascii_digit) {
+                    return Err("a back reference that ignores case or has two digits");
+                }
+                self.out.extend(['\\', group]);
+            }
             Some(_) => {
                 while let Some(letter) = self.input.next()
                     && (letter != '\\' || self.input.next_if_eq(&'E').is_none())
@@ -127,7 +137,7 @@ impl Translator<'_> {
                 let code = u32::from_str_radix(&digits, 16).ok().and_then(char::from_u32);
                 Escape::Letter(code.ok_or("an escape that names no character")?)
             }
-            '1'..='9' | 'k' => return Err("a back reference"),
+            'k' => return Err("a back reference by name"),
             _ if letter.is_ascii_alphanumeric() => return Err("an escape of a letter without a translation"),
             _ => Escape::Letter(letter),
         })
@@ -186,9 +196,12 @@ impl Translator<'_> {
         let outer = self.flags;
         if self.input.next_if_eq(&'?').is_none() {
             self.out.push('(');
+        } else if let Some(opening) = ["=", "!", "<=", "<!", ">"].into_iter().find(|opening| self.take(opening)) {
+            self.flags.is_in_look_around |= opening != ">";
+            let _ = write!(self.out, "(?{opening}");
         } else if self.input.next_if_eq(&'<').is_some() {
             let name = self.until('>').filter(|name| name.chars().all(|letter| letter.is_ascii_alphanumeric()));
-            let _ = write!(self.out, "(?<{}>", name.ok_or("a look-behind")?);
+            let _ = write!(self.out, "(?<{}>", name.ok_or("a group whose name is not of letters and digits")?);
         } else {
             let mut is_on = true;
             loop {
@@ -199,14 +212,17 @@ impl Translator<'_> {
                     Some(':') => break self.out.push_str("(?:"),
                     // The flags hold until the end of the enclosing group.
                     Some(')') => return Ok(()),
-                    Some('=' | '!') => return Err("a look-ahead"),
-                    Some('>') => return Err("an atomic group"),
                     _ => return Err("a flag other than i and s"),
                 }
             }
         }
         self.outer.push(outer);
         Ok(())
+    }
+
+    /// Outside of a look-around the whole name must match, so the plain end serves and needs no backtracking.
+    fn end(&mut self) {
+        self.out.push_str(if self.flags.is_in_look_around { END } else { r"\z" });
     }
 
     fn letter(&mut self, letter: char) {
@@ -226,6 +242,16 @@ impl Translator<'_> {
 
     fn named_class(&mut self, class: &str, is_negated: bool) {
         let _ = write!(self.out, "[{}{class}]", if is_negated { "^" } else { "" });
+    }
+
+    /// Takes `text` if the input goes on with it.
+    fn take(&mut self, text: &str) -> bool {
+        let mut ahead = self.input.clone();
+        let is_next = text.chars().all(|letter| ahead.next() == Some(letter));
+        if is_next {
+            self.input = ahead;
+        }
+        is_next
     }
 
     /// Takes the input up to `end`, and `end` itself.

@@ -7,12 +7,16 @@
 //! ```
 //!
 //! The first rule whose pattern matches the whole name counts. A backslash escapes the next character, a slash too.
+//! A name for which a rule needs too many steps has no principal: a later rule might give it more rights.
 
 mod java_pattern;
 
 use std::str::FromStr;
 
-use regex::{Captures, Regex};
+use fancy_regex::{Captures, Error, Regex, RegexBuilder};
+
+/// The most steps back in one match of a pattern with look-around or back references. Others take linear time.
+const MAX_BACKTRACKS: usize = 100_000;
 
 /// Turns a name into upper or lower case.
 type ChangeCase = fn(&str) -> String;
@@ -81,41 +85,44 @@ impl FromStr for PrincipalRules {
 }
 
 impl PrincipalRules {
-    /// The principal's name; `None` if no rule matches.
+    /// The principal's name; `None` if no rule matches, or if one needs too many steps.
     pub fn apply(&self, distinguished_name: &str) -> Option<String> {
-        self.0.iter().find_map(|rule| match rule {
-            Rule::Default => Some(distinguished_name.to_owned()),
-            Rule::Replace(replacement) => replacement.apply(distinguished_name),
-        })
+        let outcome = self.0.iter().find_map(|rule| match rule {
+            Rule::Default => Some(Ok(distinguished_name.to_owned())),
+            Rule::Replace(replacement) => replacement.apply(distinguished_name).transpose(),
+        })?;
+        outcome.inspect_err(|error| tracing::warn!(%error, "a rule of ssl.principal.mapping.rules gave up")).ok()
     }
 }
 
 impl Replacement {
-    /// Java's `String.replaceAll`, if the pattern matches the whole name. Unlike the `regex` crate, Java also replaces
+    /// Java's `String.replaceAll`, if the pattern matches the whole name. Unlike the crate, Java also replaces
     /// an empty match right behind another match.
-    fn apply(&self, name: &str) -> Option<String> {
-        if !self.whole.is_match(name) {
-            return None;
+    fn apply(&self, name: &str) -> Result<Option<String>, Error> {
+        if !self.whole.is_match(name)? {
+            return Ok(None);
         }
         let (mut replaced, mut copied, mut next) = (String::new(), 0, Some(0));
-        while let Some(groups) = next.and_then(|start| self.pattern.captures_at(name, start)) {
-            let found = groups.get_match();
+        while let Some(start) = next
+            && let Some(groups) = self.pattern.captures_from_pos(name, start)?
+            && let Some(found) = groups.get(0)
+        {
             replaced.push_str(&name[copied..found.start()]);
             self.expand(&groups, &mut replaced);
             copied = found.end();
-            next = match found.is_empty() {
+            next = match found.range().is_empty() {
                 true => name[copied..].chars().next().map(|letter| copied + letter.len_utf8()),
                 false => Some(copied),
             };
         }
         replaced.push_str(&name[copied..]);
-        Some(match self.change_case {
+        Ok(Some(match self.change_case {
             Some(change) => change(&replaced),
             None => replaced,
-        })
+        }))
     }
 
-    fn expand(&self, groups: &Captures<'_>, out: &mut String) {
+    fn expand(&self, groups: &Captures<'_, str>, out: &mut String) {
         for piece in &self.pieces {
             match piece {
                 Piece::Letter(letter) => out.push(*letter),
@@ -139,9 +146,13 @@ fn first_rule(text: &str) -> Result<(Rule, &str), String> {
     };
     let translated = java_pattern::translate(pattern).map_err(|what| format!("has {what}, which is not supported"))?;
     let compile = |pattern: &str| {
-        // The crate's message quotes the translated pattern in the lines before the reason.
-        let reason = |error: regex::Error| error.to_string().lines().last().unwrap_or_default().replace("error: ", "");
-        Regex::new(pattern).map_err(|error| format!("has a pattern that cannot be used: {}", reason(error)))
+        let reason = |error| match error {
+            // The position is one in the translated pattern.
+            Error::ParseError(_, reason) => reason.to_string(),
+            other => other.to_string(),
+        };
+        let built = RegexBuilder::new(pattern).backtrack_limit(MAX_BACKTRACKS).build();
+        built.map_err(|error| format!("has a pattern that cannot be used: {}", reason(error)))
     };
     let pattern = compile(&translated)?;
     let whole = compile(&format!(r"\A(?:{translated})\z"))?;

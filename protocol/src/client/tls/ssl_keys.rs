@@ -100,15 +100,13 @@ impl SslKeys {
     /// The settings for dialling brokers. Their certificates must name the host that is dialled, unless
     /// `ssl.endpoint.identification.algorithm` is set and empty.
     pub fn dialling(&self, trust_store: TrustStore, identity: Option<&Identity>) -> Result<TlsConfig, TlsConfigError> {
-        let checks_host_name = match self.set(HOST_CHECK) {
-            Some("") => false,
-            Some(other) if !is_one_of(other, &["https", "ldaps"]) => {
-                let reason = "must be https, or empty to believe certificates whatever host they name";
-                return Err(TlsConfigError::Setting { key: HOST_CHECK, reason });
-            }
-            _ => true,
-        };
+        let checks_host_name = self.set(HOST_CHECK) != Some("");
         TlsConfig::new(super::Trust { store: trust_store, checks_host_name }, identity, &self.offer()?)
+    }
+
+    /// Whether `ssl.endpoint.identification.algorithm` has a value that the JDK does not know. It counts as https.
+    pub fn has_unknown_host_check(&self) -> bool {
+        self.value(HOST_CHECK).is_some_and(|algorithm| !is_one_of(algorithm, &["https", "ldaps"]))
     }
 
     /// The value, even if it is empty.
