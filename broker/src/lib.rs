@@ -38,6 +38,7 @@ mod replicas;
 pub mod replication;
 mod request_metrics;
 mod runtime_thread;
+mod sealed_settings;
 mod security;
 mod security_settings;
 pub mod server;

@@ -7,7 +7,7 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use weir_controller::image::{MetadataImage, ResourceConfigs};
+use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::LogManager;
 
@@ -21,6 +21,8 @@ use crate::config::settings::listener_key;
 use crate::cordon::check_cordon;
 use crate::net::ConnectionQuota;
 use crate::partition::{PartitionTable, ReplicaSide};
+use crate::sealed_settings;
+use crate::security::Security;
 use crate::tls_settings::Certificates;
 
 /// Applies the current configuration of this broker.
@@ -32,6 +34,7 @@ pub(crate) struct Reconfigurer {
     pub(crate) logs: Arc<LogManager>,
     pub(crate) partitions: Arc<PartitionTable>,
     pub(crate) certificates: Arc<Certificates>,
+    pub(crate) security: Arc<Security>,
     /// Addresses of the hosts that [`OVERRIDES_KEY`] names; `None` until it has named one.
     pub(crate) hosts: Mutex<Option<HashMap<String, Vec<IpAddr>>>>,
 }
@@ -101,7 +104,19 @@ impl Reconfigurer {
 
     /// Applies the TLS settings, for listeners and for dialling other nodes. If they are not usable, the old ones stay.
     pub(crate) fn reload_certificates(&self, image: &MetadataImage) {
-        self.certificates.reconfigure(layers(self.id, &self.settings, image));
+        let layers = layers(self.id, &self.settings, image);
+        for setting in sealed_settings::in_clear(layers.broker) {
+            tracing::warn!(
+                setting,
+                "a password lies readable in the metadata; with secrets.key.file on all nodes, a new one is encrypted"
+            );
+        }
+        self.certificates.reconfigure(Layers { broker: &self.opened(layers.broker), ..layers });
+    }
+
+    /// Settings of this broker, with their passwords in clear. No password can be set for all brokers.
+    fn opened(&self, set: &ResourceConfigs) -> ResourceConfigs {
+        sealed_settings::open(self.security.logins.sealing_key.as_ref(), &ConfigResource::broker(self.id), set)
     }
 
     /// Checks new settings of all brokers, as far as they concern this one: whether its log cleaner could change to
@@ -116,7 +131,7 @@ impl Reconfigurer {
     /// files.
     pub(crate) fn check(&self, image: &MetadataImage, set: &ResourceConfigs) -> Result<(), String> {
         let current = layers(self.id, &self.settings, image);
-        let layers = Layers { broker: set, ..current };
+        let layers = Layers { broker: &self.opened(set), ..current };
         // If the current limits are invalid already, that is no reason to refuse another setting.
         if connection_limits(current, |_| Vec::new()).is_ok() {
             connection_limits(layers, |_| Vec::new()).map_err(|error| error.to_string())?;

@@ -180,6 +180,7 @@ impl Server {
             logs: logs.clone(),
             partitions: partitions.clone(),
             certificates: certificates.clone(),
+            security: security.clone(),
             hosts: Mutex::default(),
         });
         let departures = Arc::new(Departures::new(config.node_id, lifecycle.epoch(), Instant::now()));

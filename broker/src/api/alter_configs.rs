@@ -2,7 +2,7 @@
 //! KIP-339).
 //!
 //! The active controller validates the change. Values that only the broker can check, such as the files of its
-//! certificates, are checked here first.
+//! certificates, are checked here first. Passwords are sealed before they leave this node.
 
 use std::sync::Arc;
 
@@ -25,6 +25,7 @@ use super::wire::{error_fields, owned, text};
 use crate::administration::Administration;
 use crate::net::Dispatch;
 use crate::reconfigure::{CORDONED_LOG_DIRS, is_judged_by_the_broker};
+use crate::sealed_settings;
 use crate::security::{Operation, Resource};
 
 /// A resource as the request names it.
@@ -44,6 +45,9 @@ pub(super) fn replace(call: Call<Administration>, request: AlterConfigsRequest) 
     let validate_only = request.validate_only;
     call.later(async move |call| {
         work.check_on_broker(&call, replaced).await;
+        for ResourceConfigValues { resource, configs } in &mut work.items {
+            configs.iter_mut().for_each(|(key, value)| seal(&call, resource, key, value));
+        }
         let outcomes = work.submit(&call, |resources| DecideReplace { resources, validate_only }.into()).await;
         let responses = outcomes.into_iter().map(|((kind, name), outcome)| {
             let (code, message) = error_fields(&outcome);
@@ -71,6 +75,10 @@ pub(super) fn change(call: Call<Administration>, request: IncrementalAlterConfig
     let validate_only = request.validate_only;
     call.later(async move |call| {
         work.check_on_broker(&call, changed).await;
+        for ResourceConfigOperations { resource, operations } in &mut work.items {
+            let sets = operations.iter_mut().filter(|it| it.operation == ConfigOperationType::Set);
+            sets.for_each(|set| seal(&call, resource, &set.key, &mut set.value));
+        }
         let outcomes = work.submit(&call, |resources| DecideChange { resources, validate_only }.into()).await;
         let responses = outcomes.into_iter().map(|((kind, name), outcome)| {
             let (code, message) = error_fields(&outcome);
@@ -82,6 +90,12 @@ pub(super) fn change(call: Call<Administration>, request: IncrementalAlterConfig
         });
         IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
     })
+}
+
+fn seal(call: &Call<Administration>, resource: &ConfigResource, key: &str, value: &mut Option<Arc<str>>) {
+    if let Some(value) = value {
+        sealed_settings::seal(call.node.security.logins.sealing_key.as_ref(), &call.image(), (resource, key), value);
+    }
 }
 
 /// The settings that a broker would have after the change, if any of the changed ones is for the broker itself to check.

@@ -4,7 +4,8 @@
 //! | nonce: 12 bytes | AES-256-GCM of the secret | tag: 16 bytes |
 //! ```
 //!
-//! The id and the user of the secret are authenticated with it, so a sealed secret is of no use in another record.
+//! Two names are authenticated with the secret, so it is of no use in another record: the id and the user of an access
+//! key, or the broker and the key of a setting.
 
 use std::fmt;
 
@@ -39,7 +40,7 @@ impl SealingKey {
         derive(&self.material, purpose)
     }
 
-    /// Encrypts the secret of an access key.
+    /// Encrypts a secret that belongs to these two names.
     pub(crate) fn seal(&self, secret: &Secret, id: &str, user: &str) -> Option<Vec<u8>> {
         let (nonce, mut sealed) = (random_bytes::<NONCE_LEN>(), secret.expose().to_vec());
         self.cipher.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), label(id, user), &mut sealed).ok()?;

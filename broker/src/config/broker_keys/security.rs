@@ -20,5 +20,5 @@ pub(super) static KEYS: &[Definition] = &[
     key("authorizer.class.name", String, Some(""), ReadOnly,
         "org.apache.kafka.metadata.authorizer.StandardAuthorizer turns ACLs on. Without it, every client may do everything."),
     key("secrets.key.file", String, None, ReadOnly,
-        "File with the key that encrypts access keys: 32 bytes in base64, the same on all nodes."),
+        "File with the key that encrypts access keys, and passwords that are set while a broker runs: 32 bytes in base64, the same on all nodes."),
 ];

@@ -22,7 +22,7 @@ use survey::Survey;
 type Check = fn(&Survey) -> Outcome;
 
 /// Every check by its name in the output, the gravest first.
-const CHECKS: [(&str, Check); 13] = [
+const CHECKS: [(&str, Check); 14] = [
     ("logins", settings::logins),
     ("encryption", settings::encryption),
     ("authoriser", settings::authoriser),
@@ -31,6 +31,7 @@ const CHECKS: [(&str, Check); 13] = [
     ("default-rights", settings::default_rights),
     ("acls-for-all", rights::acls_for_all),
     ("tokens", settings::tokens),
+    ("stored-passwords", settings::stored_passwords),
     ("host-names", settings::host_names),
     ("administrators", rights::administrators),
     ("idle-users", rights::idle_users),
@@ -120,7 +121,12 @@ mod tests {
             BrokerSettings(pairs.map(|(key, value)| (key.to_owned(), Some(value.to_owned()))).collect())
         };
         let brokers = [(BrokerId(1), settings("")), (BrokerId(2), settings(changes))].into();
-        Survey { brokers, acls: Ok(Vec::new()), users: Ok(["admin".to_owned()].into()) }
+        Survey {
+            brokers,
+            acls: Ok(Vec::new()),
+            with_stored_passwords: [].into(),
+            users: Ok(["admin".to_owned()].into()),
+        }
     }
 
     /// The headline of each finding. The commands of its next step are checked.

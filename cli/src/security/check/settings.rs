@@ -138,6 +138,15 @@ pub(super) fn tokens(survey: &Survey) -> Outcome {
     found(Severity::Problem, "tokens are checked loosely", faults, effect, next)
 }
 
+pub(super) fn stored_passwords(survey: &Survey) -> Outcome {
+    let lacks_key = |id: &_| survey.brokers.get(id).is_some_and(|it| it.text("secrets.key.file").is_empty());
+    let open: BTreeSet<_> = survey.with_stored_passwords.iter().copied().filter(lacks_key).collect();
+    let objects = Vec::from_iter((!open.is_empty()).then(|| named(&open)));
+    let effect = "Passwords and keys that were set while a broker ran lie in the metadata log of every node, and in its backups.";
+    let next = "set secrets.key.file on every node and then set new passwords, or keep them in the brokers' files";
+    found(Severity::Problem, "passwords are stored unencrypted", objects, effect, next)
+}
+
 pub(super) fn host_names(survey: &Survey) -> Outcome {
     const KEY: &str = "ssl.endpoint.identification.algorithm";
     let unchecked = listeners(survey, |settings, listener| {

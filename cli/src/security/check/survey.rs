@@ -23,6 +23,8 @@ pub(super) const HIDDEN: &str = "[hidden]";
 pub(super) struct Survey {
     pub(super) brokers: BTreeMap<BrokerId, BrokerSettings>,
     pub(super) acls: Result<Vec<Acl>, String>,
+    /// The brokers that were given a password or a private key while they ran.
+    pub(super) with_stored_passwords: BTreeSet<BrokerId>,
     /// Users with a password or an access key.
     pub(super) users: Result<BTreeSet<String>, String>,
 }
@@ -99,12 +101,14 @@ pub(super) async fn ask(admin: &Admin) -> Result<Survey, CommandError> {
         let failed = |error| CommandError::client(format!("read the settings of broker {id}"), error);
         settings_of(admin, *id).await.map(|settings| (*id, settings)).map_err(failed)
     }));
-    let brokers = settings.await.into_iter().collect::<Result<_, _>>()?;
+    let told = settings.await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let with_stored_passwords = told.iter().filter(|(_, (_, stores))| *stores).map(|(id, _)| *id).collect();
+    let brokers = told.into_iter().map(|(id, (settings, _))| (id, settings)).collect();
     let acls = match admin.describe_acls(&AclFilter::default()).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(Vec::new()),
         answer => answer.map_err(|error| reason(&error)),
     };
-    let mut survey = Survey { brokers, acls, users: Ok(BTreeSet::new()) };
+    let mut survey = Survey { brokers, acls, with_stored_passwords, users: Ok(BTreeSet::new()) };
     survey.users = admin.scram_users().await.map(|users| users.into_keys().collect()).map_err(|error| reason(&error));
     let has_keys = survey.brokers.values().any(|broker| !broker.text("secrets.key.file").is_empty());
     if let (true, Ok(users)) = (has_keys, &mut survey.users)
@@ -116,14 +120,18 @@ pub(super) async fn ask(admin: &Admin) -> Result<Survey, CommandError> {
     Ok(survey)
 }
 
-async fn settings_of(admin: &Admin, broker: BrokerId) -> Result<BrokerSettings, ClientError> {
-    let mut settings = BrokerSettings::default();
+/// A broker's settings, and whether the metadata holds a password among them.
+async fn settings_of(admin: &Admin, broker: BrokerId) -> Result<(BrokerSettings, bool), ClientError> {
+    let (mut settings, mut stores_password) = (BrokerSettings::default(), false);
     for (_, answer) in admin.describe_configs(&[ConfigResource::Broker(broker)]).await? {
         for setting in answer? {
+            let is_public = [".certificates", ".certificate.chain"].iter().any(|end| setting.name.ends_with(end));
+            stores_password |=
+                setting.is_sensitive && !is_public && setting.config_source == Source::DynamicBroker as i8;
             let is_hidden = setting.is_sensitive && setting.config_source != Source::Default as i8;
             let value = setting.value.map(|value| value.to_string()).or_else(|| is_hidden.then(|| HIDDEN.to_owned()));
             settings.0.insert(setting.name.to_string(), value);
         }
     }
-    Ok(settings)
+    Ok((settings, stores_password))
 }

@@ -1,0 +1,126 @@
+//! Keeps the passwords that clients set while a broker runs unreadable in the metadata.
+//!
+//! The node that takes the request seals each value of type password with the key in `secrets.key.file`, before the
+//! controller sees it. The broker that it belongs to opens it for its TLS settings. A value without the prefix is in
+//! clear, as earlier releases and nodes without a key store it, and counts as it is.
+//!
+//! ```text
+//! {sealed:1}BASE64
+//! ```
+
+use std::sync::Arc;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs, SECURITY_VERSION_FEATURE};
+use weir_controller::record::{ConfigResourceType, MAX_STRING_BYTES};
+use weir_protocol::sasl::Secret;
+
+use crate::config::Definition;
+use crate::config::settings::definition_of;
+use crate::security::SealingKey;
+
+const PREFIX: &str = "{sealed:1}";
+
+/// Keys of type password whose values are public, and may be too long for a record once they are sealed.
+const CERTIFICATES: [&str; 2] = ["ssl.keystore.certificate.chain", "ssl.truststore.certificates"];
+
+/// Seals `value` if it is a password of a broker. Warns if it stays in clear.
+pub(crate) fn seal(
+    key: Option<&SealingKey>,
+    image: &MetadataImage,
+    (resource, name): (&ConfigResource, &str),
+    value: &mut Arc<str>,
+) {
+    if resource.resource_type != ConfigResourceType::Broker || !is_password(name) {
+        return;
+    }
+    let sealed = key.and_then(|key| key.seal(&Secret::new(value.trim()), &resource.name, name));
+    let reason = match sealed.map(|sealed| format!("{PREFIX}{}", BASE64_STANDARD.encode(sealed))) {
+        None => "this node has no secrets.key.file",
+        // A broker of an earlier release would take the sealed text for the password.
+        Some(_) if image.feature_level(SECURITY_VERSION_FEATURE) < 1 => "weir.security.version is not finalized",
+        Some(sealed) if sealed.len() > MAX_STRING_BYTES && is_certificates(name) => return,
+        Some(sealed) => return *value = sealed.into(),
+    };
+    if !is_certificates(name) {
+        tracing::warn!(setting = name, reason, "a password goes into the metadata unencrypted");
+    }
+}
+
+/// The settings `set` of the broker `resource`, with their passwords in clear. A value that `key` does not open stays
+/// as it is, so the store that needs it fails to load and no other value takes its place.
+pub(crate) fn open(key: Option<&SealingKey>, resource: &ConfigResource, set: &ResourceConfigs) -> ResourceConfigs {
+    let mut opened = set.clone();
+    for (name, value) in set.iter().filter(|(name, _)| is_password(name)) {
+        let Some(sealed) = value.strip_prefix(PREFIX).and_then(|text| BASE64_STANDARD.decode(text).ok()) else {
+            continue;
+        };
+        match key.and_then(|key| key.open(&sealed, &resource.name, name)) {
+            Some(clear) => drop(opened.insert(name.clone(), String::from_utf8_lossy(clear.expose()).into())),
+            None => tracing::error!(
+                setting = &**name,
+                "a password was encrypted with another secrets.key.file; restore that file, or set the password again"
+            ),
+        }
+    }
+    opened
+}
+
+/// The passwords among `set` that lie readable in the metadata.
+pub(crate) fn in_clear(set: &ResourceConfigs) -> impl Iterator<Item = &str> {
+    let clear = set.iter().filter(|(_, value)| !value.starts_with(PREFIX)).map(|(name, _)| &**name);
+    clear.filter(|name| is_password(name) && !is_certificates(name))
+}
+
+fn is_password(name: &str) -> bool {
+    definition_of(name).is_some_and(Definition::is_sensitive)
+}
+
+fn is_certificates(name: &str) -> bool {
+    CERTIFICATES.iter().any(|key| name.ends_with(key))
+}
+
+#[cfg(test)]
+mod tests {
+    use weir_controller::record::FeatureLevelRecord;
+    use weir_protocol::ids::BrokerId;
+
+    use super::*;
+
+    const PASSWORD: &str = "listener.name.a.ssl.keystore.password";
+
+    fn key(byte: u8) -> Option<SealingKey> {
+        SealingKey::from_file_content(BASE64_STANDARD.encode([byte; 32]).as_bytes())
+    }
+
+    /// The settings of broker 1 after a client has set `name`, at this level of the feature.
+    fn stored(key: Option<&SealingKey>, level: i16, name: &str, value: &str) -> ResourceConfigs {
+        let (mut image, mut value) = (MetadataImage::default(), value.into());
+        image.apply(&FeatureLevelRecord { name: SECURITY_VERSION_FEATURE.into(), level }.into()).unwrap();
+        seal(key, &image, (&ConfigResource::broker(BrokerId(1)), name), &mut value);
+        [(name.into(), value)].into_iter().collect()
+    }
+
+    #[test]
+    fn a_password_opens_only_with_its_key_at_its_broker() {
+        let set = stored(key(1).as_ref(), 1, PASSWORD, "hunter2");
+        let opened = |key: Option<SealingKey>, id| open(key.as_ref(), &ConfigResource::broker(BrokerId(id)), &set);
+        assert!(!set[PASSWORD].contains("hunter2") && in_clear(&set).next().is_none());
+        assert_eq!(&*opened(key(1), 1)[PASSWORD], "hunter2");
+        assert!([opened(key(2), 1), opened(None, 1), opened(key(1), 2)].iter().all(|opened| *opened == set));
+    }
+
+    #[test]
+    fn without_a_key_or_the_feature_a_password_stays_in_clear_and_counts_later() {
+        for set in [stored(None, 1, PASSWORD, "hunter2"), stored(key(1).as_ref(), 0, PASSWORD, "hunter2")] {
+            assert_eq!(in_clear(&set).collect::<Vec<_>>(), [PASSWORD]);
+            assert_eq!(&*open(key(1).as_ref(), &ConfigResource::broker(BrokerId(1)), &set)[PASSWORD], "hunter2");
+        }
+    }
+
+    #[test]
+    fn certificates_that_fit_a_record_still_do() {
+        let (name, value) = ("listener.name.a.ssl.truststore.certificates", "c".repeat(MAX_STRING_BYTES));
+        assert_eq!(*stored(key(1).as_ref(), 1, name, &value)[name], value);
+    }
+}
