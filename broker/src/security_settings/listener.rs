@@ -10,13 +10,14 @@ use weir_protocol::client::{Login, SslKeys, TlsConfig};
 use weir_protocol::sasl::jaas::{self, LoginModule};
 use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret};
 
-use super::{non_empty, wrong};
+use super::{jaas_file, non_empty, wrong};
 use crate::config::definition::list;
 use crate::config::{BrokerConfig, ConfigError, Settings};
 use crate::net::SecurityProtocol;
 use crate::security::sasl::{KeySet, KeySource, ListenerLogins, Refresh, TokenRules};
 
 const JAAS: &str = "sasl.jaas.config";
+const JAAS_FILE: &str = "sasl.jaas.location";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const ALTERNATIVES: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM";
@@ -200,17 +201,24 @@ impl<'a> Keys<'a> {
         wrong(self.settings, &self.name(key), reason)
     }
 
-    /// The JAAS line; one without options if there is none.
+    /// The JAAS line, or else the module in the JAAS file; one without options if there is neither.
     fn jaas(&self) -> Result<LoginModule, ConfigError> {
         let name = self.own_name(JAAS);
-        let module = non_empty(self.settings, &name).map(jaas::parse).transpose();
-        Ok(module.map_err(|error| wrong(self.settings, &name, error.to_string()))?.unwrap_or_default())
+        if let Some(line) = non_empty(self.settings, &name) {
+            return jaas::parse(line).map_err(|error| wrong(self.settings, &name, error.to_string()));
+        }
+        let Some((place, mechanism)) = self.text(JAAS_FILE).zip(self.mechanism) else {
+            return Ok(LoginModule::default());
+        };
+        let text = std::fs::read_to_string(file_path(place).unwrap_or(Path::new(place)));
+        let text = text.map_err(|error| self.wrong(JAAS_FILE, format!("The file cannot be read: {error}")))?;
+        jaas_file::module(&text, self.listener, mechanism).map_err(|reason| self.wrong(JAAS_FILE, reason))
     }
 
     fn user_and_password(&self) -> Result<(String, Secret), ConfigError> {
         let mut options = self.jaas()?.options;
         let found = options.remove("username").zip(options.remove("password").map(Secret::new));
-        let reason = "Nodes log in on this listener, so its JAAS line needs username=\"…\" and password=\"…\"";
+        let reason = "Nodes log in on this listener, so its JAAS line or file needs username=\"…\" and password=\"…\"";
         found.ok_or_else(|| wrong(self.settings, &self.own_name(JAAS), reason))
     }
 

@@ -4,12 +4,14 @@
 //! |---|---|
 //! | `authoriser` | `authorizer.class.name`, `super.users`; the check that nodes do not lock each other out |
 //! | `listener` | the `sasl.*` keys of one listener, for its clients and for dialling it |
+//! | `jaas_file` | the part of a JAAS file for one listener and mechanism |
 //! | `first_credentials` | `sasl.scram.first.credentials` |
 //!
 //! All of them are read once, at the start.
 
 mod authoriser;
 mod first_credentials;
+mod jaas_file;
 mod listener;
 
 use std::io::Read;

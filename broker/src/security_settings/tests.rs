@@ -64,6 +64,27 @@ fn the_setting_of_a_mechanism_comes_before_that_of_its_listener_and_of_the_node(
 }
 
 #[test]
+fn a_jaas_file_gives_nodes_their_login_and_matters_only_with_sasl() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let location = format!("sasl.jaas.location={}", file.path().display());
+    let node =
+        [&NODE[..], &SCRAM_BETWEEN_BROKERS[..2], &[&location, AUTHORISER, "super.users=User:ANONYMOUS"]].concat();
+    for (text, words) in [
+        (
+            "KafkaServer { a.PlainLoginModule required username=p password=hunter2; a.ScramLoginModule required username=s password=hunter2; };",
+            "User:ANONYMOUS;User:s",
+        ),
+        ("KafkaServer { a.ScramLoginModule required username=s password=\"${hunter2}\"; };", "write the value"),
+        ("KafkaClient { };", "neither a section inner.KafkaServer nor KafkaServer"),
+        ("hunter2", "section 1 of the JAAS file"),
+    ] {
+        std::fs::write(&file, text).unwrap();
+        refused(&node, words);
+    }
+    assert!(started(&[&location]).is_ok());
+}
+
+#[test]
 fn a_node_that_would_lock_itself_out_names_the_missing_line() {
     let node = |users: &'static str| [&NODE[..], &SCRAM_BETWEEN_BROKERS, &[AUTHORISER, users]].concat();
     refused(&node("super.users=User:admin"), "set super.users=User:admin;User:ANONYMOUS");

@@ -1,4 +1,5 @@
-//! Reads `sasl.jaas.config`: one login module and its options, as Kafka's `JaasConfig` reads them.
+//! Reads `sasl.jaas.config`: one login module and its options, as Kafka's `JaasConfig` reads them. A JAAS
+//! file has such lines in sections: `KafkaServer { LINE LINE };`.
 //!
 //! ```text
 //! org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" user_admin="secret";
@@ -26,7 +27,10 @@ impl fmt::Debug for LoginModule {
     }
 }
 
-/// Why a text is no JAAS line.
+/// The login modules of a JAAS file, by the name of their section.
+pub type Sections = BTreeMap<String, Vec<LoginModule>>;
+
+/// Why a text is no JAAS line or file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JaasError {
     /// The text does not start with a class.
@@ -44,12 +48,17 @@ pub enum JaasError {
     /// Text follows the semicolon.
     #[error("the JAAS line may hold only one login module")]
     SeveralModules,
+    /// A section of a file lacks a part, or repeats the name of another.
+    #[error("section {0} of the JAAS file is not of the form Name {{ … }}; with a name of its own")]
+    BadSection(usize),
 }
 
 enum Token {
     Text(String),
     Equals,
     Semicolon,
+    Open,
+    Close,
     End,
 }
 
@@ -57,6 +66,37 @@ enum Token {
 pub fn parse(text: &str) -> Result<LoginModule, JaasError> {
     let chars = &mut text.chars().peekable();
     let Token::Text(class) = next_token(chars) else { return Err(JaasError::NoModule) };
+    let module = module(class, chars)?;
+    match next_token(chars) {
+        Token::End => Ok(module),
+        _ => Err(JaasError::SeveralModules),
+    }
+}
+
+/// Reads a JAAS file.
+pub fn parse_file(text: &str) -> Result<Sections, JaasError> {
+    let (chars, mut sections) = (&mut text.chars().peekable(), Sections::new());
+    loop {
+        let bad = JaasError::BadSection(sections.len() + 1);
+        let name = match (next_token(chars), next_token(chars)) {
+            (Token::End, _) => return Ok(sections),
+            (Token::Text(name), Token::Open) if !sections.contains_key(&name) => name,
+            _ => return Err(bad),
+        };
+        let mut modules = Vec::new();
+        loop {
+            match next_token(chars) {
+                Token::Text(class) => modules.push(module(class, chars)?),
+                Token::Close if matches!(next_token(chars), Token::Semicolon) => break,
+                _ => return Err(bad),
+            }
+        }
+        sections.insert(name, modules);
+    }
+}
+
+/// Reads a login module behind its class, with its semicolon.
+fn module(class: String, chars: &mut Peekable<Chars<'_>>) -> Result<LoginModule, JaasError> {
     match next_token(chars) {
         Token::Text(flag) if ["required", "requisite", "sufficient", "optional"].contains(&&*flag.to_lowercase()) => {}
         _ => return Err(JaasError::NoControlFlag),
@@ -66,18 +106,15 @@ pub fn parse(text: &str) -> Result<LoginModule, JaasError> {
         let name = match next_token(chars) {
             Token::Text(name) => name,
             Token::Semicolon => break,
-            Token::End => return Err(JaasError::NotTerminated),
-            Token::Equals => return Err(JaasError::BadOption(number)),
+            Token::End | Token::Close => return Err(JaasError::NotTerminated),
+            Token::Equals | Token::Open => return Err(JaasError::BadOption(number)),
         };
         let (Token::Equals, Token::Text(value)) = (next_token(chars), next_token(chars)) else {
             return Err(JaasError::BadOption(number));
         };
         options.insert(name, value);
     }
-    match next_token(chars) {
-        Token::End => Ok(LoginModule { class, options }),
-        _ => Err(JaasError::SeveralModules),
-    }
+    Ok(LoginModule { class, options })
 }
 
 fn next_token(chars: &mut Peekable<Chars<'_>>) -> Token {
@@ -86,6 +123,8 @@ fn next_token(chars: &mut Peekable<Chars<'_>>) -> Token {
             None => return Token::End,
             Some('=') => return Token::Equals,
             Some(';') => return Token::Semicolon,
+            Some('{') => return Token::Open,
+            Some('}') => return Token::Close,
             Some(quote @ ('"' | '\'')) => return Token::Text(quoted(chars, quote)),
             Some('/') if chars.next_if_eq(&'*').is_some() => {
                 while chars.next().is_some_and(|it| it != '*' || chars.next_if_eq(&'/').is_none()) {}
@@ -94,7 +133,7 @@ fn next_token(chars: &mut Peekable<Chars<'_>>) -> Token {
             Some('/') => while chars.next_if(|it| !is_line_end(*it)).is_some() {},
             Some(space) if space <= ' ' => {}
             Some(first) => {
-                let rest = std::iter::from_fn(|| chars.next_if(|it| *it > ' ' && !"=;\"'/".contains(*it)));
+                let rest = std::iter::from_fn(|| chars.next_if(|it| *it > ' ' && !"=;{}\"'/".contains(*it)));
                 return Token::Text(std::iter::once(first).chain(rest).collect());
             }
         }
@@ -157,6 +196,17 @@ mod tests {
         assert_eq!(parse("M required; N required;"), Err(JaasError::SeveralModules));
     }
 
+    #[test]
+    fn a_file_has_sections_of_several_modules() {
+        let file = parse_file("// Users\nKafkaServer{ A required a=\"}\"; B optional; };\na.KafkaServer { };").unwrap();
+        assert_eq!(file["KafkaServer"], [parse("A required a='}';").unwrap(), parse("B optional;").unwrap()]);
+        assert_eq!(file["a.KafkaServer"], []);
+        assert_eq!(parse_file("S { A required };"), Err(JaasError::NotTerminated));
+        for second in ["S { };", "T { }", "T { A required;", "A required;"] {
+            assert_eq!(parse_file(&format!("S {{ }}; {second}")), Err(JaasError::BadSection(2)));
+        }
+    }
+
     /// `value` as the value of an option, with its quotes.
     fn quote(value: &str) -> String {
         let escaped = value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n").replace('\r', r"\r");
@@ -171,8 +221,8 @@ mod tests {
         }
 
         #[test]
-        fn no_text_panics(text in r#"(M required )?[a0-7=;"'/*\\ \n]{0,24}"#) {
-            let _ = parse(&text);
+        fn no_text_panics(text in r#"(M required )?[a0-7=;{}"'/*\\ \n]{0,24}"#) {
+            let _ = (parse(&text), parse_file(&format!("S {{ {text}")));
         }
     }
 }

@@ -72,6 +72,21 @@ fn no_request_is_answered_before_a_login_has_succeeded() {
 }
 
 #[test]
+fn users_of_plain_come_from_the_line_or_else_from_the_listeners_section_of_the_jaas_file() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let section =
+        |name, user| format!("{name} {{\n  a.PlainLoginModule required\n  user_{user}=\"{user}-secret\";\n}};\n");
+    std::fs::write(&file, section("KafkaServer", "carol") + &section("sasl_plaintext.KafkaServer", "dave")).unwrap();
+    let location = format!("sasl.jaas.location={}", file.path().display());
+    let admits = |settings: &[&str]| {
+        let node = Node::start(settings);
+        ["alice", "carol", "dave"].map(|user| log_in(&mut node.connect(), user).unwrap().error_code == 0)
+    };
+    assert_eq!(admits(&[&location]), [true, false, false]);
+    assert_eq!(admits(&[&location, "listener.name.sasl_plaintext.plain.sasl.jaas.config="]), [false, false, true]);
+}
+
+#[test]
 fn frames_are_small_before_a_login_and_of_any_size_after_it() {
     let node = Node::start(&["sasl.server.max.receive.size=1000"]);
     let large = SaslAuthenticateRequest::default().with_auth_bytes(vec![b'a'; 1 << 20].into());

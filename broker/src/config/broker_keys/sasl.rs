@@ -24,6 +24,8 @@ pub(super) static KEYS: &[Definition] = &[
         "Names by which clients of AWS_MSK_IAM reach this broker besides its advertised one, such as a load balancer's."),
     key("sasl.jaas.config", Password, None, PerBroker,
         "Users of PLAIN, and this node's own login; only with the prefix of a listener and a mechanism."),
+    key("sasl.jaas.location", String, None, ReadOnly,
+        "JAAS file with a section KafkaServer, for mechanisms that have no JAAS line."),
     key("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), PerBroker,
         "Path of kinit.").without_effect(KERBEROS),
     key("sasl.kerberos.min.time.before.relogin", ANY_LONG, Some("60000"), PerBroker,

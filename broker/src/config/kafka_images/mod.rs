@@ -85,6 +85,10 @@ impl ImageSettings {
                     variables.push((key.to_owned(), variables::content(root, &key_stores::secret(value))?));
                 }
                 Some(Meaning::SecretPath(key)) => variables.push((key.to_owned(), key_stores::secret(value))),
+                Some(Meaning::JavaOptions) => match variables::jaas_file(value) {
+                    Some(file) => variables.push(("sasl.jaas.location".to_owned(), file.to_owned())),
+                    None => without_effect.entry(variables::NO_JAVA).or_default().push(name.clone()),
+                },
                 Some(Meaning::Nothing(why)) => without_effect.entry(why).or_default().push(name.clone()),
                 Some(Meaning::Key(_) | Meaning::Implied) | None => {}
             }

@@ -129,6 +129,17 @@ fn a_compose_file_for_bitnami_sets_the_same_keys() {
 }
 
 #[test]
+fn the_jaas_file_is_found_among_the_options_of_java() {
+    let read = |options| Container::new(&[]).read(&[("KAFKA_OPTS", options)]).unwrap();
+    for options in
+        ["-Xmx1g -Djava.security.auth.login.config=/a.conf -Db=c", "'-Djava.security.auth.login.config==/a.conf'"]
+    {
+        assert_eq!(read(options).variables, [("sasl.jaas.location".to_owned(), "/a.conf".to_owned())]);
+    }
+    assert!(read("-Db=c").warning.is_some());
+}
+
+#[test]
 fn variables_without_effect_are_named_in_one_line_with_the_reasons() {
     let environment = [
         ("KAFKA_HEAP_OPTS", "-Xmx1g"),
@@ -144,7 +155,7 @@ fn variables_without_effect_are_named_in_one_line_with_the_reasons() {
          KAFKA_LOG4J_ROOT_LOGLEVEL (WEIR_LOG filters the log); KAFKA_HEAP_OPTS, KAFKA_JMX_PORT (there is no Java \
          machine); KAFKA_CFG_ZOOKEEPER_CONNECT (there is no ZooKeeper: nodes find each other by \
          controller.quorum.voters); KAFKA_CLIENT_PASSWORDS (users are set in sasl.scram.first.credentials or in a \
-         JAAS line)"
+         JAAS line or file)"
     );
 }
 

@@ -24,16 +24,18 @@ pub(super) enum Meaning {
     Secret(&'static str),
     /// Names a file among the secrets whose path is the value of this key.
     SecretPath(&'static str),
+    /// Has options of Java, of which only that of the JAAS file counts.
+    JavaOptions,
     /// Asks for what Weir does anyway, or describes the image.
     Implied,
     /// Has no effect, for this reason.
     Nothing(&'static str),
 }
 
-const NO_JAVA: &str = "there is no Java machine";
+pub(super) const NO_JAVA: &str = "there is no Java machine";
 const NO_ZOOKEEPER: &str = "there is no ZooKeeper: nodes find each other by controller.quorum.voters";
 const NO_LOG4J: &str = "WEIR_LOG filters the log";
-const NO_SASL: &str = "users are set in sasl.scram.first.credentials or in a JAAS line";
+const NO_SASL: &str = "users are set in sasl.scram.first.credentials or in a JAAS line or file";
 
 /// The meaning of a variable; `None` if it does not belong to an image of Kafka.
 pub(super) fn meaning(name: &str) -> Option<Meaning> {
@@ -66,7 +68,8 @@ pub(super) fn meaning(name: &str) -> Option<Meaning> {
         // Told by the files themselves.
         "TLS_TYPE" | "TLS_TRUSTSTORE_FILE" => Meaning::Implied,
         "ENABLE_KRAFT" | "HOME" | "INITIAL_CONTROLLERS" | "SKIP_KRAFT_STORAGE_INIT" | "VERSION" => Meaning::Implied,
-        "GC_LOG_OPTS" | "HEAP_OPTS" | "JVM_PERFORMANCE_OPTS" | "OPTS" => Meaning::Nothing(NO_JAVA),
+        "GC_LOG_OPTS" | "HEAP_OPTS" | "JVM_PERFORMANCE_OPTS" => Meaning::Nothing(NO_JAVA),
+        "OPTS" => Meaning::JavaOptions,
         "BROKER_PASSWORD" | "BROKER_USER" | "CLIENT_LISTENER_NAME" | "CLIENT_PASSWORDS" | "CLIENT_USERS" => {
             Meaning::Nothing(NO_SASL)
         }
@@ -78,6 +81,13 @@ pub(super) fn meaning(name: &str) -> Option<Meaning> {
         _ if name.starts_with("ZOOKEEPER_") => Meaning::Nothing(NO_ZOOKEEPER),
         _ => Meaning::Key(key_of_variable(name)),
     })
+}
+
+/// The JAAS file that these options of Java name. Java takes one or two equals signs before it.
+pub(super) fn jaas_file(options: &str) -> Option<&str> {
+    let mut words = options.split_whitespace().rev().map(|word| word.trim_matches(['"', '\'']));
+    let value = words.find_map(|word| word.strip_prefix("-Djava.security.auth.login.config="))?;
+    Some(value.trim_start_matches(['=', '"', '\'']))
 }
 
 /// Whether an empty value counts as none: the images' scripts test these variables so.
