@@ -3,11 +3,13 @@
 //! | state | ApiVersions | SaslHandshake | SaslAuthenticate | any other request |
 //! |---|---|---|---|---|
 //! | no handshake yet | passes | begins the exchange | closes | closes |
-//! | exchanging | closes | closes | next message | closes |
+//! | exchanging | fails the login | fails the login | next message | fails the login |
 //! | logged in | passes | begins again if the session is limited; else passes | passes | passes; closes once the session has expired |
 //!
 //! The APIs answer the SASL requests that pass with ILLEGAL_SASL_STATE. After SaslHandshake version 0, the messages are
 //! bare frames. A failed login is answered after `connection.failed.authentication.delay.ms`, and closes the connection.
+
+mod out_of_turn;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -93,7 +95,15 @@ impl<H: Gated> Handler for Gate<H> {
                     Some((header, RequestKind::SaslAuthenticate(request))) => {
                         self.step(connection, (exchange, began), Some(header), &request.auth_bytes)
                     }
-                    _ => close(connection, "the client sent another request in the middle of its login"),
+                    _ => {
+                        let other = Refusal::new("the client sent another request in the middle of its login");
+                        let refusal = exchange.pending_refusal().unwrap_or(&other);
+                        note_login(&self.security, connection, exchange.mechanism.name(), Err(refusal));
+                        self.fail(
+                            connection,
+                            out_of_turn::answer(frame.share()).map_or_else(Response::close, Response::from),
+                        )
+                    }
                 }
             }
             Progress::Stopped => Dispatch::Close,
@@ -144,7 +154,11 @@ impl<H: Gated> Gate<H> {
         };
         let named = Mechanism::from_name(&request.mechanism).map_or("SASL", Mechanism::name);
         note_login(&self.security, connection, named, Err(&Refusal::new(reason)));
-        let response = encode(&header, &response.with_error_code(ErrorCode::UnsupportedSaslMechanism.code()));
+        self.fail(connection, encode(&header, &response.with_error_code(ErrorCode::UnsupportedSaslMechanism.code())))
+    }
+
+    /// Sends `response` after the delay of a failed login, and closes the connection.
+    fn fail(&self, connection: &Rc<ConnectionContext>, response: Response) -> Dispatch {
         let (hold, delay) = (connection.hold_later_requests(), self.security.logins.failure_delay);
         Dispatch::Waiting(Box::pin(async move {
             sleep(delay).await;
@@ -281,7 +295,7 @@ fn close(connection: &ConnectionContext, reason: &str) -> Dispatch {
     Dispatch::Close
 }
 
-/// Decodes a request of `api`. No body of another API is read before the login.
+/// Decodes a request if it is one of `api`.
 fn decode(frame: &mut Frame, api: ApiKey) -> Option<(RequestHeader, RequestKind)> {
     let mut bytes = frame.share();
     let header = request::decode_header(&mut bytes).ok().filter(|header| header.api_key == api)?;

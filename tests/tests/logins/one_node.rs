@@ -4,7 +4,9 @@ use std::io::Write;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use kafka_protocol::messages::{MetadataRequest, SaslAuthenticateRequest};
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::{FindCoordinatorRequest, MetadataRequest, SaslAuthenticateRequest, TopicName};
+use kafka_protocol::protocol::Request;
 use tempfile::TempDir;
 use weir_tests::ports;
 use weir_tests::weir::{Weir, WeirOptions};
@@ -49,10 +51,6 @@ fn no_request_is_answered_before_a_login_has_succeeded() {
     assert!(wire.metadata().is_err());
     assert!(node.weir.process().log_tail(5).contains("a client without SASL on a listener that needs it"));
 
-    let mut wire = node.connect();
-    wire.call(&handshake("PLAIN"), 1).unwrap();
-    assert!(wire.metadata().is_err());
-
     // The request arrives while the wrong password is being checked.
     let (mut wire, began) = (node.connect(), Instant::now());
     wire.call(&handshake("PLAIN"), 1).unwrap();
@@ -69,6 +67,29 @@ fn no_request_is_answered_before_a_login_has_succeeded() {
     );
     assert!(is_closed(&mut wire));
     assert_eq!(node.weir.metric("weir_login_failures_total").unwrap(), 2.0);
+}
+
+#[test]
+fn another_request_in_the_middle_of_a_login_fails_it_with_illegal_sasl_state() {
+    fn out_of_turn<R: Request>(node: &Node, request: &R, version: i16) -> Option<R::Response> {
+        let mut wire = node.connect();
+        wire.call(&handshake("PLAIN"), 1).unwrap();
+        let answer = wire.call(request, version).ok();
+        assert!(is_closed(&mut wire));
+        answer
+    }
+    let node = Node::start(&["connection.failed.authentication.delay.ms=0"]);
+    let topic = MetadataRequestTopic::default().with_name(Some(TopicName("orders".into())));
+    let metadata = |topics| MetadataRequest::default().with_topics(Some(vec![topic.clone(); topics]));
+    for version in [1, 9, 13] {
+        let answer = out_of_turn(&node, &metadata(1), version).unwrap();
+        assert_eq!((answer.brokers.len(), answer.topics[0].error_code), (0, ILLEGAL_SASL_STATE));
+    }
+    let find = FindCoordinatorRequest::default().with_coordinator_keys(vec!["group".into()]);
+    assert_eq!(out_of_turn(&node, &find, 4).unwrap().coordinators[0].error_code, ILLEGAL_SASL_STATE);
+    assert_eq!(out_of_turn(&node, &handshake("PLAIN"), 1).unwrap().error_code, ILLEGAL_SASL_STATE);
+    assert!(out_of_turn(&node, &metadata(1000), 9).is_none());
+    assert_eq!(node.weir.metric("weir_login_failures_total").unwrap(), 6.0);
 }
 
 #[test]
