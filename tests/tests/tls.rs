@@ -34,7 +34,7 @@ struct Broker {
 
 impl Broker {
     fn start(settings: &[&str]) -> Self {
-        let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
+        let (dir, authority) = (TempDir::new().unwrap(), Authority::new("own authority").unwrap());
         fs::create_dir(dir.path().join("..1")).unwrap();
         symlink("..1", dir.path().join("..data")).unwrap();
         let own = authority.issue("broker").unwrap().pem;

@@ -78,3 +78,14 @@ fn a_revoked_authority_takes_those_below_it_out_of_the_store_whichever_list_of_a
     };
     assert!(is_trusted_without(&[9]) && !is_trusted_without(&[9, 2]));
 }
+
+#[test]
+fn a_list_needs_the_signature_of_a_certificate_of_its_issuers_name_if_the_store_has_one() {
+    let [root, namesake, other] = [1, 1, 2].map(|number| self_signed(params(number, AUTHORITY)));
+    let loads = |trusted: String| {
+        let revocations = Store::new("the list", revocation_list(&root, 9)).revocations().unwrap();
+        TrustStore::new(&Store::new("the store", trusted), revocations).map(drop).map_err(|error| error.to_string())
+    };
+    assert!(loads(namesake.pem()).unwrap_err().contains("the list of CN=1 is not signed"));
+    assert_eq!([loads(namesake.pem() + &root.pem()), loads(other.pem())], [Ok(()), Ok(())]);
+}

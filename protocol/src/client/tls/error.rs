@@ -21,6 +21,12 @@ pub enum TlsConfigError {
         /// The rest of the sentence. It never repeats the value, which may be a misplaced secret.
         reason: &'static str,
     },
+    /// A revocation list names an issuer in the trust store, and has no valid signature of it.
+    #[error(
+        "ssl.crl.location: the list of {0} is not signed by the certificate of that name in the trust store; it is \
+         damaged, of another key, or signed with SHA-1 or MD5: get it again from its authority"
+    )]
+    ListSignature(String),
     /// A requested cipher suite is not implemented, or not safe.
     #[error("ssl.cipher.suites: {0} is not offered; there are {1}")]
     UnknownCipherSuite(String, String),

@@ -1,5 +1,5 @@
 //! Verifies the signature by which a peer proves that it holds its certificate's key, and the issuer's signature on a
-//! certificate of version 1.
+//! certificate of version 1 or on a revocation list.
 //!
 //! rustls refuses certificates of version 1. The JDK accepts them, and `openssl x509 -req` makes them before OpenSSL
 //! 3.2, so the usual guides to Kafka have put them into many key stores.
@@ -11,8 +11,8 @@ use rustls::crypto::{self, WebPkiSupportedAlgorithms, aws_lc_rs};
 use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, TrustAnchor};
 use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 
-use super::super::x509::Certificate;
 use super::super::x509::der::{Reader, SEQUENCE};
+use super::super::x509::{Certificate, SignedList};
 
 pub(super) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
     LazyLock::new(|| aws_lc_rs::default_provider().signature_verification_algorithms);
@@ -58,6 +58,12 @@ pub(super) fn is_issued_by(certificate: &Certificate<'_>, issuer: &TrustAnchor<'
     let named = ALGORITHMS.all.iter().copied().filter(|it| *it.signature_alg_id() == *certificate.signature_algorithm);
     *issuer.subject == *certificate.issuer
         && is_signed(named, &issuer.subject_public_key_info, certificate.signed, certificate.signature)
+}
+
+/// Whether the key of `issuer` has signed `list`.
+pub(super) fn is_list_of(list: &SignedList, issuer: &Certificate<'_>) -> bool {
+    let named = ALGORITHMS.all.iter().copied().filter(|it| *it.signature_alg_id() == *list.signature_algorithm);
+    is_signed(named, issuer.public_key.content, &list.signed, &list.signature)
 }
 
 fn version_1<'a>(certificate: &'a CertificateDer<'_>) -> Option<Certificate<'a>> {

@@ -20,9 +20,9 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 
 use super::super::key_store::{Store, StoreFault};
-use super::super::x509::{Certificate, Malformed, Revocations};
+use super::super::x509::{Certificate, Malformed, Revocations, SignedList};
 use super::TlsConfigError;
-use super::signatures::{ALGORITHMS, is_issued_by};
+use super::signatures::{ALGORITHMS, is_issued_by, is_list_of};
 
 /// The certificates that are trusted, and those that are revoked.
 #[derive(Debug)]
@@ -41,9 +41,12 @@ pub struct TrustStore {
 
 impl TrustStore {
     /// Opens a trust store. Certificates that cannot be read are left out, because the bundles of operating systems
-    /// contain some. It fails if none can be read.
-    pub fn new(store: &Store, revocations: Revocations) -> Result<Self, TlsConfigError> {
+    /// contain some. It fails if none can be read, or if a revocation list has a wrong signature.
+    pub fn new(store: &Store, mut revocations: Revocations) -> Result<Self, TlsConfigError> {
         let found = store.trusted().map_err(|fault| store.error(fault))?;
+        for list in std::mem::take(&mut revocations.lists) {
+            check_signature(list, found.iter().flatten())?;
+        }
         let total = found.len();
         let (mut roots, mut certificates, mut faults) = (RootCertStore::empty(), Vec::new(), Vec::new());
         let revoked = revoked_among(found.iter().flatten(), &revocations);
@@ -149,6 +152,20 @@ impl TrustStore {
             true => Ok(()),
             false => Err(CertificateError::UnknownIssuer),
         }
+    }
+}
+
+/// Checks a list if the store has its issuer. Any other list counts unchecked: its issuer's certificate comes only with
+/// a peer, and a list can only refuse.
+fn check_signature<'a>(
+    list: SignedList,
+    store: impl Iterator<Item = &'a CertificateDer<'a>>,
+) -> Result<(), TlsConfigError> {
+    let readable = store.filter_map(|der| Certificate::parse(der).ok());
+    let issuers: Vec<_> = readable.filter(|it| it.subject_name().is_ok_and(|name| name == list.issuer)).collect();
+    match issuers.is_empty() || issuers.iter().any(|issuer| is_list_of(&list, issuer)) {
+        true => Ok(()),
+        false => Err(TlsConfigError::ListSignature(list.issuer)),
     }
 }
 

@@ -10,3 +10,4 @@ mod revocation;
 pub use certificate::Certificate;
 pub use der::Malformed;
 pub use revocation::Revocations;
+pub(crate) use revocation::SignedList;

@@ -1,7 +1,7 @@
 //! Certificate revocation lists (RFC 5280, 5), of version 1 and 2.
 //!
-//! A list is the operator's own file, like the trust store, and can only refuse certificates. So its signature and its
-//! dates are not checked: a list that is overdue goes on refusing what it names, and locks no other client out.
+//! The dates of a list are not checked: one that is overdue goes on refusing what it names, and locks no other client
+//! out. The trust store checks its signature.
 
 use std::collections::{HashMap, HashSet};
 
@@ -18,6 +18,19 @@ pub struct Revocations {
     /// Serial numbers by the text of their issuer's name: a list may encode that name with other string types than the
     /// certificates do.
     serial_numbers: HashMap<String, HashSet<Box<[u8]>>>,
+    /// The lists, until a trust store has checked them.
+    pub(crate) lists: Vec<SignedList>,
+}
+
+/// A list with its signature.
+#[derive(Debug)]
+pub(crate) struct SignedList {
+    /// The text of its issuer's name.
+    pub(crate) issuer: String,
+    pub(crate) signed: Vec<u8>,
+    /// Content of the signature's `AlgorithmIdentifier`.
+    pub(crate) signature_algorithm: Vec<u8>,
+    pub(crate) signature: Vec<u8>,
 }
 
 impl Revocations {
@@ -25,16 +38,24 @@ impl Revocations {
     pub(crate) fn add(&mut self, lists: &[u8]) -> Result<(), Malformed> {
         let mut lists = Reader::new(lists);
         loop {
-            self.add_list(lists.nested(SEQUENCE)?.nested(SEQUENCE)?)?;
+            self.add_list(lists.nested(SEQUENCE)?)?;
             if lists.is_empty() {
                 return Ok(());
             }
         }
     }
 
-    fn add_list(&mut self, mut fields: Reader<'_>) -> Result<(), Malformed> {
-        let (_version, _algorithm) = (fields.optional(INTEGER)?, fields.element(SEQUENCE)?);
+    fn add_list(&mut self, mut list: Reader<'_>) -> Result<(), Malformed> {
+        let (signed, _algorithm, signature) = (list.element(SEQUENCE)?, list.element(SEQUENCE)?, list.bits()?);
+        let mut fields = Reader::new(signed.content);
+        let (_version, algorithm) = (fields.optional(INTEGER)?, fields.element(SEQUENCE)?);
         let mut issuer = name::rfc_2253(fields.element(SEQUENCE)?.content)?;
+        self.lists.push(SignedList {
+            issuer: issuer.clone(),
+            signed: signed.encoded.to_vec(),
+            signature_algorithm: algorithm.content.to_vec(),
+            signature: signature.to_vec(),
+        });
         // A certificate begins alike, and has its validity here.
         if fields.any()?.tag == SEQUENCE {
             return Err(Malformed);
