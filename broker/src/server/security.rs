@@ -21,10 +21,11 @@ pub(super) fn login_max_bytes(config: &BrokerConfig) -> usize {
 
 /// Stores the first credentials, and reads the keys of token providers. Both tasks end by themselves.
 pub(super) fn start_security(node: &Arc<Administration>) {
-    let runtime = node.controller.runtime();
-    runtime.spawn(store_first_credentials(Arc::downgrade(node)));
+    node.controller.runtime().spawn(store_first_credentials(Arc::downgrade(node)));
     for (keys, _) in node.security.logins.listeners.values().filter_map(|listener| listener.tokens.as_ref()) {
-        runtime.spawn(keys.clone().prefetch());
+        if let Err(error) = keys.clone().prefetch() {
+            tracing::warn!(%error, "the token provider's keys are read at the first login");
+        }
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) struct LoginOptions {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) mechanism: Option<PasswordMechanism>,
     /// Log in with the delegation token of this id; its HMAC is the password.
-    #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "ID")]
+    #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "ID", allow_hyphen_values = true)]
     #[arg(conflicts_with_all = ["token_file", "sasl_config"])]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) delegation_token: Option<String>,

@@ -120,6 +120,9 @@ impl Login {
             Method::TokenFile(path) => {
                 let token = std::fs::read(path);
                 let token = token.map_err(|error| talk.failed(format!("cannot read {}: {error}", path.display())))?;
+                if token.trim_ascii().is_empty() {
+                    return Err(talk.failed(format!("{} holds no token", path.display())));
+                }
                 talk.present(token.trim_ascii()).await?;
             }
         }

@@ -2,6 +2,7 @@
 
 mod one_node;
 mod three_nodes;
+mod tokens;
 
 use std::io::{self, Read};
 use std::time::Duration;

@@ -19,14 +19,14 @@ const ILLEGAL_SASL_STATE: i16 = 34;
 const SASL_AUTHENTICATION_FAILED: i16 = 58;
 
 /// A node with a SASL listener beside the plaintext one.
-struct Node {
-    weir: Weir,
-    address: String,
+pub(crate) struct Node {
+    pub(crate) weir: Weir,
+    pub(crate) address: String,
     _dir: TempDir,
 }
 
 impl Node {
-    fn start(settings: &[&str]) -> Self {
+    pub(crate) fn start(settings: &[&str]) -> Self {
         let (dir, [port]) = (TempDir::new().unwrap(), ports::free_ports().unwrap());
         let mut options = WeirOptions::new(dir.path()).unwrap();
         options.settings = vec![
@@ -38,7 +38,7 @@ impl Node {
         Self { weir: Weir::start(options).unwrap(), address: format!("127.0.0.1:{port}"), _dir: dir }
     }
 
-    fn connect(&self) -> Wire {
+    pub(crate) fn connect(&self) -> Wire {
         Wire::connect(&self.address).unwrap()
     }
 }

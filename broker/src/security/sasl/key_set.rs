@@ -72,9 +72,11 @@ impl KeySet {
         Self { source, refresh, keys, schedule, is_reading: watch::Sender::new(false) }
     }
 
-    /// Reads the keys before the first login needs them.
-    pub(crate) async fn prefetch(self: Arc<Self>) {
-        self.keys(|_| false).await;
+    /// Reads the keys before the first login needs them, on a thread that ends by itself.
+    pub(crate) fn prefetch(self: Arc<Self>) -> std::io::Result<()> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let thread = std::thread::Builder::new().name("weir-token-keys".into());
+        thread.spawn(move || drop(runtime.block_on(self.keys(|_| false)))).map(drop)
     }
 
     /// The keys. They are read again first if they are old or do not `suffice`, unless that was tried a moment ago.

@@ -1,0 +1,161 @@
+//! Commands that log in with tokens: those of a provider that serves its keys over https, and delegation tokens.
+
+use std::io::{self, BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::{fs, thread};
+
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
+use kafka_protocol::messages::CreateDelegationTokenRequest;
+use rcgen::{KeyPair, SigningKey};
+use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use weir_tests::authority::Authority;
+use weir_tests::paths;
+
+use crate::one_node::Node;
+use crate::{AUTHORISER, PATIENCE, log_in};
+
+/// A token provider on 127.0.0.1. Its server ends with the test's process.
+struct Provider {
+    key: KeyPair,
+    port: u16,
+}
+
+impl Provider {
+    fn start(authority: &Authority) -> Self {
+        let (key, own) = (KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap(), authority.issue("provider").unwrap());
+        let x = BASE64_URL_SAFE_NO_PAD.encode(key.public_key_raw());
+        let keys = json!({ "keys": [{ "kid": "one", "kty": "OKP", "crv": "Ed25519", "x": x }] }).to_string();
+        let private_key = PrivateKeyDer::from_pem_slice(own.pem.as_bytes()).unwrap();
+        let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+        let config = Arc::new(config.with_single_cert(vec![own.der], private_key).unwrap());
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let serve = move |socket| -> io::Result<()> {
+            let mut stream = StreamOwned::new(ServerConnection::new(config.clone()).unwrap(), socket);
+            let lines = BufReader::new(&mut stream).lines().take_while(|line| !matches!(line.as_deref(), Ok("")));
+            let head = lines.collect::<io::Result<Vec<_>>>()?;
+            let status = if head.first().is_some_and(|it| it == "GET /keys?a=b HTTP/1.1") { 200 } else { 404 };
+            // In chunks, and without the alert that ends TLS, as many servers answer.
+            write!(
+                stream,
+                "HTTP/1.1 {status} \r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n{keys}\r\n0\r\n\r\n",
+                keys.len()
+            )?;
+            stream.flush()
+        };
+        // A broker that does not trust the server breaks the handshake off.
+        thread::spawn(move || listener.incoming().flatten().for_each(|socket| drop(serve(socket))));
+        Self { key, port }
+    }
+
+    fn token(&self, user: &str, audience: &str) -> String {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+        let claims = json!({ "sub": user, "aud": audience, "iat": now, "exp": now + 600 });
+        let parts = [json!({ "alg": "EdDSA", "kid": "one" }), claims];
+        let signed = parts.map(|part: Value| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+        format!("{signed}.{}\n", BASE64_URL_SAFE_NO_PAD.encode(self.key.sign(signed.as_bytes()).unwrap()))
+    }
+
+    /// A node that finds this provider at `host`, and trusts `authority` for it.
+    fn node(&self, home: &Path, host: &str, authority: &Authority) -> Node {
+        let trusted = home.join("ca.pem");
+        fs::write(&trusted, authority.pem()).unwrap();
+        let jaas = format!("M required ssl.truststore.location=\"{}\";", trusted.display());
+        Node::start(&[
+            "sasl.enabled.mechanisms=OAUTHBEARER",
+            &format!("sasl.oauthbearer.jwks.endpoint.url=https://{host}:{}/keys?a=b", self.port),
+            "sasl.oauthbearer.expected.audience=weir",
+            &format!("listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config={jaas}"),
+            AUTHORISER,
+            "super.users=User:alice",
+        ])
+    }
+}
+
+/// Runs a command in `home`. The error is what it has said.
+fn weir(home: &Path, line: &str) -> Result<(), String> {
+    let mut command = Command::new(fs::canonicalize(paths::weir_binary()).unwrap());
+    let output = command.args(line.split(' ')).current_dir(home).env_clear().env("HOME", home).output().unwrap();
+    output.status.success().then_some(()).ok_or_else(|| String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+#[track_caller]
+fn assert_fails(outcome: Result<(), String>, words: &str) {
+    assert!(outcome.as_ref().is_err_and(|said| said.contains(words)), "{outcome:?}");
+}
+
+#[test]
+fn a_token_file_logs_in_as_its_subject_by_keys_from_https() {
+    let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
+    let (home, provider) = (dir.path(), Provider::start(&authority));
+    let node = provider.node(home, "127.0.0.1", &authority);
+    weir(home, &format!("context set own --bootstrap {} --token-file token", node.address)).unwrap();
+    let create = |token: String| {
+        fs::write(home.join("token"), token).unwrap();
+        weir(home, "topic create orders --context own")
+    };
+    assert_fails(weir(home, &format!("topic list --bootstrap {} --token-file token", node.address)), "cannot read");
+    assert_fails(create(provider.token("alice", "another")), "invalid_token");
+    assert_fails(create(String::new()), "holds no token");
+    assert_fails(create(provider.token("bob", "weir")), "User:bob lacks the right Create on topic orders");
+    create(provider.token("alice", "weir")).unwrap();
+}
+
+#[test]
+fn keys_are_not_taken_from_a_server_with_an_unknown_authority_or_another_name() {
+    let [authority, other] = ["authority", "other"].map(|name| Authority::new(name).unwrap());
+    let (dir, provider) = (TempDir::new().unwrap(), Provider::start(&authority));
+    fs::write(dir.path().join("token"), provider.token("alice", "weir")).unwrap();
+    for (host, trusted, reason) in
+        [("127.0.0.1", &other, "UnknownIssuer"), ("localhost", &authority, "not valid for name")]
+    {
+        let mut node = provider.node(dir.path(), host, trusted);
+        let line = format!("topic list --bootstrap {} --token-file token", node.address);
+        assert_fails(weir(dir.path(), &line), "login at");
+        let log = node.weir.process().log_tail(20);
+        assert!(log.contains("cannot read the token provider's keys") && log.contains(reason), "{log}");
+    }
+}
+
+#[test]
+fn a_delegation_token_logs_in_as_its_owner() {
+    let dir = TempDir::new().unwrap();
+    let mechanisms = "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
+    let node = Node::start(&[mechanisms, "delegation.token.secret.key=a", AUTHORISER, "super.users=User:alice"]);
+    let [of_alice, of_bob] = ["alice", "bob"].map(|user| {
+        let (mut wire, deadline) = (node.connect(), Instant::now() + PATIENCE);
+        log_in(&mut wire, user).unwrap();
+        // Tokens can be stored once the node has finalized the feature.
+        let token = loop {
+            let token = wire.call(&CreateDelegationTokenRequest::default(), 2).unwrap();
+            if token.error_code == 0 {
+                break token;
+            }
+            assert!(Instant::now() < deadline, "{token:?}");
+            thread::sleep(Duration::from_millis(20));
+        };
+        fs::write(dir.path().join(user), BASE64_STANDARD.encode(&token.hmac) + "\n").unwrap();
+        token.token_id.to_string()
+    });
+    let run = |command: &str, id: &str, file: &str| {
+        weir(
+            dir.path(),
+            &format!("{command} --bootstrap {} --delegation-token {id} --password-file {file}", node.address),
+        )
+    };
+    run("topic create orders", &of_alice, "alice").unwrap();
+    run("topic delete orders --yes --mechanism SCRAM-SHA-256", &of_alice, "alice").unwrap();
+    assert_fails(run("topic create orders", &of_bob, "bob"), "User:bob lacks the right Create on topic orders");
+    assert_fails(run("topic list", &of_alice, "bob"), "login at");
+    // An id is in base64, and so may begin with a hyphen.
+    assert_fails(run("topic list", "-zG3l0mNQ1CBVdSlGR2qCw", "bob"), "login at");
+}
