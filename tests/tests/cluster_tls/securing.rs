@@ -1,16 +1,20 @@
 //! `weir security init` for a running plaintext cluster: its steps, node by node, under producers.
 
 use std::fs;
-use std::io::Write;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::process::Command;
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
+use tokio::sync::watch;
+use weir_protocol::client::{Client, ClientConfig, Login, NewRecord, Producer, ProducerConfig, TlsConfig};
+use weir_protocol::ids::PartitionIndex;
+use weir_protocol::sasl::{ScramMechanism, Secret};
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
+use weir_tests::gaps::Gaps;
 use weir_tests::load::Load;
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
@@ -65,47 +69,83 @@ fn take_step(cluster: &mut Cluster, home: &Path, step: u32, connection: &str) {
     }
 }
 
-/// A `weir produce` that logs in as a user with an ACL, and writes growing numbers.
-struct SecuredWriter {
-    process: KilledOnDrop,
-    stop: Sender<()>,
-    feeder: JoinHandle<usize>,
+/// An application that writes growing numbers to each partition of a topic, one at a time, through all steps.
+struct Application {
+    /// Its settings. It ends when this is dropped.
+    config: watch::Sender<ClientConfig>,
+    gaps: Arc<Gaps>,
+    /// Returns the number of acknowledged records of each partition.
+    writer: JoinHandle<[i64; 3]>,
 }
 
-struct KilledOnDrop(Child);
-
-impl Drop for KilledOnDrop {
-    fn drop(&mut self) {
-        // It has ended already, unless the test has failed.
-        let _ = self.0.kill().and_then(|()| self.0.wait());
+impl Application {
+    fn begin(home: &Path, bootstrap: &str) -> Self {
+        run(home, &format!("topic create numbers --partitions 3 --bootstrap {bootstrap}"));
+        let (config, gaps) = (watch::Sender::new(client_config(bootstrap)), Arc::new(Gaps::new(3)));
+        let [a, b, c] = [0, 1, 2].map(|partition| write_numbers(partition, config.subscribe(), gaps.clone()));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let writer = thread::spawn(move || runtime.block_on(async { tokio::join!(a, b, c) }).into());
+        Self { config, gaps, writer }
     }
-}
 
-impl SecuredWriter {
-    fn begin(home: &Path) -> Self {
+    /// Gives it a user with its rights.
+    fn admit(home: &Path) {
         fs::write(home.join("password"), "a password\n").unwrap();
-        run(home, &format!("topic create numbers --partitions 1 {SECURED}"));
         run(home, &format!("user create app --new-password-file password {SECURED}"));
         run(home, &format!("acl allow app --producer --topic numbers {SECURED}"));
-        let mut command = weir(home, &format!("produce numbers {SECURED} --user app --password-file password"));
-        let mut process = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
-        let (mut input, (stop, stopped)) = (process.stdin.take().unwrap(), mpsc::channel());
-        let feeder = thread::spawn(move || {
-            let numbers = (0..).take_while(|_| stopped.recv_timeout(PACE) == Err(RecvTimeoutError::Timeout));
-            numbers.map(|number| writeln!(input, "{number}").unwrap()).count()
-        });
-        Self { process: KilledOnDrop(process), stop, feeder }
     }
 
-    /// Checks that the topic has each number once, in order.
-    fn end(mut self, home: &Path) {
-        self.stop.send(()).unwrap();
-        let count = self.feeder.join().unwrap();
-        assert!(self.process.0.wait().unwrap().success());
-        let read = weir(home, &format!("consume numbers --from earliest --exit-at-end {SECURED}")).output().unwrap();
-        let expected: String = (0..count).map(|number| format!("{number}\n")).collect();
-        assert!(count > 0 && read.stdout == expected.as_bytes(), "{count} were written: {read:?}");
+    fn move_to_tls(&self, home: &Path) {
+        let file = fs::read_to_string(home.join("secured/clients/client.properties")).unwrap();
+        let bootstrap = file.lines().find_map(|line| line.strip_prefix("bootstrap.servers=")).unwrap();
+        let tls = Some(TlsConfig::with_ca_pem(&fs::read(home.join("secured/clients/ca.pem")).unwrap()).unwrap());
+        let login = Some(Login::scram(ScramMechanism::Sha512, "app", Secret::new("a password")));
+        self.config.send(ClientConfig { tls, login, ..client_config(bootstrap) }).unwrap();
     }
+
+    /// Checks the longest gap since the last call.
+    fn check_gap(&self, step: u32) {
+        let gap = self.gaps.longest().into_iter().max().unwrap();
+        self.gaps.begin();
+        println!("step {step}: the application's longest gap was {} ms", gap.as_millis());
+        assert!(gap < LONGEST_GAP);
+    }
+
+    /// Checks that each partition has each acknowledged number once, in order.
+    fn end(self, home: &Path) {
+        drop(self.config);
+        let counts = self.writer.join().unwrap();
+        println!("the application has written {counts:?} records");
+        let read = run(home, &format!("consume numbers --from earliest --exit-at-end {SECURED}"));
+        for (partition, count) in counts.into_iter().enumerate() {
+            let prefix = format!("{partition}:");
+            let numbers = read.lines().filter_map(|line| line.strip_prefix(&prefix)?.parse::<i64>().ok());
+            assert!(count > 0 && numbers.eq(0..count), "partition {partition} took {count}: {read}");
+        }
+    }
+}
+
+fn client_config(bootstrap: &str) -> ClientConfig {
+    let brokers = bootstrap.split(',').map(|address| address.parse().unwrap());
+    ClientConfig { retry_for: Some(PATIENCE), ..ClientConfig::new(brokers.collect()) }
+}
+
+/// Writes with a new producer after each change of the settings. Returns the number of records.
+async fn write_numbers(partition: i32, mut config: watch::Receiver<ClientConfig>, gaps: Arc<Gaps>) -> i64 {
+    let mut count = 0;
+    while config.has_changed().is_ok() {
+        let present = config.borrow_and_update().clone();
+        let mut producer = Producer::new(Client::connect(present).await.unwrap(), ProducerConfig::default());
+        while matches!(config.has_changed(), Ok(false)) {
+            let value = Some(format!("{partition}:{count}").into());
+            let record = NewRecord { partition: Some(PartitionIndex(partition)), value, ..NewRecord::default() };
+            producer.send("numbers", &[record]).await.remove(0).unwrap();
+            gaps.acknowledged(partition);
+            count += 1;
+            tokio::time::sleep(PACE).await;
+        }
+    }
+    count
 }
 
 /// Secures the cluster by the steps that `weir security init` writes with the options `source`.
@@ -115,22 +155,29 @@ fn secure_under_load(mut cluster: Cluster, home: &Path, source: &str) {
     let nodes: Vec<NodeOptions> = (0..cluster.len()).map(|place| cluster.node(place).options().clone()).collect();
     let brokers = nodes.iter().filter(|node| node.roles != Roles::Controller).map(NodeOptions::bootstrap);
     let (bootstrap, topic) = (brokers.collect::<Vec<_>>().join(","), TOPIC.to_owned());
+    let application = Application::begin(home, &bootstrap);
+    // The tests' librdkafka has no TLS, so this load ends before the last step.
     let load = Load { bootstrap, topic, partitions: 3, producer: Vec::new(), pace: Some(PACE), settle: PATIENCE };
     let load = VerifiedLoad::begin(load).unwrap();
     run(home, &format!("security init {source} --first-port {}", ports::free_run(12).unwrap()));
 
     load.gaps().begin();
+    application.gaps.begin();
     take_step(&mut cluster, home, 1, &plaintext);
+    application.check_gap(1);
+    Application::admit(home);
     take_step(&mut cluster, home, 2, &plaintext);
-    let writer = SecuredWriter::begin(home);
+    application.move_to_tls(home);
     let (gap, mut verdict) = (load.longest_gap(), Verdict::new("securing"));
     load.end(&mut verdict).unwrap();
     println!("the longest gap between two writes to a partition was {gap:?}");
     assert!(!verdict.is_broken() && gap < LONGEST_GAP);
     assert!(!weir(home, &format!("security check {SECURED}")).output().unwrap().status.success());
+    application.check_gap(2);
 
     take_step(&mut cluster, home, 3, SECURED);
-    writer.end(home);
+    application.check_gap(3);
+    application.end(home);
     assert!(run(home, &format!("security check {SECURED}")).starts_with("nothing is open"));
     assert!(!weir(home, &format!("topic list {plaintext}")).output().unwrap().status.success());
 }
