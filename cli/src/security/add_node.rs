@@ -100,7 +100,8 @@ pub(super) fn run(arguments: &Arguments, format: Format) -> Result<(), CommandEr
     }
 }
 
-fn read_keys(dir: &Path) -> Result<Keys, CommandError> {
+/// The keys in the authority's folder.
+pub(super) fn read_keys(dir: &Path) -> Result<Keys, CommandError> {
     let read = |name: &str| {
         let unreadable = |source| CommandError::File { path: dir.join(name), source };
         let hint = "--dir names the folder that `weir security init` has made".to_owned();
@@ -112,7 +113,7 @@ fn read_keys(dir: &Path) -> Result<Keys, CommandError> {
 }
 
 /// The file with which each node of the folder runs in the end, in the order of the ids.
-fn node_files(dir: &Path) -> Result<Vec<(i32, PathBuf)>, CommandError> {
+pub(super) fn node_files(dir: &Path) -> Result<Vec<(i32, PathBuf)>, CommandError> {
     let entries = fs::read_dir(dir).map_err(|source| CommandError::File { path: dir.to_owned(), source })?;
     let node = |entry: fs::DirEntry| {
         let id = entry.file_name().to_str()?.strip_prefix("node-")?.parse().ok()?;

@@ -97,7 +97,7 @@ impl Keys {
     }
 }
 
-fn no_certificate(error: rcgen::Error) -> SetupError {
+pub(super) fn no_certificate(error: rcgen::Error) -> SetupError {
     SetupError::new(format!("cannot make a certificate: {error}"))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `init`, `add_node` | the commands that write files, and what they say |
+//! | `init`, `add_node`, `renew` | the commands that write files, and what they say |
 //! | `design` | the listeners and settings of a secured node |
 //! | `rolling` | the steps from a plaintext cluster to that design |
 //! | `present` | the nodes of a plaintext cluster, from their files or from the cluster |
@@ -20,6 +20,7 @@ mod folder;
 mod init;
 mod node_file;
 mod present;
+mod renew;
 mod rolling;
 
 use clap::{Args, Subcommand};
@@ -44,6 +45,8 @@ enum Action {
     Init(init::Arguments),
     /// Make the files of one more broker for a cluster that init has secured.
     AddNode(add_node::Arguments),
+    /// Replace the keys and certificates of the nodes that init has secured.
+    Renew(renew::Arguments),
     /// Say what is open, to whom, and how to close it: exit status 0 if nothing is, 1 otherwise.
     Check(check::Arguments),
 }
@@ -76,6 +79,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     match &arguments.action {
         Action::Init(init) => init::run(init, &arguments.cluster).await,
         Action::AddNode(add_node) => add_node::run(add_node, arguments.cluster.output),
+        Action::Renew(renew) => renew::run(renew, arguments.cluster.output),
         Action::Check(check) => check::run(check, &arguments.cluster).await,
     }
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 use tempfile::TempDir;
@@ -182,6 +183,26 @@ fn init_keeps_secrets_to_their_owner_and_replaces_nothing() {
     weir("security init --dir other/secured").failed(1, &["the context secured exists already"]);
     weir("security add-node five --node-id 4").failed(1, &["exists already"]);
     assert_eq!(fs::read_to_string(home.path().join("secured/clients/admin.password")).unwrap(), password);
+}
+
+#[test]
+fn a_running_node_takes_a_renewed_certificate_which_the_old_and_the_new_authority_vouch_for() {
+    let secured = Secured::start();
+    let path = |name: &str| secured.home.path().join("secured").join(name);
+    let read = |name| fs::read_to_string(path(name)).unwrap();
+    let (old, old_authority) = (read("node-1/node.pem"), read("clients/ca.pem"));
+    fs::write(path("old.pem"), &old_authority).unwrap();
+    secured.admin("security renew --node-id 2").failed(1, &["node-2 has no configuration file"]);
+    assert_eq!(secured.admin("security renew -o json").json()["files"].as_array().unwrap().len(), 4);
+    assert!(read("node-1/node.pem") != old && read("clients/ca.pem") != old_authority);
+    assert_eq!(fs::metadata(path("node-1/node.pem")).unwrap().permissions().mode() & 0o777, 0o600);
+    // A trust store with the node's own certificate alone accepts no other.
+    let deadline = Instant::now() + Duration::from_secs(20);
+    while !secured.admin("topic list -o json --tls-ca secured/node-1/node.pem").out.starts_with('[') {
+        assert!(Instant::now() < deadline, "the node shows its old certificate");
+    }
+    secured.admin("topic list -o json").json();
+    secured.admin("topic list -o json --tls-ca secured/old.pem").json();
 }
 
 #[test]
