@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::usage::USAGE_TOPIC;
 
 use crate::net::ConnectionContext;
 use crate::security::audit::{Event, Kind};
@@ -47,19 +48,19 @@ impl Access<'_> {
         let (image, asker) = (image(), self.connection.session.asker(self.connection.peer_address.ip()));
         let allows =
             |operation, resource| authoriser.allows(image.as_ref().map(|it| it.acls()), asker, operation, resource);
-        // A right to write to all topics must not include the audit log.
+        // A right to write to all topics must not include the audit log or the bill.
         let reads = || matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
         match resource {
-            Resource::Topic(name) if self.is_audit_topic(name) && !reads() => {
+            Resource::Topic(name) if self.is_topic_of_brokers(name) && !reads() => {
                 allows(Operation::ClusterAction, Resource::Cluster)
             }
             _ => allows(operation, resource),
         }
     }
 
-    /// Whether this is the topic of the audit log. A right on the whole cluster does not suffice to change it.
-    pub(crate) fn is_audit_topic(&self, name: &str) -> bool {
-        self.security.audit.topic() == Some(name)
+    /// Whether this is the topic of the audit log or of usage. A right on the whole cluster does not suffice to change it.
+    pub(crate) fn is_topic_of_brokers(&self, name: &str) -> bool {
+        self.security.audit.topic() == Some(name) || name == USAGE_TOPIC
     }
 
     /// Records a decision. A denial is logged once for each connection, operation and resource.

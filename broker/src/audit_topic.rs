@@ -9,23 +9,19 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use tokio::sync::mpsc::Receiver;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
-use weir_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use weir_protocol::messages::{ProduceRequest, StrBytes, TopicName};
 use weir_protocol::records::{BatchBuilder, BuildError};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::partition::{Placement, ProduceOrigin};
+use crate::own_batch;
 use crate::transaction::Peers;
 
 /// The most events in a batch. Even the longest fit the default of `max.message.bytes`.
 const MAX_BATCH_EVENTS: usize = 32;
-/// Time that a batch waits to be replicated.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause before a batch is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Failed attempts in a row after which the log says so.
@@ -52,40 +48,9 @@ pub(crate) async fn write_audit_topic(broker: Arc<Broker>, peers: Peers, topic: 
 }
 
 async fn write(broker: &Broker, peers: &Peers, name: &str, lines: &[Bytes]) -> Result<(), ErrorCode> {
-    if broker.image().topic_by_name(name).is_none() {
-        broker.create_automatically(vec![name.to_owned()]).await;
-    }
-    let image = broker.image();
-    let topic = image.topic_by_name(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let index = PartitionIndex(broker.id().get() % topic.partition_count().max(1) as i32);
-    let leader = topic.partition(index).ok_or(ErrorCode::UnknownTopicOrPartition)?.leader;
-    let mut batch = batch(lines).map_err(|_| ErrorCode::InvalidRecord)?;
-    if leader != broker.id() {
-        let data = PartitionProduceData::default().with_index(index.get()).with_records(Some(batch.freeze()));
-        let data = TopicProduceData::default()
-            .with_name(TopicName(StrBytes::from_string(name.to_owned())))
-            .with_topic_id(topic.id)
-            .with_partition_data(vec![data]);
-        let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(WRITE_TIMEOUT.as_millis() as i32);
-        let response =
-            peers.ask(broker, (leader, (name, index)), &request.with_topic_data(vec![data]), WRITE_TIMEOUT).await?;
-        let answer = response.responses.first().and_then(|topic| topic.partition_responses.first());
-        return match answer.map_or(ErrorCode::UnknownServerError, |answer| ErrorCode::from_code(answer.error_code)) {
-            ErrorCode::None => Ok(()),
-            code => Err(code),
-        };
-    }
-    let Placement::Local(partition) = broker.partitions.find(&image, name, index) else {
-        return Err(ErrorCode::NotLeaderOrFollower);
-    };
-    let appended =
-        partition.append(&mut batch, ProduceOrigin::Coordinator, true, now_ms()).map_err(|error| error.code)?;
-    if appended.info.needs_fsync {
-        // The high watermark follows the flush.
-        partition.flush_then(appended.required_offset, |_| {});
-    }
-    let required = (appended.required_offset, appended.leader_epoch);
-    broker.replicated(&partition, required, None, Instant::now() + WRITE_TIMEOUT).await.map_err(|error| error.code)
+    let batch = batch(lines).map_err(|_| ErrorCode::InvalidRecord)?;
+    let choose = |partitions: usize| PartitionIndex(broker.id().get() % partitions.max(1) as i32);
+    own_batch::write(broker, peers, name, choose, batch).await
 }
 
 fn batch(lines: &[Bytes]) -> Result<BytesMut, BuildError> {

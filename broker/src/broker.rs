@@ -13,6 +13,7 @@ use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
+use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::LogManager;
 
 use crate::administration::Administration;
@@ -30,6 +31,7 @@ use crate::purgatory::{Purgatory, Wake};
 use crate::replicas::Replicas;
 use crate::survey::Surveys;
 use crate::transaction::{Peers, TransactionCoordinator};
+use crate::usage::usage_topic;
 
 /// A running broker, as its APIs see it.
 pub struct Broker {
@@ -199,6 +201,7 @@ impl Broker {
         let brokers = self.image().broker_count();
         let topics = names.into_iter().map(|name| match internal_topic(&name) {
             Some(topic) => topic.creation(self.settings(), brokers),
+            None if name == USAGE_TOPIC => usage_topic(self.settings(), &self.image()),
             None => NewTopic {
                 name: name.into(),
                 num_partitions: -1,

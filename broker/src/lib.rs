@@ -22,10 +22,12 @@ pub mod http;
 #[cfg(test)]
 mod kernel_thread;
 mod lifecycle;
+mod limits;
 mod log_dir_moves;
 pub mod logging;
 pub mod metrics;
 pub mod net;
+mod own_batch;
 pub mod partition;
 mod presence;
 pub mod producer_ids;
@@ -47,3 +49,4 @@ pub mod start;
 mod survey;
 pub mod tls_settings;
 pub mod transaction;
+mod usage;

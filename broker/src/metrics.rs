@@ -6,6 +6,7 @@
 
 mod cleaning;
 mod detail;
+mod limits;
 mod process;
 mod quotas;
 mod security;
@@ -108,6 +109,7 @@ impl Collector for Gathered {
         security::encode(&mut encoder, &self.exposition.broker.administration)?;
         self.network(&mut encoder)?;
         quotas::encode(&mut encoder, &self.exposition.broker.administration.quotas)?;
+        limits::encode(&mut encoder, &self.exposition.broker, self.detail)?;
         tls::handshakes(&mut encoder, &self.exposition.network)?;
         tls::certificates(&mut encoder, &self.exposition.broker.administration.certificates.status())?;
         self.storage(&mut encoder)?;

@@ -63,6 +63,7 @@ use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::survey::{Leaders, Surveyor, Surveys};
 use crate::tls_settings::Certificates;
 use crate::transaction::{DiskThreads, Peers, finish_transactions};
+use crate::usage::UsageWriter;
 
 use controller::RunningController;
 pub use node::Node;
@@ -94,6 +95,8 @@ pub struct Server {
     survey: RuntimeThread,
     /// Writes audit events to their topic, if they have one.
     audit: Option<RuntimeThread>,
+    /// Writes the usage to its topic, in serverless mode.
+    usage: Option<UsageWriter>,
     files: JoinHandle<()>,
     /// The parts of serverless mode.
     serverless: (Option<Scaling>, Option<Sensor>),
@@ -154,8 +157,8 @@ impl Server {
             &replica_settings,
             survey.handle().clone(),
         ));
-        let [peers, audit_peers] =
-            ["transactions", "audit"].map(|it| Peers::new(replica_settings.listener.clone(), client(it)));
+        let [peers, audit_peers, usage_peers] =
+            ["transactions", "audit", "usage"].map(|it| Peers::new(replica_settings.listener.clone(), client(it)));
         let coordinators::Started { groups, transactions, decisions, coordinators } =
             coordinators::start(config.node_id, &config.settings, &controller, &partitions, side.handle());
         let (files, tasks) = mpsc::channel();
@@ -201,7 +204,7 @@ impl Server {
         }
         reconfigurer.reload_certificates(&controller.image());
         let administration = Arc::new(Administration {
-            quotas: Quotas::follow(&controller, &config.settings),
+            quotas: Quotas::follow(&controller, config.node_id, &config.settings),
             id: config.node_id,
             settings: config.settings.clone(),
             controller,
@@ -246,6 +249,7 @@ impl Server {
         let disks = DiskThreads::spawn(&broker.logs).map_err(StartError::Thread)?;
         markers.handle().spawn(finish_transactions(broker.clone(), disks, decisions));
         let audit = start_audit_topic(&broker, audit_peers, audit_events).map_err(StartError::Thread)?;
+        let usage = UsageWriter::start(&broker, usage_peers, &config.log_dirs).map_err(StartError::Thread)?;
         let files = spawn_files_thread(broker.clone(), tasks)?;
         if let Some(controllers) = &controller_network {
             controllers.handler().inner.set_apis(Arc::new(ControllerApis::new(broker.administration.clone())));
@@ -269,6 +273,7 @@ impl Server {
             markers,
             survey,
             audit,
+            usage,
             files,
             serverless: (scaling, sensor),
         })
@@ -305,6 +310,9 @@ impl Server {
         self.broker.lifecycle.stop();
         self.broker.coordinators.shutdown();
         self.network.shutdown();
+        if let Some(usage) = self.usage {
+            usage.finish();
+        }
         self.http.stop();
         self.side.stop();
         self.timers.stop();

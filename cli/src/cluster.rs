@@ -7,6 +7,7 @@ mod dirs;
 mod drain;
 mod quorum;
 mod unregister;
+mod usage;
 mod voter;
 
 use clap::{Args, Subcommand};
@@ -50,6 +51,8 @@ enum Action {
     Undrain(drain::UndrainArguments),
     /// Forget a broker that will not come back; its replicas stay where they are until they are moved.
     Unregister(unregister::Arguments),
+    /// Show the limits of serverless mode and their use, or the usage over a period.
+    Usage(usage::Arguments),
 }
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
@@ -67,5 +70,6 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Drain(drain) => drain::drain(&admin().await?, &drain, format).await,
         Action::Undrain(undrain) => drain::undrain(&admin().await?, &undrain, format).await,
         Action::Unregister(unregister) => unregister::run(&admin().await?, &unregister, format).await,
+        Action::Usage(usage) => usage::run(&admin().await?, &usage, format).await,
     }
 }

@@ -51,6 +51,8 @@ enum Action {
         owner: Owner,
         /// producer_byte_rate and consumer_byte_rate (a size per second), request_percentage (of one thread),
         /// controller_mutation_rate (partitions per second); for an address, connection_creation_rate (per second).
+        /// In serverless mode, for a user in the whole cluster: cluster_producer_byte_rate, cluster_consumer_byte_rate,
+        /// cluster_request_rate and cluster_connections.
         #[arg(required = true, value_name = "NAME=VALUE", value_parser = assignment)]
         quotas: Vec<(QuotaKey, f64)>,
     },
@@ -168,11 +170,16 @@ impl Owner {
     /// The entity, if one is given that can have these quotas.
     fn owning(&self, mut keys: impl Iterator<Item = QuotaKey>) -> Result<QuotaEntity, CommandError> {
         let entity = self.entity();
-        let problem = match keys.find(|key| (*key == QuotaKey::ConnectionCreationRate) != self.for_ip.is_some()) {
+        let is_misplaced = |key: &QuotaKey| {
+            (*key == QuotaKey::ConnectionCreationRate) != self.for_ip.is_some()
+                || (key.is_of_tenant() && self.for_client_id.is_some())
+        };
+        let problem = match keys.find(is_misplaced) {
             _ if entity == QuotaEntity::default() => {
                 "name an owner: --for-user, --for-client-id or --for-ip".to_owned()
             }
             Some(key @ QuotaKey::ConnectionCreationRate) => format!("{} needs --for-ip", key.name()),
+            Some(key) if key.is_of_tenant() => format!("{} needs --for-user alone", key.name()),
             Some(key) => format!("{} needs --for-user or --for-client-id", key.name()),
             None => return Ok(entity),
         };
@@ -196,7 +203,13 @@ fn assignment(text: &str) -> Result<(QuotaKey, f64), String> {
 }
 
 fn is_bytes(key: QuotaKey) -> bool {
-    matches!(key, QuotaKey::ProducerByteRate | QuotaKey::ConsumerByteRate)
+    matches!(
+        key,
+        QuotaKey::ProducerByteRate
+            | QuotaKey::ConsumerByteRate
+            | QuotaKey::ClusterProducerByteRate
+            | QuotaKey::ClusterConsumerByteRate
+    )
 }
 
 fn in_words(entity: &QuotaEntity) -> String {

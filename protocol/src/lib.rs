@@ -22,3 +22,4 @@ pub mod records;
 pub mod request;
 pub mod response;
 pub mod sasl;
+pub mod usage;

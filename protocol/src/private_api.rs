@@ -31,6 +31,10 @@ pub const TRANSACTION_CLIENT_TAG: i32 = 10_000;
 /// transaction's batches. It stands for `TransactionVersion` 2 of v2, which the codec lacks.
 pub const RAISING_MARKER_TAG: i32 = 10_000;
 
+/// A tagged field of Produce that only Weir knows: the incarnation id of the broker that gets the request. No API tells
+/// it to clients, so it shows that a node writes to [`crate::usage::USAGE_TOPIC`].
+pub const LEADER_INCARNATION_TAG: i32 = 10_000;
+
 /// An API among Weir's nodes. The numbers go over the wire and never change their meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(i16)]
@@ -47,12 +51,14 @@ pub enum PrivateApi {
     Accounts = 20_004,
     /// A question about the scaling of the cluster: from a client, and from its broker to the active controller.
     Autoscale = 20_005,
+    /// A question of a client about the present use of the limits: see [`crate::usage`].
+    Usage = 20_006,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 6] =
-        [Self::PeerCall, Self::Submit, Self::TakeCall, Self::Quorum, Self::Accounts, Self::Autoscale];
+    pub const ALL: [Self; 7] =
+        [Self::PeerCall, Self::Submit, Self::TakeCall, Self::Quorum, Self::Accounts, Self::Autoscale, Self::Usage];
 
     /// The API with this key.
     pub fn from_key(key: i16) -> Option<Self> {

@@ -27,19 +27,36 @@ pub enum QuotaKey {
     ControllerMutationRate,
     /// New connections per second, on each broker (KIP-612).
     ConnectionCreationRate,
+    /// Bytes of Produce requests per second, in the cluster. Weir's own, as are the following.
+    ClusterProducerByteRate,
+    /// Bytes of fetched records per second, in the cluster.
+    ClusterConsumerByteRate,
+    /// Requests per second, in the cluster.
+    ClusterRequestRate,
+    /// Open connections, in the cluster.
+    ClusterConnections,
 }
 
 impl QuotaKey {
     /// Every key, in the order of declaration.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 9] = [
         Self::ProducerByteRate,
         Self::ConsumerByteRate,
         Self::RequestPercentage,
         Self::ControllerMutationRate,
         Self::ConnectionCreationRate,
+        Self::ClusterProducerByteRate,
+        Self::ClusterConsumerByteRate,
+        Self::ClusterRequestRate,
+        Self::ClusterConnections,
     ];
 
-    /// Kafka's name.
+    /// Whether this is a limit of a tenant in serverless mode. Only a user alone can have it.
+    pub fn is_of_tenant(self) -> bool {
+        self >= Self::ClusterProducerByteRate
+    }
+
+    /// The name, which is Kafka's where Kafka has the key.
     pub fn name(self) -> &'static str {
         match self {
             Self::ProducerByteRate => "producer_byte_rate",
@@ -47,6 +64,10 @@ impl QuotaKey {
             Self::RequestPercentage => "request_percentage",
             Self::ControllerMutationRate => "controller_mutation_rate",
             Self::ConnectionCreationRate => "connection_creation_rate",
+            Self::ClusterProducerByteRate => "cluster_producer_byte_rate",
+            Self::ClusterConsumerByteRate => "cluster_consumer_byte_rate",
+            Self::ClusterRequestRate => "cluster_request_rate",
+            Self::ClusterConnections => "cluster_connections",
         }
     }
 

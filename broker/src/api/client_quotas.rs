@@ -11,7 +11,7 @@ use weir_protocol::messages::{
     alter_client_quotas_request as asked, alter_client_quotas_response as altered,
     describe_client_quotas_response as described,
 };
-use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, USER};
+use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
 use super::call::Call;
 use super::wire::{error_fields, owned, text};
@@ -107,6 +107,14 @@ pub(super) fn alter(call: Call<Administration>, request: AlterClientQuotasReques
     let all_refused = move |code: ErrorCode| answer(entities.into_iter().map(|entity| (entity, Err(code.into()))));
     if let Err(code) = call.authorise(Operation::AlterConfigs, Resource::Cluster) {
         return call.ready(&all_refused(code));
+    }
+    let is_of_tenant = |key: &str| QuotaKey::from_name(key).is_some_and(QuotaKey::is_of_tenant);
+    let mut changes = alterations.iter().flat_map(|it| &it.changes);
+    let unenforced =
+        changes.find(|(key, value)| value.is_some() && is_of_tenant(key) && call.node.quotas.limits.is_none());
+    if let Some((key, _)) = unenforced {
+        let error = ApiError::new(ErrorCode::InvalidRequest, format!("Quota {key} needs serverless mode."));
+        return call.ready(&answer(alterations.iter().map(|it| (it.entity.clone(), Err(error.clone())))));
     }
     let decide = Decide { alterations, validate_only: request.validate_only };
     call.later(async move |call| match call.node.submit(decide).await {

@@ -14,6 +14,7 @@ use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use super::call::Call;
 use super::groups::{add_rebalance_cause, send, take_denied, with_context};
+use super::limiting::TOO_MANY_GROUPS;
 use crate::group::{PatternSearch, heartbeat_error, undescribed_consumer_group};
 use crate::net::Dispatch;
 use crate::security::{Asker, Operation, Resource};
@@ -34,6 +35,9 @@ pub(super) fn heartbeat(call: Call, request: ConsumerGroupHeartbeatRequest) -> D
         .and_then(|()| request.subscribed_topic_names.iter().flatten().try_for_each(|topic| may_describe(topic)));
     if let Err(code) = allowed {
         return call.ready(&heartbeat_error(code));
+    }
+    if let Err(code) = call.admit_group(&request.group_id, request.member_epoch == 0) {
+        return call.ready(&heartbeat_error(code).with_error_message(Some(StrBytes::from_static_str(TOO_MANY_GROUPS))));
     }
     let (reply, search) = with_context(&call, |context| call.node.groups.consumer_heartbeat(context, &request));
     if let Some(search) = search {

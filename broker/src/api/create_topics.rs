@@ -24,7 +24,7 @@ const FIRST_STRICT_VERSION: i16 = 6;
 pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsRequest) -> Dispatch {
     let may_create_all = call.may(Operation::Create, Resource::Cluster);
     let may_create = |topic: &str| {
-        (may_create_all && !call.access().is_audit_topic(topic))
+        (may_create_all && !call.access().is_topic_of_brokers(topic))
             || call.authorise(Operation::Create, Resource::Topic(topic)).is_ok()
     };
     let denied: Vec<_> = request.topics.extract_if(.., |topic| !may_create(&topic.name)).collect();

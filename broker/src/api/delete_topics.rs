@@ -34,7 +34,7 @@ pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -
     let (may_delete_all, image) = (call.may(Operation::Delete, Resource::Cluster), call.image());
     topics.retain(|topic| {
         let name = topic.name.as_ref().or_else(|| Some(&image.topic(topic.topic_id)?.name));
-        let needs_right = !may_delete_all || name.is_some_and(|name| call.access().is_audit_topic(name));
+        let needs_right = !may_delete_all || name.is_some_and(|name| call.access().is_topic_of_brokers(name));
         let refusal = needs_right.then(|| refusal(&call, &image, topic)).flatten();
         denied.extend(refusal.map(|code| {
             // A client that gave an id learns the name only if it may describe the topic.

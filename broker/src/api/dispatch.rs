@@ -50,6 +50,7 @@ impl Handler for Apis {
                 Ok(PrivateRequest { api: PrivateApi::Autoscale, version: 0, correlation_id, .. }) => {
                     autoscale::handle(node, connection, correlation_id)
                 }
+                Ok(request) if request.api == PrivateApi::Usage => super::usage::handle(&node, &connection, &request),
                 _ => accounts::handle(node, connection, frame.share()),
             };
         }
@@ -62,7 +63,9 @@ impl Handler for Apis {
         };
         let (node, connection, api) = (self.broker.clone(), connection.clone(), header.api_key);
         let call = Call { node, connection, listener_kind: ListenerKind::Broker, header };
-        call.meter(&request, frame.len(), arrived);
+        if !call.meter(&request, frame.len(), arrived) {
+            return Dispatch::Close;
+        }
         let dispatched = match handler {
             ApiHandler::Broker(answer) => answer(call, request, frame),
             ApiHandler::AnyNode(answer) => answer(call.administering(), request, frame),

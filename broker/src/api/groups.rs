@@ -25,7 +25,8 @@ use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
 pub(super) fn join_group(call: Call, request: JoinGroupRequest) -> Dispatch {
-    if let Err(code) = call.authorise(Operation::Read, Resource::Group(&request.group_id)) {
+    let authorised = call.authorise(Operation::Read, Resource::Group(&request.group_id));
+    if let Err(code) = authorised.and_then(|()| call.admit_group(&request.group_id, request.member_id.is_empty())) {
         // The name may be null from version 7 on.
         let no_name = (call.version() < 7).then(Default::default);
         return call.ready(&JoinGroupResponse::default().with_error_code(code.code()).with_protocol_name(no_name));

@@ -38,6 +38,7 @@ mod find_coordinator;
 mod groups;
 mod init_producer_id;
 mod leaders;
+mod limiting;
 mod list_config_resources;
 mod list_offsets;
 mod list_partition_reassignments;
@@ -61,6 +62,7 @@ mod transactions;
 mod txn_offset_commit;
 mod unregister_broker;
 mod update_features;
+mod usage;
 mod wire;
 mod write_txn_markers;
 

@@ -33,13 +33,16 @@ pub(super) fn handle(call: Call, mut request: OffsetCommitRequest) -> Dispatch {
     send(call, reply.map(|committed| joined(refused, committed)))
 }
 
-/// Removes from the request what the coordinator is not asked for; everything, unless the request is `authorised`.
+/// Removes from the request what the coordinator is not asked for; everything, unless the request is `authorised`
+/// and its group is within the limit.
 pub(super) fn refuse_unknown(
     call: &Call,
     authorised: Result<(), ErrorCode>,
     by_id: bool,
     request: &mut OffsetCommitRequest,
 ) -> Vec<Refused> {
+    let is_without_member = request.generation_id_or_member_epoch < 0;
+    let authorised = authorised.and_then(|()| call.admit_group(&request.group_id, is_without_member));
     let image = call.image();
     let refused = request.topics.iter_mut().map(|topic| {
         let found = authorised.and_then(|()| find(call, &image, by_id, topic));

@@ -109,6 +109,7 @@ fn append_all(call: Call, topics: Vec<Topic>, mut frame: Frame, acks: i16, timeo
         for (at_part, part) in topic.parts.into_iter().enumerate() {
             let appended = append(&call, &part, bytes, acks);
             if let (Ok(appended), Ok(partition)) = (&appended, &part.partition) {
+                call.charge_append(partition, appended.info.bytes);
                 let flushed = flush(partition, appended);
                 let waits = flushed.is_some() || held || acks == ACKS_ALL && !is_replicated(partition, appended);
                 if acks != 0 && waits {
@@ -161,7 +162,7 @@ fn locate(call: &Call, request: ProduceRequest, frame: &Frame) -> Vec<Topic> {
             true => image.topic(topic.topic_id).map_or("", |topic| &*topic.name),
             false => topic.name.as_str(),
         };
-        let is_internal = is_internal(name);
+        let is_internal = is_internal(name) && !call.writes_usage(name, &request.unknown_tagged_fields);
         let authorised = call.authorise(Operation::Write, Resource::Topic(name));
         let parts = topic.partition_data.into_iter().map(|data| {
             let index = PartitionIndex(data.index);

@@ -21,8 +21,10 @@ use weir_protocol::messages::RequestKind;
 use weir_protocol::quota::QuotaKey;
 
 use super::call::Call;
+use super::limiting::LimitedRead;
 use super::table::ListenerKind;
 use crate::administration::Administration;
+use crate::limits::Tenancy;
 use crate::net::{ConnectionContext, Response};
 use crate::quota::{ClientAccounts, Quotas};
 use crate::security::{Operation, Resource};
@@ -31,16 +33,24 @@ use crate::security::{Operation, Resource};
 const FIRST_ADD_PARTITIONS_OF_BROKERS: i16 = 4;
 
 impl<N: AsRef<Administration>> Call<N> {
-    /// Finds the accounts for a request, before its handler runs, and charges the bytes of a Produce request.
-    pub(super) fn meter(&self, request: &RequestKind, frame_bytes: usize, arrived: Instant) {
+    /// Finds the accounts for a request, before its handler runs, and charges the bytes of a Produce request. Returns
+    /// false if a limit closes the connection.
+    pub(super) fn meter(&self, request: &RequestKind, frame_bytes: usize, arrived: Instant) -> bool {
         let (quotas, accounts) = (self.quotas(), &self.connection.accounts);
         // Before its login a client has no user whose quota could pay.
         if accounts.is_unused(quotas) || self.connection.session.awaits_login() {
-            return;
+            return true;
         }
-        if self.is_of_audit_log(request) {
-            return accounts.clear();
+        if self.is_of_audit_log(request) || self.is_of_usage(request) {
+            accounts.clear();
+            return true;
         }
+        self.meter_quotas(request, frame_bytes, arrived);
+        self.limit(request, frame_bytes, arrived)
+    }
+
+    fn meter_quotas(&self, request: &RequestKind, frame_bytes: usize, arrived: Instant) {
+        let (quotas, accounts) = (self.quotas(), &self.connection.accounts);
         accounts.update(quotas, (self.principal().name(), self.header.client_id.as_deref().unwrap_or("")), arrived);
         let Some(accounts) = accounts.get() else { return };
         accounts.begin_request(!self.is_time_exempt(request));
@@ -95,23 +105,27 @@ impl<N: AsRef<Administration>> Call<N> {
         }
     }
 
-    /// The most bytes of records that the quota allows a consumer's fetch.
+    /// The most bytes of records that the quotas and limits allow a consumer's fetch.
     pub(super) fn max_fetch_bytes(&self) -> Option<usize> {
-        self.connection.accounts.get()?.max_fetch_bytes(self.quotas())
+        let of_quota = self.connection.accounts.get()?.max_fetch_bytes(self.quotas());
+        of_quota.into_iter().chain(self.tenancy().map(Tenancy::max_fetch_bytes)).min()
     }
 
     /// Makes the answer to a consumer's fetch from its throttle time: with `records`, or `empty` while its quota of bytes
     /// is in debt. An answer with records is sent whatever its size, so that no batch is too large for a quota.
+    /// `limited` tells what the limits of serverless mode have made of the read.
     pub(super) fn throttled_fetch(
         &self,
+        limited: LimitedRead,
         records: impl FnOnce(i32) -> Response,
         empty: impl FnOnce(i32) -> Response,
     ) -> Response {
         let Some(accounts) = self.connection.accounts.get() else { return records(0) };
         let (quotas, key, now) = (self.quotas(), QuotaKey::ConsumerByteRate, Instant::now());
         let is_in_debt = accounts.throttle_time_ms(quotas, key, now) > 0;
+        let is_withheld = self.withholds(limited, now);
         let time_ms = self.wait_ms(&accounts, is_in_debt.then_some(key), now);
-        if is_in_debt {
+        if is_in_debt || is_withheld {
             return muting(empty(time_ms), time_ms);
         }
         let response = records(time_ms);
@@ -119,14 +133,17 @@ impl<N: AsRef<Administration>> Call<N> {
         muting(response, time_ms)
     }
 
-    /// A change of topics as it is submitted: with its client, if that has a `controller_mutation_rate`.
+    /// A change of topics as it is submitted: with its client, if a quota or a limit applies to it.
     pub(super) fn metered(&self, request: impl Into<ControllerRequest>, is_strict: bool) -> ControllerRequest {
         let accounts = self.connection.accounts.get();
-        let Some(payer) = accounts.filter(|it| it.account(QuotaKey::ControllerMutationRate).is_some()) else {
+        let limits = self.cluster_limits();
+        let Some(payer) =
+            accounts.filter(|it| limits.is_some() || it.account(QuotaKey::ControllerMutationRate).is_some())
+        else {
             return request.into();
         };
         let (user, client_id) = ((*payer.user).into(), (*payer.client_id).into());
-        MeteredRequest { user, client_id, is_strict, request: Box::new(request.into()), allowance: None }.into()
+        MeteredRequest { user, client_id, is_strict, request: Box::new(request.into()), allowance: None, limits }.into()
     }
 
     /// Submits a change that [`Call::metered`] has made. Returns its outcome, and the time for which the client must wait.
@@ -138,20 +155,24 @@ impl<N: AsRef<Administration>> Call<N> {
             Ok(ControllerResponse::Metered(metered)) => {
                 let (key, accounts) = (QuotaKey::ControllerMutationRate, self.connection.accounts.get());
                 let account = accounts.as_ref().and_then(|accounts| accounts.account(key));
-                self.quotas().note_throttle(key, account, metered.throttle_time_ms);
+                match &metered.refused_by {
+                    Some(limit) => self.note_limit(limit),
+                    None => self.quotas().note_throttle(key, account, metered.throttle_time_ms),
+                }
                 (Ok(*metered.response), metered.throttle_time_ms)
             }
             outcome => (outcome, 0),
         }
     }
 
-    /// The longer wait of `request_percentage` and the API's `own` quota. It is counted for that quota.
+    /// The longer wait of `request_percentage` and the API's `own` quota. It is counted for that quota. A limit may ask for
+    /// a longer one.
     fn wait_ms(&self, accounts: &ClientAccounts, own: Option<QuotaKey>, now: Instant) -> i32 {
         let wait = |key| (accounts.throttle_time_ms(self.quotas(), key, now), key);
         let of_time = wait(QuotaKey::RequestPercentage);
         let (time_ms, key) = own.map_or(of_time, |key| wait(key).max(of_time));
         self.quotas().note_throttle(key, accounts.account(key), time_ms);
-        time_ms
+        time_ms.max(self.tenancy().map_or(0, |tenancy| tenancy.throttle_time_ms(now)))
     }
 
     fn quotas(&self) -> &Quotas {

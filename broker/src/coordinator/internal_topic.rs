@@ -4,6 +4,7 @@
 //! defines them. It needs no running coordinator, for a node that is only a controller has none.
 
 use weir_controller::decide::NewTopic;
+use weir_protocol::usage::USAGE_TOPIC;
 
 use crate::config::Settings;
 
@@ -66,7 +67,7 @@ pub(crate) fn internal_topic(name: &str) -> Option<&'static InternalTopic> {
 
 /// Whether clients may neither write to this topic nor delete from it.
 pub(crate) fn is_internal(name: &str) -> bool {
-    internal_topic(name).is_some() || WITHOUT_COORDINATOR.contains(&name)
+    internal_topic(name).is_some() || WITHOUT_COORDINATOR.contains(&name) || name == USAGE_TOPIC
 }
 
 impl InternalTopic {

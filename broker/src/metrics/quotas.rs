@@ -16,15 +16,17 @@ use crate::quota::Quotas;
 const MAX_SHOWN_ACCOUNTS: usize = 100;
 
 pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, quotas: &Quotas) -> std::fmt::Result {
+    // The limits of tenants have metrics of their own.
+    let keys = || QuotaKey::ALL.into_iter().filter(|key| !key.is_of_tenant());
     let help = "Times that a quota made a client wait.";
     let mut family = encoder.encode_descriptor("quota_throttles", help, None, COUNTER)?;
-    for key in QuotaKey::ALL {
+    for key in keys() {
         let count = quotas.throttles(key).count.load(Ordering::Relaxed);
         ConstCounter::new(count).encode(family.encode_family(&[("quota", key.name())])?)?;
     }
     let help = "Time for which quotas made clients wait.";
     let mut family = encoder.encode_descriptor("quota_throttle", help, Some(&Unit::Seconds), COUNTER)?;
-    for key in QuotaKey::ALL {
+    for key in keys() {
         let seconds = quotas.throttles(key).time_ms.load(Ordering::Relaxed) as f64 / 1e3;
         ConstCounter::new(seconds).encode(family.encode_family(&[("quota", key.name())])?)?;
     }

@@ -38,6 +38,7 @@ use weir_storage::log::Log;
 use weir_storage::manager::DeleteError;
 
 use crate::config::TopicConfig;
+use crate::limits::PartitionRates;
 use crate::replication::{Role, RoleHolder};
 
 pub use append::{Appended, ProduceOrigin};
@@ -88,6 +89,7 @@ pub struct Partition {
     refusals: Refusals,
     unconfirmed: Unconfirmed,
     traffic: Traffic,
+    rates: PartitionRates,
 }
 
 /// State that opening and deleting the log depend on.
@@ -117,6 +119,7 @@ impl Partition {
             refusals: Refusals::default(),
             unconfirmed: Unconfirmed::default(),
             traffic: Traffic::default(),
+            rates: PartitionRates::default(),
             local,
         }
     }
@@ -149,6 +152,11 @@ impl Partition {
     /// The records that clients have written to it and read from it here.
     pub fn traffic(&self) -> &Traffic {
         &self.traffic
+    }
+
+    /// The use of its limits here, in serverless mode.
+    pub(crate) fn rates(&self) -> &PartitionRates {
+        &self.rates
     }
 
     /// The controller's latest registration of the partition.

@@ -149,6 +149,7 @@ impl ControllerListener {
                 let status = serde_json::to_vec(&self.exchange.status()).map_err(|error| error.to_string())?;
                 Ok(Dispatch::Ready(Response::private(correlation_id, status.into())))
             }
+            PrivateApi::Usage => Err("only brokers answer questions about usage".to_owned()),
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
                 Ok(Dispatch::Waiting(Box::pin(

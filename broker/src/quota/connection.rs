@@ -1,6 +1,6 @@
 //! The accounts that one connection uses. They are those of its last request's user and client id.
 
-use std::cell::{Cell, Ref, RefCell};
+use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -8,6 +8,7 @@ use weir_controller::quota::{Account, throttle_time_ms};
 use weir_protocol::quota::QuotaKey;
 
 use super::{NO_QUOTAS, Quotas};
+use crate::limits::Tenancy;
 
 /// The quotas of users and client ids, in the order of their declaration.
 const KEYS: [QuotaKey; 4] = [
@@ -23,6 +24,8 @@ pub(crate) struct ConnectionAccounts {
     /// The generation of the quotas by which `client` was found.
     generation: Cell<u64>,
     client: RefCell<Option<Box<ClientAccounts>>>,
+    /// Set by a client's first request in serverless mode.
+    pub(crate) tenancy: OnceCell<Box<Tenancy>>,
 }
 
 /// The accounts of a user and a client id.

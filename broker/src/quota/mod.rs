@@ -2,7 +2,7 @@
 //!
 //! The shell of `weir_controller::quota`: it has the clock, the lock and the counters. Each connection keeps its
 //! accounts (`connection`), so a request takes the lock only after the quotas, its user or its client id have changed.
-//! Mutations are counted by the active controller.
+//! Mutations are counted by the active controller. The limits of serverless mode are in `crate::limits`.
 
 mod connection;
 
@@ -15,13 +15,15 @@ use parking_lot::Mutex;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::{Controller, MetadataPublisher};
 use weir_controller::quota::{Account, Accounts, QuotaWindow, throttle_time_ms};
+use weir_protocol::ids::BrokerId;
 use weir_protocol::quota::QuotaKey;
 
 use crate::config::Settings;
+use crate::limits::Limits;
 use crate::net::AddressRate;
 pub(crate) use connection::{ClientAccounts, ConnectionAccounts};
 
-/// The generation of a cluster without quotas.
+/// The generation of a cluster without quotas that is not in serverless mode.
 const NO_QUOTAS: u64 = 0;
 
 /// The quotas of a node's clients.
@@ -37,6 +39,8 @@ pub(crate) struct Quotas {
     epoch: Instant,
     /// By key.
     throttles: [Throttles; QuotaKey::ALL.len()],
+    /// The limits, in serverless mode.
+    pub(crate) limits: Option<Arc<Limits>>,
 }
 
 /// The waits that one kind of quota has caused.
@@ -54,15 +58,18 @@ pub(crate) fn window(settings: &Settings, prefix: &str) -> QuotaWindow {
 
 impl Quotas {
     /// Quotas that follow the metadata of `controller`.
-    pub(crate) fn follow(controller: &Controller, settings: &Settings) -> Arc<Self> {
+    pub(crate) fn follow(controller: &Controller, id: BrokerId, settings: &Settings) -> Arc<Self> {
         let window = window(settings, "quota.window");
+        let limits = Limits::of(id, settings).inspect(|limits| limits.configure(&controller.image()));
+        let first_generation = if limits.is_some() { NO_QUOTAS + 1 } else { NO_QUOTAS };
         let quotas = Arc::new(Self {
-            generation: AtomicU64::new(NO_QUOTAS),
-            changes: AtomicU64::new(0),
+            generation: AtomicU64::new(first_generation),
+            changes: AtomicU64::new(first_generation),
             accounts: Mutex::new(Accounts::new(window)),
             sample: window.sample,
             epoch: Instant::now(),
             throttles: Default::default(),
+            limits,
         });
         controller.subscribe(Box::new(Publisher(quotas.clone())));
         quotas
@@ -116,6 +123,9 @@ struct Publisher(Arc<Quotas>);
 
 impl MetadataPublisher for Publisher {
     fn on_delta(&self, delta: &MetadataDelta, image: &Arc<MetadataImage>) {
+        if let Some(limits) = &self.0.limits {
+            limits.on_delta(delta, image);
+        }
         if !delta.quotas_changed {
             return;
         }
@@ -123,6 +133,7 @@ impl MetadataPublisher for Publisher {
         let mut accounts = quotas.accounts.lock();
         accounts.set_quotas(current, quotas.nanos(Instant::now()));
         let changes = quotas.changes.fetch_add(1, Ordering::Relaxed) + 1;
-        quotas.generation.store(if current.is_empty() { NO_QUOTAS } else { changes }, Ordering::Relaxed);
+        let is_unused = current.is_empty() && quotas.limits.is_none();
+        quotas.generation.store(if is_unused { NO_QUOTAS } else { changes }, Ordering::Relaxed);
     }
 }

@@ -16,13 +16,14 @@ use weir_controller::quorum::{
     ConfiguredVoters, Controller, ControllerConfig, ControllerEndpoint, MAX_PEER_RPC_BYTES, MemberRecord, PeerConfig,
     StartError as ControllerError,
 };
+use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
 use super::{login_max_bytes, net_listeners};
 use crate::config::catalog::Catalog;
 use crate::config::{BrokerConfig, QuorumConfig, Settings};
 use crate::controller_client::ControllerClient;
-use crate::coordinator::INTERNAL_TOPICS;
+use crate::coordinator::{CONSUMER_OFFSETS, INTERNAL_TOPICS};
 use crate::features::FEATURES;
 use crate::gate::Gate;
 use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig};
@@ -216,7 +217,9 @@ impl MemberRecord for Recorded {
 
 /// Replication factor of internal topics, once that many brokers are in service.
 fn internal_replication(settings: &Settings) -> BTreeMap<Arc<str>, i16> {
-    INTERNAL_TOPICS.iter().map(|topic| (topic.name.into(), topic.replication_factor(settings))).collect()
+    let of_coordinators = INTERNAL_TOPICS.iter().map(|topic| (topic.name.into(), topic.replication_factor(settings)));
+    let of_usage = (USAGE_TOPIC.into(), CONSUMER_OFFSETS.replication_factor(settings));
+    of_coordinators.chain([of_usage]).collect()
 }
 
 fn leader_rebalance_interval(settings: &Settings) -> Option<Duration> {

@@ -55,7 +55,7 @@ impl ControllerNode {
             controller::start(config, &security, &logs, bound, &certificates, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
         let administration = Arc::new(Administration {
-            quotas: Quotas::follow(&controller, &config.settings),
+            quotas: Quotas::follow(&controller, config.node_id, &config.settings),
             id: config.node_id,
             settings: config.settings.clone(),
             controller_client: client,

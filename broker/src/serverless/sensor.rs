@@ -13,7 +13,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
-use weir_controller::autoscale::{BrokerLoad, Claims, PartitionTraffic, SAMPLE_INTERVAL_MS};
+use weir_controller::autoscale::{BrokerLoad, PartitionTraffic, SAMPLE_INTERVAL_MS};
 use weir_storage::manager::usable_bytes;
 
 use crate::broker::Broker;
@@ -76,7 +76,7 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         requests_per_s: rate(counters.requests, before.requests),
         cpu_percent: rate(counters.cpu_us, before.cpu_us) / 10_000,
         connections: network.listeners.iter().map(|listener| listener.connections.load(Ordering::Relaxed)).sum(),
-        claims: Claims::new(),
+        claims: crate::limits::claims(broker),
         ..disks(broker)
     };
     for (partition, registration) in broker.partitions.registered(&broker.image()) {

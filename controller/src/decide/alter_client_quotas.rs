@@ -110,12 +110,19 @@ fn check_value(entity: &QuotaEntity, key: &str, value: f64) -> Result<(), ApiErr
     let is_address = entity.name_of(IP).is_some();
     let known = QuotaKey::from_name(key).filter(|key| (*key == QuotaKey::ConnectionCreationRate) == is_address);
     let Some(known) = known else { return Err(invalid(format!("Invalid configuration key {key}"))) };
+    if known.is_of_tenant() && entity.name_of(CLIENT_ID).is_some() {
+        return Err(invalid(format!("Quota {key} is for a user alone, without a client id")));
+    }
     if value <= 0.0 || value.is_nan() {
         return Err(invalid(format!("Quota {key} must be greater than 0")));
     }
     let (max, java_type) = match known {
-        QuotaKey::ProducerByteRate | QuotaKey::ConsumerByteRate => (i64::MAX as f64, "a LONG"),
-        QuotaKey::ConnectionCreationRate => (f64::from(i32::MAX), "an INT"),
+        QuotaKey::ProducerByteRate
+        | QuotaKey::ConsumerByteRate
+        | QuotaKey::ClusterProducerByteRate
+        | QuotaKey::ClusterConsumerByteRate
+        | QuotaKey::ClusterRequestRate => (i64::MAX as f64, "a LONG"),
+        QuotaKey::ConnectionCreationRate | QuotaKey::ClusterConnections => (f64::from(i32::MAX), "an INT"),
         QuotaKey::RequestPercentage | QuotaKey::ControllerMutationRate => return Ok(()),
     };
     if value > max {

@@ -102,7 +102,7 @@ pub use incremental_alter_configs::{
 pub use internal_replication::internal_replication_raises;
 pub use lost_directories::is_on_other_disks;
 pub use manual_assignment::ReplicaAssignment;
-pub use metered::{MeteredRequest, MeteredResponse};
+pub use metered::{ClusterLimits, MeteredRequest, MeteredResponse};
 pub use note_fleet::{NoteFleetRequest, NoteFleetResponse};
 pub use note_vote::{NoteVoteRequest, NoteVoteResponse, REMOVED_VOTERS, removed_voters};
 pub use preferred_leaders::returnable_leaderships;

@@ -8,11 +8,17 @@
 //! | `meter` | the use of one rate, in any unit |
 //! | `ledger` | a bounded table of meters, under any key |
 //! | `accounts` | the quota that applies to a client, and the meter that it shares with others |
+//! | `division` | the parts of a limit of the whole cluster, for each tenant on each broker |
+//! | `turns` | the parts of one node's rate, for each user |
 
 mod accounts;
+mod division;
 mod ledger;
 mod meter;
+mod turns;
 
 pub use accounts::{Account, AccountKey, Accounts, QuotaWindow, throttle_time_ms};
+pub use division::{Demand, Demands, Division, Others, Share, claim};
 pub use ledger::Ledger;
 pub use meter::{Limit, Meter};
+pub use turns::Turns;

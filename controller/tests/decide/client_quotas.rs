@@ -107,8 +107,10 @@ fn every_value_is_forwarded_as_it_is() {
 /// Decides a change with an allowance of 5. Returns each topic's error code, and the number of mutations.
 fn meter(cluster: &mut Cluster, request: impl Into<ControllerRequest>, is_strict: bool) -> (Vec<i16>, usize) {
     let (user, client_id, request) = ("alice".into(), "".into(), Box::new(request.into()));
-    let (_, metered) =
-        decided!(cluster, Metered(MeteredRequest { user, client_id, is_strict, request, allowance: Some(5.0) }));
+    let (_, metered) = decided!(
+        cluster,
+        Metered(MeteredRequest { user, client_id, is_strict, request, allowance: Some(5.0), limits: None })
+    );
     let errors: Vec<_> = match *metered.response {
         ControllerResponse::CreateTopics(it) => it.topics.into_iter().map(|it| it.outcome.err()).collect(),
         ControllerResponse::CreatePartitions(it) => it.topics.into_iter().map(|it| it.outcome.err()).collect(),

@@ -1,5 +1,7 @@
 //! Builds Fetch responses. The records stay in their files.
 
+use std::time::Instant;
+
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::fetch_response::{self, RecordsLength};
 use weir_protocol::messages::fetch_response::{
@@ -24,10 +26,11 @@ pub(super) fn refuse(call: &Call, code: ErrorCode) -> Response {
 
 /// Builds the response, as far as a consumer's quotas allow.
 pub(super) fn answer(call: &Call, plan: &FetchPlan, params: &FetchParams, results: FetchResults) -> Response {
+    let limited = results.limited;
     let with_results = |throttle_time_ms| with_results(call, plan, params, results, throttle_time_ms);
     match params.is_follower() {
         true => with_results(0),
-        false => call.throttled_fetch(with_results, |throttle_time_ms| empty(call, plan, throttle_time_ms)),
+        false => call.throttled_fetch(limited, with_results, |throttle_time_ms| empty(call, plan, throttle_time_ms)),
     }
 }
 
@@ -137,6 +140,9 @@ fn partition_data(
         PartitionResult::Read(partition, read) => {
             if let Some(slice) = read.slice.as_ref().filter(|_| !params.is_follower()) {
                 partition.traffic().consumed.add(read.record_count, u64::from(slice.length));
+                if let Some(tenancy) = call.tenancy_in(&partition) {
+                    tenancy.on_sent(&partition, u64::from(slice.length), Instant::now());
+                }
             }
             let aborted = params.reader.sees_aborted().then(|| {
                 let aborted = read.aborted_transactions.iter().map(|aborted| {

@@ -10,6 +10,7 @@ use weir_protocol::ids::{BrokerId, Offset};
 
 use super::{FetchParams, Requester};
 use crate::api::call::Call;
+use crate::api::limiting::LimitedRead;
 use crate::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
 use crate::partition::{Partition, PartitionError, Placement, Read, ReadFailure, ReplicaSide};
 use crate::replication::{EpochEnd, FollowerFetch};
@@ -31,6 +32,8 @@ pub(super) struct FetchResults {
     pub(super) throttled_bytes: usize,
     /// The earliest time at which a replica that was held back may be sent records, if any was.
     pub(super) held_back_until: Option<Instant>,
+    /// The effect of the limits of serverless mode.
+    pub(super) limited: LimitedRead,
 }
 
 impl FetchResults {
@@ -95,6 +98,7 @@ pub(super) fn read_partitions(call: &Call, plan: &FetchPlan, params: &FetchParam
         is_unsettled: false,
         throttled_bytes: 0,
         held_back_until: None,
+        limited: LimitedRead::default(),
     };
     let waits_for_presence = params.waits_for_presence(call);
     for wanted in &plan.partitions {
@@ -110,7 +114,8 @@ pub(super) fn read_partitions(call: &Call, plan: &FetchPlan, params: &FetchParam
             .and_then(|partition| {
                 throttling = Throttling::of(call, &partition, params);
                 let (max_bytes, min_one) = match throttling {
-                    Throttling::HeldBack(_) => (0, false),
+                    Throttling::HeldBack(_) | Throttling::InDebt(_) => (0, false),
+                    Throttling::Limited(limit) => (max_bytes.min(limit), results.bytes == 0),
                     _ if !takes_records => (0, false),
                     Throttling::None | Throttling::Counted => (max_bytes, results.bytes == 0),
                 };
@@ -122,6 +127,14 @@ pub(super) fn read_partitions(call: &Call, plan: &FetchPlan, params: &FetchParam
                 results.held_back_until = Some(results.held_back_until.map_or(until, |earliest| earliest.min(until)));
             }
             Throttling::Counted => results.throttled_bytes += result.records_bytes(),
+            Throttling::Limited(_) => results.limited.has_records |= result.records_bytes() > 0,
+            Throttling::InDebt(debt) => {
+                if matches!(&result, PartitionResult::Read(_, read) if wanted.fetch_offset < read.high_watermark) {
+                    results.limited.partition_debt =
+                        Some(results.limited.partition_debt.map_or(debt, |it| it.min(debt)));
+                    results.is_urgent = true;
+                }
+            }
             Throttling::None => {}
         }
         match &result {
@@ -143,20 +156,28 @@ pub(super) fn read_partitions(call: &Call, plan: &FetchPlan, params: &FetchParam
     results
 }
 
-/// The effect of a throttle on one partition of a fetch (KIP-73).
+/// The effect of a throttle on one partition of a fetch (KIP-73), or of a limit of serverless mode.
 #[derive(Clone, Copy)]
 enum Throttling {
-    /// The partition is not throttled, or the request is not a follower's.
+    /// Neither applies.
     None,
     /// Records are sent and counted: the follower is in sync, or the rate is not exceeded.
     Counted,
     /// No records are sent before this time.
     HeldBack(Instant),
+    /// A consumer gets this many bytes at most.
+    Limited(u32),
+    /// A consumer gets no records: the partition is beyond its limit for this long.
+    InDebt(Duration),
 }
 
 impl Throttling {
     fn of(call: &Call, partition: &Partition, params: &FetchParams) -> Self {
-        let Requester::Follower { broker, .. } = &params.requester else { return Self::None };
+        let Requester::Follower { broker, .. } = &params.requester else {
+            let Some(tenancy) = call.tenancy_in(partition) else { return Self::None };
+            let max_bytes = tenancy.max_partition_bytes(partition, Instant::now().into_std());
+            return max_bytes.map_or_else(Self::InDebt, Self::Limited);
+        };
         if !partition.is_throttled(ReplicaSide::Leader) {
             return Self::None;
         }

@@ -8,6 +8,7 @@
 mod admin;
 mod committed;
 mod consumer;
+mod count;
 mod membership;
 mod offset_fetch;
 mod offsets;

@@ -180,6 +180,16 @@ impl GroupCoordinatorShard {
         &self.durable
     }
 
+    /// Number of groups, with those that are not in the log yet.
+    pub(crate) fn group_count(&self) -> usize {
+        self.durable.group_count() + self.soft.classic.keys().filter(|id| self.durable.group(id).is_none()).count()
+    }
+
+    /// Whether there is a group with this id, in the log or not.
+    pub(crate) fn has_group(&self, group_id: &str) -> bool {
+        self.view(group_id).is_some()
+    }
+
     fn view(&self, group_id: &str) -> Option<GroupView<'_>> {
         if let Some(group) = self.soft.classic.get(group_id) {
             return Some(GroupView::Live(group));

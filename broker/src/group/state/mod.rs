@@ -53,6 +53,11 @@ pub struct DurableState {
 }
 
 impl DurableState {
+    /// Number of groups.
+    pub(super) fn group_count(&self) -> usize {
+        self.groups.len()
+    }
+
     /// A group, if the log contains it.
     pub fn group(&self, group_id: &str) -> Option<&Group> {
         self.groups.get(group_id)

@@ -1,0 +1,263 @@
+//! Each limit as a client meets it, and the bill of two tenants.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{scope, sleep};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::{
+    ConsumerGroupHeartbeatRequest, CreateTopicsRequest, FetchResponse, FindCoordinatorRequest, GroupId,
+    JoinGroupRequest, MetadataRequest, OffsetCommitRequest, SaslAuthenticateRequest, SaslHandshakeRequest, TopicName,
+};
+use kafka_protocol::protocol::StrBytes;
+use tempfile::TempDir;
+use weir_protocol::private_api::LEADER_INCARNATION_TAG;
+use weir_tests::ports;
+use weir_tests::weir::{Weir, WeirOptions};
+use weir_tests::wire::{FETCH, NewTopic, PRODUCE, Wire, fetch_request, produce_request};
+
+use crate::{USAGE_TOPIC, batch, produce, usage, wait_until, weir};
+
+const TOPIC: &str = "orders";
+const INVALID_TOPIC: i16 = 17;
+const POLICY_VIOLATION: i16 = 44;
+const MEMBER_ID_REQUIRED: i16 = 79;
+const GROUP_MAX_SIZE_REACHED: i16 = 81;
+const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
+
+/// A node with a topic of two partitions, and a listener for alice and bob beside the plaintext one.
+struct Node {
+    weir: Weir,
+    logins: String,
+    _dir: TempDir,
+}
+
+impl Node {
+    fn start(settings: &[&str]) -> Self {
+        let (dir, [port]) = (TempDir::new().unwrap(), ports::free_ports().unwrap());
+        let mut options = WeirOptions::new(dir.path()).unwrap();
+        let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{},SASL_PLAINTEXT://127.0.0.1:{port}", options.port);
+        let common = [
+            &listeners,
+            "sasl.enabled.mechanisms=PLAIN",
+            "listener.name.sasl_plaintext.plain.sasl.jaas.config=M required user_alice=secret user_bob=secret;",
+            "offsets.topic.num.partitions=1",
+            "serverless.enable=true",
+            "serverless.brokers.max=1",
+        ];
+        options.settings = common.iter().chain(settings).map(|setting| (*setting).to_owned()).collect();
+        let node = Self { weir: Weir::start(options).unwrap(), logins: format!("127.0.0.1:{port}"), _dir: dir };
+        node.connect().create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 2, configs: &[] }]).unwrap();
+        node
+    }
+
+    fn connect(&self) -> Wire {
+        Wire::connect(&self.weir.bootstrap()).unwrap()
+    }
+
+    fn log_in(&self, user: &str) -> Wire {
+        let mut wire = Wire::connect(&self.logins).unwrap();
+        wire.call(&SaslHandshakeRequest::default().with_mechanism(text("PLAIN")), 1).unwrap();
+        wire.call(&SaslAuthenticateRequest::default().with_auth_bytes(format!("\0{user}\0secret").into()), 2).unwrap();
+        wire
+    }
+
+    #[track_caller]
+    fn run(&self, arguments: &str) -> String {
+        weir(&self.weir.bootstrap(), arguments).unwrap()
+    }
+}
+
+fn text(text: &'static str) -> StrBytes {
+    StrBytes::from_static_str(text)
+}
+
+/// The bytes of records in each partition of the answer.
+fn fetched(response: &FetchResponse) -> Vec<usize> {
+    let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    partitions.map(|partition| partition.records.as_ref().map_or(0, Bytes::len)).collect()
+}
+
+#[test]
+fn a_hot_partition_makes_its_clients_wait_until_its_limit_is_lifted() {
+    let node =
+        Node::start(&["serverless.limit.partition.bytes.in=100000", "serverless.limit.partition.bytes.out=1000"]);
+    let (mut wire, sent) = (node.connect(), Instant::now());
+    let time_ms = produce(&mut wire, (TOPIC, 0), 200_000);
+    assert!((1_000 - sent.elapsed().as_millis() as i32..=1_000).contains(&time_ms), "{time_ms}");
+    assert_eq!(produce(&mut node.connect(), (TOPIC, 1), 500), 0);
+    wire.api_versions().unwrap();
+    assert!(sent.elapsed() >= Duration::from_secs(1), "the connection was muted");
+
+    let hot = fetch_request(TOPIC, 0, 0, 1 << 20);
+    assert_eq!(fetched(&wire.call(&hot, FETCH).unwrap()), [200_000], "no batch is too large");
+    let mut both = hot.clone();
+    both.topics.extend(fetch_request(TOPIC, 1, 0, 1 << 20).topics);
+    let response = wire.call(&both, FETCH).unwrap();
+    assert_eq!((fetched(&response), response.throttle_time_ms), (vec![0, 500], 0));
+    let response = wire.call(&hot, FETCH).unwrap();
+    assert_eq!((fetched(&response), response.throttle_time_ms), (vec![0], 1_000));
+    assert!(
+        node.run("cluster usage").contains("serverless.limit.partition.bytes.in,serverless.limit.partition.bytes.out")
+    );
+    assert!(node.weir.metric("weir_limit_principal_throttle_seconds_total").unwrap() >= 1.9);
+
+    node.run("config set brokers serverless.limit.partition.bytes.in=-1 serverless.limit.partition.bytes.out=-1");
+    assert_eq!(produce(&mut node.connect(), (TOPIC, 0), 900_000), 0);
+    assert_eq!(fetched(&node.connect().call(&hot, FETCH).unwrap()), [200_000]);
+}
+
+#[test]
+fn a_flooding_tenant_waits_and_its_neighbour_does_not() {
+    let node = Node::start(&["serverless.limit.cluster.bytes.in=200000"]);
+    let is_over = AtomicBool::new(false);
+    let flood = |mut wire: Wire| {
+        let mut waits = 0;
+        while !is_over.load(Ordering::Relaxed) {
+            waits += usize::from(produce(&mut wire, (TOPIC, 0), 10_000) > 0);
+        }
+        waits
+    };
+    let (mut bob, mut waits_of_bob) = (node.log_in("bob"), 0);
+    let waits_of_alice = scope(|scope| {
+        let floods = [(); 8].map(|()| node.log_in("alice")).map(|wire| scope.spawn(|| flood(wire)));
+        for _ in 0..25 {
+            waits_of_bob += produce(&mut bob, (TOPIC, 1), 5_000);
+            sleep(Duration::from_millis(100));
+        }
+        is_over.store(true, Ordering::Relaxed);
+        floods.map(|flood| flood.join().unwrap())
+    });
+    assert!(waits_of_bob == 0 && !waits_of_alice.contains(&0), "{waits_of_bob} {waits_of_alice:?}");
+    let principals = &usage(&node.weir.bootstrap(), "")["principals"];
+    assert_eq!(principals["User:alice"]["throttled_by"][0], "serverless.limit.cluster.bytes.in");
+    assert_eq!(principals["User:bob"]["throttled_by"].as_array().unwrap().len(), 0);
+}
+
+#[test]
+fn a_tenant_in_debt_gets_no_records_but_those_of_internal_topics() {
+    let node = Node::start(&["serverless.usage.interval.ms=100"]);
+    produce(&mut node.connect(), (TOPIC, 0), 100_000);
+    wait_until("the quota is set", || {
+        weir(&node.weir.bootstrap(), "quota set --for-user alice cluster_consumer_byte_rate=1000").is_ok()
+    });
+    let fetch = |user, topic| {
+        let response = node.log_in(user).call(&fetch_request(topic, 0, 0, 1 << 20), FETCH).unwrap();
+        (fetched(&response).iter().sum::<usize>() > 0, response.throttle_time_ms)
+    };
+    wait_until("there is usage", || fetch("bob", USAGE_TOPIC).0);
+    assert_eq!([fetch("alice", TOPIC), fetch("alice", TOPIC)], [(true, 0), (false, 1_000)]);
+    assert_eq!([fetch("alice", USAGE_TOPIC), fetch("bob", TOPIC), fetch("bob", TOPIC)], [(true, 0); 3]);
+}
+
+#[test]
+fn an_operator_raises_the_limits_of_requests_and_connections_that_shut_others_out() {
+    let node = Node::start(&[]);
+    let is_served = |wire: &mut Wire| wire.fetch(TOPIC, 0, 0, 100).is_ok();
+    node.run("config set brokers serverless.limit.requests=1");
+    let throttle_time_ms = || node.connect().call(&MetadataRequest::default(), 12).unwrap().throttle_time_ms;
+    wait_until("requests wait", || (1..=1_000).contains(&throttle_time_ms()));
+    node.run("config set brokers serverless.limit.requests=-1 serverless.limit.connections=0");
+    assert!(!is_served(&mut node.connect()));
+    node.run("config set brokers serverless.limit.connections=4");
+    let mut of_alice = Vec::new();
+    wait_until("alice has all connections", || {
+        let mut wire = node.log_in("alice");
+        of_alice.extend(is_served(&mut wire).then_some(wire));
+        of_alice.len() == 4
+    });
+    assert!(!is_served(&mut node.log_in("alice")));
+    assert!(is_served(&mut node.log_in("bob")), "a tenant below its even part gets in");
+    assert!(of_alice.iter_mut().all(is_served));
+}
+
+#[test]
+fn partitions_and_their_mutations_are_refused_with_the_key() {
+    let node = Node::start(&["serverless.limit.partitions=6"]);
+    let create = |mut wire: Wire, topics: &[(&'static str, i32)]| {
+        let topics = topics.iter().map(|(name, partitions)| {
+            let topic = CreatableTopic::default().with_name(TopicName(text(name)));
+            topic.with_num_partitions(*partitions).with_replication_factor(1)
+        });
+        wire.call(&CreateTopicsRequest::default().with_topics(topics.collect()), 7).unwrap()
+    };
+    let response = create(node.connect(), &[("a", 3), ("large", 2), ("b", 1)]);
+    assert_eq!(response.topics.iter().map(|it| it.error_code).collect::<Vec<_>>(), [0, POLICY_VIOLATION, 0]);
+    assert!(response.topics[1].error_message.as_ref().unwrap().contains("serverless.limit.partitions=6"));
+    assert_eq!(node.connect().metadata().unwrap().topics.iter().filter(|it| !it.is_internal).count(), 3);
+    let refusal = weir(&node.weir.bootstrap(), "topic alter a --partitions 4").unwrap_err();
+    assert!(refusal.contains("serverless.limit.partitions=6"), "{refusal}");
+
+    node.run("config set brokers serverless.limit.partitions=-1 serverless.limit.partition.mutations=4");
+    assert_eq!(create(node.log_in("alice"), &[("c", 5)]).topics[0].error_code, 0);
+    let response = create(node.log_in("alice"), &[("d", 1)]);
+    assert!(response.topics[0].error_code == THROTTLING_QUOTA_EXCEEDED && response.throttle_time_ms > 0);
+    assert!(response.topics[0].error_message.as_ref().unwrap().contains("serverless.limit.partition.mutations"));
+    assert_eq!(create(node.log_in("bob"), &[("d", 1)]).topics[0].error_code, 0);
+}
+
+#[test]
+fn no_request_creates_a_group_beyond_the_limit_and_existing_groups_go_on() {
+    let node = Node::start(&["serverless.limit.groups=1"]);
+    let mut wire = node.connect();
+    let find = FindCoordinatorRequest::default().with_key(text("first"));
+    wait_until("there is a coordinator", || wire.call(&find, 3).unwrap().error_code == 0);
+    let mut commit = |group| {
+        let partitions = vec![OffsetCommitRequestPartition::default()];
+        let topic = OffsetCommitRequestTopic::default().with_name(TopicName(text(TOPIC))).with_partitions(partitions);
+        let request = OffsetCommitRequest::default().with_group_id(GroupId(text(group))).with_topics(vec![topic]);
+        wire.call(&request, 8).unwrap().topics[0].partitions[0].error_code
+    };
+    wait_until("the first group commits", || commit("first") == 0);
+    wait_until("it is counted", || node.run("cluster usage").contains("100 %"));
+    assert_eq!([commit("second"), commit("first")], [GROUP_MAX_SIZE_REACHED, 0]);
+    let mut join = |group| {
+        let protocols = vec![JoinGroupRequestProtocol::default().with_name(text("range"))];
+        let request = JoinGroupRequest::default().with_group_id(GroupId(text(group))).with_protocols(protocols);
+        let request = request.with_protocol_type(text("consumer")).with_session_timeout_ms(10_000);
+        wire.call(&request, 5).unwrap().error_code
+    };
+    assert_eq!([join("second"), join("first")], [GROUP_MAX_SIZE_REACHED, MEMBER_ID_REQUIRED]);
+    let heartbeat = ConsumerGroupHeartbeatRequest::default().with_group_id(GroupId(text("second")));
+    wait_until("the consumer protocol is refused too", || {
+        wire.call(&heartbeat, 0).unwrap().error_message.is_some_and(|it| it.contains("serverless.limit.groups"))
+    });
+}
+
+#[test]
+fn a_stop_writes_the_last_usage_and_no_client_can_add_to_it() {
+    let Node { weir: first, logins, _dir } = {
+        let node = Node::start(&["serverless.usage.interval.ms=3600000"]);
+        produce(&mut node.log_in("alice"), (TOPIC, 0), 3_000);
+        produce(&mut node.log_in("alice"), (TOPIC, 1), 2_000);
+        node.log_in("bob").fetch(TOPIC, 0, 0, 1 << 20).unwrap();
+        assert_eq!(node.weir.metric("weir_usage_in_bytes_total").unwrap(), 5_000.0);
+        assert_eq!(node.weir.metric("weir_usage_stored_bytes").unwrap(), 5_000.0);
+        node
+    };
+    let node = Node { weir: Weir::start(first.stop().unwrap()).unwrap(), logins, _dir };
+    let csv = node.run("cluster usage --from 1h --by principal --csv");
+    let lines = [r#""User:alice",,5000,0,0.000000000,0.000000"#, r#""User:bob",,0,3000,0.000000000,0.000000"#];
+    assert_eq!(csv.lines().skip(1).collect::<Vec<_>>(), lines);
+    let by_topic = usage(&node.weir.bootstrap(), " --from 1h --by topic");
+    assert!(["partition_hours", "stored_gb_hours"].iter().all(|it| by_topic[0][it].as_f64() > Some(0.0)), "{by_topic}");
+    assert_eq!(usage(&node.weir.bootstrap(), " --from 3h --to 2h").as_array().unwrap().len(), 0);
+
+    let plain = produce_request(USAGE_TOPIC, 0, batch(200));
+    for request in [plain.clone(), plain.with_unknown_tagged_field(LEADER_INCARNATION_TAG, vec![0; 16].into())] {
+        let response = node.connect().call(&request, PRODUCE).unwrap();
+        assert_eq!(response.responses[0].partition_responses[0].error_code, INVALID_TOPIC);
+    }
+}
+
+#[test]
+fn outside_of_serverless_mode_nothing_is_limited_and_the_commands_say_so() {
+    let node = Node::start(&["serverless.enable=false", "serverless.limit.cluster.bytes.in=1"]);
+    assert_eq!(produce(&mut node.connect(), (TOPIC, 0), 1_000), 0);
+    for command in ["cluster usage", "cluster usage --from 1h", "quota set --for-user alice cluster_connections=1"] {
+        assert!(weir(&node.weir.bootstrap(), command).unwrap_err().contains("serverless mode"), "{command}");
+    }
+}
