@@ -30,6 +30,8 @@ const VERY_SHORT_S: u64 = 600;
 /// Time for which retention stays short after the disk has room again. Data that was deleted does not come back, so
 /// the shortage would.
 const RELIEF_MS: i64 = 10 * MINUTE_MS;
+/// Samples that must agree before retention is shortened or a size is believed.
+const SAMPLES: usize = 3;
 
 /// The history of the disks.
 #[derive(Debug, Default)]
@@ -37,7 +39,11 @@ pub(super) struct Disks {
     /// The bytes on all brokers, once a minute, oldest first.
     stored: VecDeque<(i64, u64)>,
     /// The mean size of a broker's disks.
-    disk_bytes: f64,
+    disk_bytes: u64,
+    /// The samples so far for the next values of these two.
+    sizes: Vec<(u64, u64)>,
+    /// The number of samples in a row in which each broker has reported a shortage.
+    alarms: BTreeMap<BrokerId, usize>,
     /// The last time at which each broker that is short of disk was so.
     short_ms: BTreeMap<BrokerId, i64>,
 }
@@ -59,19 +65,29 @@ impl Disks {
         let can_add = census.policy.adds_disks && census.staff().count() < census.policy.ceiling;
         let short_s = if can_add { VERY_SHORT_S } else { SHORT_S };
         let short = reports.iter().filter(|(_, load)| load.full_in_s.is_some_and(|left_s| left_s <= short_s));
-        self.short_ms.extend(short.map(|(id, _)| (*id, now_ms)));
+        self.alarms = short.map(|(id, _)| (*id, self.alarms.get(id).map_or(1, |count| count + 1))).collect();
+        self.short_ms.extend(self.alarms.iter().filter(|(_, count)| **count >= SAMPLES).map(|(id, _)| (*id, now_ms)));
         self.short_ms.retain(|id, short_ms| now_ms - *short_ms < RELIEF_MS && census.image.broker(*id).is_some());
+        self.measure(census, reports);
+    }
 
+    fn measure(&mut self, census: &Census<'_>, reports: &Reports) {
+        let now_ms = census.now_ms;
         // A copy under way counts twice, and a silent broker not at all.
         let is_whole =
             census.replicas.moving.is_empty() && census.replicas.by_broker.keys().all(|id| reports.contains_key(id));
         if !is_whole || self.stored.back().is_some_and(|(last_ms, _)| now_ms - last_ms < MINUTE_MS) {
             return;
         }
-        self.stored.retain(|(time_ms, _)| now_ms - time_ms <= LONGEST_MS);
-        self.stored.push_back((now_ms, reports.values().fold(0, |sum, load| load.stored_bytes.saturating_add(sum))));
-        let sizes = reports.values().filter_map(|load| Some(load.free_bytes? as f64 + load.stored_bytes as f64));
-        self.disk_bytes = sizes.clone().sum::<f64>() / sizes.count().max(1) as f64;
+        let disks = reports.values().filter_map(|load| Some(load.free_bytes? as f64 + load.stored_bytes as f64));
+        let disk_bytes = disks.clone().sum::<f64>() / disks.count().max(1) as f64;
+        self.sizes.push((reports.values().fold(0, |sum, it| it.stored_bytes.saturating_add(sum)), disk_bytes as u64));
+        if self.sizes.len() == SAMPLES {
+            let (stored, disks) = self.sizes.drain(..).unzip();
+            self.stored.retain(|(time_ms, _)| now_ms - time_ms <= LONGEST_MS);
+            self.stored.push_back((now_ms, median(stored)));
+            self.disk_bytes = median(disks);
+        }
     }
 
     /// The brokers that are short of disk.
@@ -84,15 +100,16 @@ impl Disks {
         let (Some((first_ms, first)), Some((last_ms, stored))) = (self.stored.front(), self.stored.back()) else {
             return Target::default();
         };
-        if !policy.adds_disks || self.disk_bytes < 1.0 {
+        if !policy.adds_disks || self.disk_bytes == 0 {
             return Target::default();
         }
         let growth = match last_ms - first_ms {
             ..SHORTEST_MS => 0.0,
             elapsed_ms => stored.saturating_sub(*first) as f64 * AHEAD_MS as f64 / elapsed_ms as f64,
         };
-        let brokers = ((*stored as f64 + growth) / (self.disk_bytes * USABLE)).ceil() as usize;
-        let [stored, growth, disk] = [*stored as f64, growth, self.disk_bytes].map(|it| Resource::DiskBytes.figure(it));
+        let brokers = ((*stored as f64 + growth) / (self.disk_bytes as f64 * USABLE)).ceil() as usize;
+        let [stored, growth, disk] =
+            [*stored as f64, growth, self.disk_bytes as f64].map(|it| Resource::DiskBytes.figure(it));
         Target::new(brokers, format!("{stored} of data and {growth} more in a day need {brokers} disks of {disk}"))
     }
 
@@ -111,4 +128,9 @@ impl Disks {
         };
         reports.iter().filter_map(problem).collect()
     }
+}
+
+fn median(mut samples: Vec<u64>) -> u64 {
+    samples.sort_unstable();
+    samples[samples.len() / 2]
 }

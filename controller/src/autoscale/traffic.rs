@@ -7,6 +7,9 @@ use weir_protocol::ids::TopicPartition;
 use super::{PartitionTraffic, Reports};
 use crate::image::MetadataImage;
 
+/// The largest size that is believed, so that sums of sizes fit their type.
+const MAX_SIZE_BYTES: u64 = 1 << 44;
+
 /// The load of one partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Rates {
@@ -32,7 +35,7 @@ impl Traffic {
             let rates = self.0.entry(partition.clone()).or_default();
             rates.in_bytes_per_s = rates.in_bytes_per_s.saturating_add(in_bytes_per_s / 2);
             rates.out_bytes_per_s = rates.out_bytes_per_s.saturating_add(out_bytes_per_s / 2);
-            rates.size_bytes = *size_bytes;
+            rates.size_bytes = MAX_SIZE_BYTES.min(*size_bytes);
         }
         self.0.retain(|name, _| image.partition_by_name(&name.topic, name.partition).is_some());
     }
