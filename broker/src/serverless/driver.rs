@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
 use weir_controller::autoscale::{Autoscaler, Outcome, Policy, ProvisionerCall, Status, Steps};
+use weir_controller::decide::ControllerResponse::NoteFleet;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::{BrokerId, Offset};
 
@@ -67,7 +68,14 @@ impl Driver {
             let before = exchange.set_status(Some(autoscaler.status().clone()));
             log(&steps, autoscaler.status(), before.as_ref());
             if let Some(call) = steps.call {
-                calls.spawn(self.call(call));
+                let is_permitted = match steps.permit {
+                    Some(permit) => matches!(controller.submit(permit.into()).await, Ok(NoteFleet(Ok(())))),
+                    None => true,
+                };
+                match is_permitted {
+                    true => calls.spawn(self.call(call)),
+                    false => calls.spawn(async { Err("the quorum has not confirmed that it is retired".to_owned()) }),
+                };
             }
             for request in steps.requests {
                 match controller.submit(request).await {

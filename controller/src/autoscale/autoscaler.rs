@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use weir_protocol::ids::{BrokerId, Offset};
+use weir_protocol::ids::BrokerId;
 
-use super::census::{Absences, Census, Replicas};
+use super::census::{Census, LastCensus};
 use super::demand::Demand;
 use super::disks::{Disks, noted_as_short};
 use super::hot_topics::HotTopics;
@@ -16,7 +16,7 @@ use super::provisioning::Provisioning;
 use super::spreading::Spreading;
 use super::target::{Bounds, History, Target};
 use super::traffic::Traffic;
-use super::{BrokerLoad, Decision, Fleet, Measure, Outcome, Policy, ProvisionerCall, Stage, Status, staffing, status};
+use super::{BrokerLoad, Decision, Measure, Outcome, Policy, ProvisionerCall, Stage, Status, staffing, status};
 use crate::decide::{ControllerRequest, CreatePartitionsRequest, NoteFleetRequest, UnregisterBrokerRequest};
 use crate::image::MetadataImage;
 
@@ -37,6 +37,10 @@ pub struct Steps {
     pub requests: Vec<ControllerRequest>,
     /// A call of the provisioner. Its outcome goes to [`Autoscaler::on_outcome`].
     pub call: Option<ProvisionerCall>,
+    /// A request that changes nothing, and that this node's controller must accept before the call is made; if it does
+    /// not, the call has failed. It comes with each removal: a controller that has been replaced, and does not know it
+    /// yet, may take a new broker for the retired one that had its id.
+    pub permit: Option<NoteFleetRequest>,
     /// New decisions, for the log.
     pub decisions: Vec<Decision>,
 }
@@ -45,9 +49,10 @@ pub struct Steps {
 #[derive(Debug)]
 pub struct Autoscaler {
     sample_ms: i64,
-    /// The replicas as of this offset of the metadata.
-    replicas: (Option<Offset>, Replicas),
-    absences: Absences,
+    deadline_ms: i64,
+    census: LastCensus,
+    /// The last demand that was measured while no replica moved.
+    undisturbed: Demand,
     history: History,
     traffic: Traffic,
     disks: Disks,
@@ -63,8 +68,9 @@ impl Autoscaler {
     pub fn new(now_ms: i64) -> Self {
         Self {
             sample_ms: now_ms,
-            replicas: Default::default(),
-            absences: Absences::default(),
+            deadline_ms: now_ms,
+            census: LastCensus::default(),
+            undisturbed: Demand::default(),
             history: History::new(now_ms),
             traffic: Traffic::default(),
             disks: Disks::default(),
@@ -76,9 +82,9 @@ impl Autoscaler {
         }
     }
 
-    /// The time of the next sample. [`Autoscaler::next`] is due then, and after a change of the metadata or an outcome.
+    /// The time at which [`Autoscaler::next`] is due. It is also due after a change of the metadata or an outcome.
     pub fn next_deadline_ms(&self) -> i64 {
-        self.sample_ms
+        self.deadline_ms
     }
 
     /// The explanation of the last decision.
@@ -100,51 +106,64 @@ impl Autoscaler {
         mut reports: Reports,
     ) -> Steps {
         reports.retain(|id, _| image.is_active(*id));
-        let (fleet, applied) = (Fleet::of(image), image.applied().map(|applied| applied.offset));
-        if applied.is_none() || applied != self.replicas.0 {
-            self.replicas = (applied, Replicas::of(image));
-        }
-        self.absences.update(now_ms, image, &fleet);
-        let census = Census { now_ms, image, policy, fleet, replicas: &self.replicas.1, absences: &self.absences };
+        let census = self.census.renew(now_ms, image, policy);
         let mut steps = Steps::default();
-        let mut changes = Vec::new();
-
         if now_ms >= self.sample_ms {
-            self.sample_ms = (self.sample_ms + SAMPLE_INTERVAL_MS).max(now_ms + SAMPLE_INTERVAL_MS / 2);
-            let (loads, is_moving) = (reports.values().map(|load| &**load), !census.replicas.moving.is_empty());
-            self.history.on_sample(now_ms, Demand::of(loads, &policy.capacity, is_moving));
-            self.traffic.on_sample(image, &reports);
-            self.disks.on_sample(&census, &reports);
-            for topic in self.hot_topics.on_sample(&census, &self.traffic) {
-                let change = format!("topic {} grows to {} partitions", topic.name, topic.count);
-                changes.push((change, "its partitions are near their limit".to_owned()));
-                steps.requests.push(CreatePartitionsRequest { topics: vec![topic], validate_only: false }.into());
-            }
+            self.take_sample(&census, &reports);
+            self.grow_topics(&census, &reports, wall_ms, &mut steps);
         }
-
         let bounds = self.bounds(&census, &reports);
         let target = self.history.target((now_ms, wall_ms), policy, &bounds);
-        let listing = self.provisioning.listing();
-        let (after, short_of_disk) = (staffing::next_fleet(&census, target.brokers, listing), self.disks.short());
-        if after != census.fleet || short_of_disk != noted_as_short(image) {
-            changes.extend(changes_of_fleet(&census, &after, &target, bounds.present));
-            steps.requests.push(NoteFleetRequest { before: census.fleet.clone(), after, short_of_disk }.into());
+        let after = staffing::next_fleet(&census, target.brokers, &self.provisioning);
+        self.provisioning.follow(&census, &after);
+        let note = NoteFleetRequest { before: census.fleet.clone(), after, short_of_disk: self.disks.short() };
+        if note.after != note.before || note.short_of_disk != noted_as_short(image) {
+            let changes = staffing::changes(&census, &note.after, &target).into_iter();
+            steps.decisions.extend(changes.map(|(change, reason)| Decision { time_ms: wall_ms, change, reason }));
+            steps.requests.push(note.into());
         } else {
-            let gone = census.fleet.in_stage(Stage::Retired).filter(|id| staffing::is_gone(&census, *id, listing));
-            steps.requests.extend(gone.map(|broker| UnregisterBrokerRequest { broker }.into()));
-            steps.requests.extend(self.spreading.next(&census, &reports, &self.traffic));
-            steps.call = self.provisioning.next_call(&census);
+            self.carry_out(&census, &reports, note, &mut steps);
         }
-
-        steps.decisions.extend(changes.into_iter().map(|(change, reason)| Decision {
-            time_ms: wall_ms,
-            change,
-            reason,
-        }));
         self.decisions.extend(steps.decisions.iter().cloned());
         self.decisions.drain(..self.decisions.len().saturating_sub(MAX_DECISIONS));
+        self.deadline_ms = self.sample_ms.min(self.provisioning.next_deadline_ms(now_ms).unwrap_or(i64::MAX));
         self.status = self.explain(&census, &reports, wall_ms, target, &bounds);
         steps
+    }
+
+    fn take_sample(&mut self, census: &Census<'_>, reports: &Reports) {
+        let (now_ms, capacity) = (census.now_ms, &census.policy.capacity);
+        self.sample_ms = (self.sample_ms + SAMPLE_INTERVAL_MS).max(now_ms + SAMPLE_INTERVAL_MS / 2);
+        let demand = |is_moving| Demand::of(reports.values().map(|load| &**load), capacity, is_moving);
+        if census.replicas.moving.is_empty() {
+            self.undisturbed = demand(false);
+            self.history.on_sample(now_ms, self.undisturbed);
+        } else {
+            // Requests and processor time cannot grow the cluster now, but they still keep the brokers that they need.
+            let (bytes, all) = (demand(true), demand(false));
+            let brokers = all.brokers.min(self.undisturbed.brokers);
+            self.history.on_sample(now_ms, if brokers > bytes.brokers { Demand { brokers, ..all } } else { bytes });
+        }
+        self.traffic.on_sample(census.image, reports);
+        self.disks.on_sample(census, reports);
+    }
+
+    fn grow_topics(&mut self, census: &Census<'_>, reports: &Reports, time_ms: i64, steps: &mut Steps) {
+        for topic in self.hot_topics.on_sample(census, reports) {
+            let change = format!("topic {} grows to {} partitions", topic.name, topic.count);
+            steps.decisions.push(Decision { time_ms, change, reason: "its partitions are near their limit".into() });
+            steps.requests.push(CreatePartitionsRequest { topics: vec![topic], validate_only: false }.into());
+        }
+    }
+
+    /// Makes brokers and replicas follow the fleet, as the metadata have `noted` it.
+    fn carry_out(&mut self, census: &Census<'_>, reports: &Reports, noted: NoteFleetRequest, steps: &mut Steps) {
+        let gone = census.fleet.in_stage(Stage::Retired).filter(|id| self.provisioning.is_gone(census, *id));
+        let registered = gone.filter(|id| census.image.broker(*id).is_some());
+        steps.requests.extend(registered.map(|broker| UnregisterBrokerRequest { broker }.into()));
+        steps.requests.extend(self.spreading.next(census, reports, &self.traffic));
+        steps.call = self.provisioning.next_call(census);
+        steps.permit = matches!(steps.call, Some(ProvisionerCall::Remove(_))).then_some(noted);
     }
 
     fn bounds(&self, census: &Census<'_>, reports: &Reports) -> Bounds {
@@ -158,7 +177,8 @@ impl Autoscaler {
             present: census.staff().count(),
             safe: staffing::fewest_safe(census),
             roomy: Target::new(for_replicas, format!("{replicas} replicas need {for_replicas}"))
-                .at_least(self.disks.fewest_brokers(policy)),
+                .at_least(self.disks.fewest_brokers(policy))
+                .at_least(staffing::fewest_to_restore(census)),
             useful: useful.max(1),
             hold: hold(census, reports),
         }
@@ -193,8 +213,8 @@ impl Autoscaler {
 /// The reason why no broker may begin to leave now, if there is one. An added broker without replicas, such as one that
 /// never started, holds nothing up.
 fn hold(census: &Census<'_>, reports: &Reports) -> Option<String> {
-    let carrying = || census.staff().filter(|id| census.replicas.on(*id) > 0);
-    if let Some(id) = carrying().find(|id| !reports.contains_key(id)) {
+    let mut counted_on = census.staff().filter(|id| census.replicas.on(*id) > 0 || census.fleet.stage(*id).is_none());
+    if let Some(id) = counted_on.find(|id| !reports.contains_key(id)) {
         return Some(format!("broker {id} reports no load: it is away, or does not run with --mode serverless"));
     }
     if let Some(partition) = &census.replicas.ailing {
@@ -205,23 +225,4 @@ fn hold(census: &Census<'_>, reports: &Reports) -> Option<String> {
     }
     let filling = reports.iter().find(|(_, load)| load.full_in_s.is_some());
     filling.map(|(id, _)| format!("the disk of broker {id} is running full"))
-}
-
-/// The decisions in a change of the fleet, each with its reason.
-fn changes_of_fleet(census: &Census<'_>, after: &Fleet, target: &Target, present: usize) -> Vec<(String, String)> {
-    let mut changes = Vec::new();
-    if target.brokers != present {
-        changes.push((format!("{present} -> {} brokers", target.brokers), target.reason.clone()));
-    }
-    for id in after.in_stage(Stage::Leaving) {
-        let reason = match census.fleet.stage(id) {
-            None => "the provisioner has it, and the cluster did not ask for it".to_owned(),
-            Some(Stage::Serving) if census.is_lost(id) => {
-                format!("it has not been in service for {} s", census.policy.lost_after_ms / 1000)
-            }
-            Some(_) => continue,
-        };
-        changes.push((format!("broker {id} leaves"), reason));
-    }
-    changes
 }

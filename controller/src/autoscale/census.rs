@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ids::{BrokerId, Offset, TopicPartition};
 
 use super::{Fleet, Policy, Stage};
-use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration};
+use crate::image::{BrokerRegistration, MetadataImage};
 
 /// The cluster at one moment.
 pub(super) struct Census<'a> {
@@ -14,8 +14,17 @@ pub(super) struct Census<'a> {
     pub(super) image: &'a MetadataImage,
     pub(super) policy: &'a Policy,
     pub(super) fleet: Fleet,
-    pub(super) replicas: &'a Replicas,
-    pub(super) absences: &'a Absences,
+    pub(super) replicas: Arc<Replicas>,
+    absences: Absences,
+}
+
+/// The part of a census that the next one builds on.
+#[derive(Debug, Default)]
+pub(super) struct LastCensus {
+    /// The offset of its metadata.
+    applied: Option<Offset>,
+    replicas: Arc<Replicas>,
+    absences: Absences,
 }
 
 /// Figures that need a walk over all partitions.
@@ -34,18 +43,32 @@ pub(super) struct Replicas {
 }
 
 /// Since when each broker that is registered or added has been out of service.
-#[derive(Debug, Default)]
-pub(super) struct Absences(BTreeMap<BrokerId, i64>);
+type Absences = BTreeMap<BrokerId, i64>;
+
+impl LastCensus {
+    /// Takes the next census.
+    pub(super) fn renew<'a>(&mut self, now_ms: i64, image: &'a MetadataImage, policy: &'a Policy) -> Census<'a> {
+        let (fleet, applied) = (Fleet::of(image), image.applied().map(|applied| applied.offset));
+        if applied.is_none() || applied != self.applied {
+            (self.applied, self.replicas) = (applied, Arc::new(Replicas::of(image)));
+        }
+        let known = image.brokers().map(|broker| broker.id).chain(fleet.0.keys().copied());
+        let away = known.filter(|id| !image.is_active(*id));
+        self.absences = away.map(|id| (id, self.absences.get(&id).copied().unwrap_or(now_ms))).collect();
+        Census { now_ms, image, policy, fleet, replicas: self.replicas.clone(), absences: self.absences.clone() }
+    }
+}
 
 impl Replicas {
-    pub(super) fn of(image: &MetadataImage) -> Self {
+    fn of(image: &MetadataImage) -> Self {
         let mut found = Self::default();
         for topic in image.topics() {
             for (index, partition) in topic.partitions() {
                 for id in &partition.replicas {
                     *found.by_broker.entry(*id).or_default() += 1;
                 }
-                let (replicas, zones) = (partition.target_replication_factor(), zones_of(image, partition));
+                let staying = partition.replicas.iter().filter(|id| !partition.removing_replicas().contains(id));
+                let (replicas, zones) = (partition.target_replication_factor(), zone_count(image, staying));
                 for (most, count) in [(&mut found.widest, replicas), (&mut found.most_zones, zones)] {
                     if count > most.0 {
                         *most = (count, topic.name.clone());
@@ -71,25 +94,16 @@ impl Replicas {
     }
 }
 
-/// The number of zones that a partition is in once its move has ended.
-fn zones_of(image: &MetadataImage, partition: &PartitionRegistration) -> usize {
-    let staying = partition.replicas.iter().filter(|id| !partition.removing_replicas().contains(id));
-    let zones = staying.filter_map(|id| image.broker(*id)?.rack.as_ref());
+/// The number of zones that these brokers are in. Brokers without a zone count as one more, as they do in placement.
+pub(super) fn zone_count<'a>(image: &MetadataImage, brokers: impl Iterator<Item = &'a BrokerId> + Clone) -> usize {
+    let zones = brokers.filter_map(|id| Some(&image.broker(*id)?.rack));
     zones.clone().enumerate().filter(|(place, zone)| !zones.clone().take(*place).any(|it| it == *zone)).count()
-}
-
-impl Absences {
-    pub(super) fn update(&mut self, now_ms: i64, image: &MetadataImage, fleet: &Fleet) {
-        let known = image.brokers().map(|broker| broker.id).chain(fleet.0.keys().copied());
-        let away = known.filter(|id| !image.is_active(*id));
-        self.0 = away.map(|id| (id, self.0.get(&id).copied().unwrap_or(now_ms))).collect();
-    }
 }
 
 impl Census<'_> {
     /// For how long a broker has been out of service; `None` while it serves.
     pub(super) fn away_ms(&self, broker: BrokerId) -> Option<i64> {
-        self.absences.0.get(&broker).map(|since_ms| self.now_ms - since_ms)
+        self.absences.get(&broker).map(|since_ms| self.now_ms - since_ms)
     }
 
     /// Whether a broker has been out of service for so long that it no longer counts.

@@ -56,6 +56,11 @@ impl Fleet {
         self.stage(broker).is_some_and(|stage| stage != Stage::Serving)
     }
 
+    /// The brokers that are leaving or retired, by id.
+    pub fn departing(&self) -> impl Iterator<Item = BrokerId> {
+        self.0.keys().copied().filter(|id| self.is_departing(*id))
+    }
+
     /// The brokers in one stage, by id.
     pub fn in_stage(&self, stage: Stage) -> impl DoubleEndedIterator<Item = BrokerId> {
         self.0.iter().filter(move |(_, it)| **it == stage).map(|(id, _)| *id)

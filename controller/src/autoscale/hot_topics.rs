@@ -6,10 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use weir_protocol::ids::TopicPartition;
-
 use super::census::Census;
-use super::traffic::{Rates, Traffic};
+use super::{PartitionTraffic, Reports};
 use crate::decide::{MAX_PARTITIONS_PER_REQUEST, NewPartitions};
 use crate::image::Topic;
 use crate::record::ConfigResourceType;
@@ -21,14 +19,25 @@ pub const MAX_PARTITIONS: &str = "serverless.partitions.max";
 const HOT: f64 = 0.8;
 /// Time for which a topic must be hot.
 const HOT_MS: i64 = 10_000;
+/// The most that one partition counts for in a sample, in shares of its limit. So neither a wrong report nor a single
+/// partition makes a topic hot.
+const MAX_SHARE: f64 = 1.5;
 
-/// Since when each topic that may grow has been hot.
+/// The heat of each topic that may grow.
 #[derive(Debug, Default)]
-pub(super) struct HotTopics(BTreeMap<Arc<str>, i64>);
+pub(super) struct HotTopics(BTreeMap<Arc<str>, Heat>);
+
+#[derive(Clone, Copy, Debug)]
+struct Heat {
+    /// The use of its partitions' limits: the mean of the last sample and the use before, because clients send in bursts.
+    share: f64,
+    /// The last time at which it was not hot.
+    cool_ms: i64,
+}
 
 impl HotTopics {
     /// Takes a sample. Returns the topics that should grow now.
-    pub(super) fn on_sample(&mut self, census: &Census<'_>, traffic: &Traffic) -> Vec<NewPartitions> {
+    pub(super) fn on_sample(&mut self, census: &Census<'_>, reports: &Reports) -> Vec<NewPartitions> {
         let before = std::mem::take(&mut self.0);
         let mut growing = Vec::new();
         for (name, configs) in census.image.configured(ConfigResourceType::Topic) {
@@ -36,10 +45,14 @@ impl HotTopics {
                 continue;
             };
             let topic = census.image.topic_by_name(name).filter(|topic| topic.partition_count() < most);
-            let Some(topic) = topic.filter(|topic| is_hot(census, traffic, topic)) else { continue };
-            let since_ms = before.get(name).copied().unwrap_or(census.now_ms);
-            if census.now_ms - since_ms < HOT_MS {
-                self.0.insert(name.clone(), since_ms);
+            let Some(topic) = topic else { continue };
+            let mut heat = before.get(name).copied().unwrap_or(Heat { share: 0.0, cool_ms: census.now_ms });
+            heat.share = f64::midpoint(heat.share, share(census, reports, topic));
+            if heat.share <= HOT {
+                heat.cool_ms = census.now_ms;
+            }
+            if census.now_ms - heat.cool_ms < HOT_MS {
+                self.0.insert(name.clone(), heat);
                 continue;
             }
             let present = topic.partition_count();
@@ -50,11 +63,12 @@ impl HotTopics {
     }
 }
 
-fn is_hot(census: &Census<'_>, traffic: &Traffic, topic: &Topic) -> bool {
-    let is_near = |rate: fn(Rates) -> u64, limit: u64| {
-        let rates = topic.partitions().map(|(index, _)| traffic.of(&TopicPartition::new(topic.name.clone(), index)));
-        rates.map(|rates| rate(rates) as f64).sum::<f64>() > HOT * limit as f64 * topic.partition_count() as f64
+/// The mean use of the limits of a topic's partitions, by these reports.
+fn share(census: &Census<'_>, reports: &Reports, topic: &Topic) -> f64 {
+    let share = |it: &PartitionTraffic| {
+        let written = it.in_bytes_per_s as f64 / census.policy.partition_in_bytes_per_s as f64;
+        written.max(it.out_bytes_per_s as f64 / census.policy.partition_out_bytes_per_s as f64).min(MAX_SHARE)
     };
-    is_near(|rates| rates.in_bytes_per_s, census.policy.partition_in_bytes_per_s)
-        || is_near(|rates| rates.out_bytes_per_s, census.policy.partition_out_bytes_per_s)
+    let partitions = reports.values().flat_map(|load| &load.partitions).filter(|it| it.partition.topic == topic.name);
+    partitions.map(share).sum::<f64>() / topic.partition_count() as f64
 }

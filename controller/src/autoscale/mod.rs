@@ -20,9 +20,11 @@
 //! Invariants:
 //!
 //! - A disk is released only after the metadata have retired its broker. They do that only for a broker without
-//!   replicas, and never give a replica to a retired one.
-//! - A broker that an operator started is never drained or removed.
-//! - The provisioner's word changes no replica of a broker that serves, and removes nothing.
+//!   replicas, and never give a replica to a retired one. Each removal needs a permit of the active controller.
+//! - A broker that an operator started is never drained or removed. Only the provisioner's list tells it from one that was
+//!   started too late, so an id from `first_id` on is safe only as long as the list does not name it.
+//! - The provisioner's word changes no replica of a broker that the cluster asked for.
+//! - No partition loses a replica or a zone because a broker in service leaves.
 //! - All other state is soft. A new active controller adds brokers within seconds, and removes none before it has watched
 //!   the load for as long as any controller must.
 

@@ -2,6 +2,9 @@
 //!
 //! One call is under way at a time. A call that failed, or did not help, is repeated ever more slowly, and others take
 //! their turns meanwhile. A list only finds surplus instances and confirms removals.
+//!
+//! A removal that failed may still land, and so may one of an earlier controller. Its handle protects a new instance, but
+//! not an old one that a list has hidden. So the id is not used again for a while.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,13 +12,17 @@ use std::sync::Arc;
 use weir_protocol::ids::BrokerId;
 
 use super::census::Census;
-use super::{Instance, Stage, staffing};
+use super::{Fleet, Instance, Stage, staffing};
 
 /// Pause before the first repetition of a call. Each further one waits twice as long.
 const FIRST_PAUSE_MS: i64 = 500;
 const MAX_PAUSE_MS: i64 = 30_000;
 /// Interval between lists while nothing changes.
 const LIST_INTERVAL_MS: i64 = 30_000;
+/// Least pause between lists, whatever they show.
+const MIN_LIST_PAUSE_MS: i64 = 200;
+/// Time for which a removal without an answer may still land.
+const LATE_CALL_MS: i64 = 60_000;
 /// Time that a broker may take to come into service, or to leave it, before the operator is told.
 const PATIENCE_MS: i64 = 10_000;
 
@@ -35,15 +42,16 @@ pub type Outcome = Result<Vec<Instance>, String>;
 
 /// The provisioner's last list.
 #[derive(Debug)]
-pub(super) struct Listing {
-    pub(super) instances: BTreeMap<BrokerId, Instance>,
+struct Listing {
+    time_ms: i64,
+    instances: BTreeMap<BrokerId, Instance>,
     /// The brokers that were retired before the list was asked for.
     retired: BTreeSet<BrokerId>,
 }
 
 impl Listing {
     /// Whether a retired broker has no instance.
-    pub(super) fn lacks(&self, broker: BrokerId) -> bool {
+    fn lacks(&self, broker: BrokerId) -> bool {
         self.retired.contains(&broker) && !self.instances.contains_key(&broker)
     }
 }
@@ -65,12 +73,32 @@ struct Attempts {
     error: Option<String>,
 }
 
+/// The call under way.
+#[derive(Debug)]
+struct UnderWay {
+    errand: Errand,
+    call: ProvisionerCall,
+    since_ms: i64,
+    /// The brokers that were retired when it began.
+    retired: BTreeSet<BrokerId>,
+}
+
+/// Removals of a retired broker that may still land.
+#[derive(Debug, Default)]
+struct Doubt {
+    /// The time until which one of an earlier controller may.
+    inherited_ms: i64,
+    /// The same for each handle whose removal has failed.
+    failed_ms: BTreeMap<String, i64>,
+}
+
 /// The state of the calls.
 #[derive(Debug, Default)]
 pub(super) struct Provisioning {
-    /// The call under way, and the brokers that were retired when it began.
-    under_way: Option<(Errand, BTreeSet<BrokerId>)>,
+    under_way: Option<UnderWay>,
+    doubts: BTreeMap<BrokerId, Doubt>,
     attempts: BTreeMap<Errand, Attempts>,
+    /// `None` before the first list, and while the provisioner gives none.
     listing: Option<Listing>,
     /// The time of the next list, unless the brokers change before.
     list_ms: i64,
@@ -79,18 +107,47 @@ pub(super) struct Provisioning {
 }
 
 impl Provisioning {
-    /// The last list; `None` before the first, and while the provisioner gives none.
-    pub(super) fn listing(&self) -> Option<&Listing> {
-        self.listing.as_ref()
+    /// Whether the provisioner has answered the last request for a list.
+    pub(super) fn answers(&self) -> bool {
+        self.listing.is_some()
+    }
+
+    /// The brokers in the last list.
+    pub(super) fn listed(&self) -> impl Iterator<Item = BrokerId> {
+        self.listing.iter().flat_map(|listing| listing.instances.keys().copied())
+    }
+
+    /// Whether a retired broker has been removed: the provisioner says so, and the broker is out of service.
+    pub(super) fn is_gone(&self, census: &Census<'_>, broker: BrokerId) -> bool {
+        self.listing.as_ref().is_some_and(|listing| listing.lacks(broker))
+            && census.image.broker(broker).is_none_or(|it| it.fenced)
+            && census.replicas.on(broker) == 0
+    }
+
+    /// Whether the id of a retired broker may be used again.
+    pub(super) fn is_free(&self, census: &Census<'_>, broker: BrokerId) -> bool {
+        let is_over = |it: &Doubt| it.failed_ms.values().chain([&it.inherited_ms]).all(|ms| census.now_ms >= *ms);
+        self.is_gone(census, broker)
+            && census.image.broker(broker).is_none()
+            && self.doubts.get(&broker).is_some_and(is_over)
+    }
+
+    /// Takes the fleet, and the one that this controller asks for.
+    pub(super) fn follow(&mut self, census: &Census<'_>, after: &Fleet) {
+        let is_retired = |id: &BrokerId| census.fleet.stage(*id) == Some(Stage::Retired);
+        self.doubts.retain(|id, _| is_retired(id));
+        for id in after.in_stage(Stage::Retired) {
+            let inherited_ms = if is_retired(&id) { census.now_ms + LATE_CALL_MS } else { 0 };
+            self.doubts.entry(id).or_insert(Doubt { inherited_ms, ..Doubt::default() });
+        }
+        // The id may come back with another instance.
+        self.listing.iter_mut().for_each(|listing| listing.retired.retain(is_retired));
+        self.under_way.iter_mut().for_each(|call| call.retired.retain(is_retired));
     }
 
     /// The next call, if one is due. Its outcome must go to [`Provisioning::on_outcome`].
     pub(super) fn next_call(&mut self, census: &Census<'_>) -> Option<ProvisionerCall> {
         let retired: BTreeSet<_> = census.fleet.in_stage(Stage::Retired).collect();
-        if let Some(listing) = &mut self.listing {
-            // The id may come back with another instance.
-            listing.retired.retain(|id| retired.contains(id));
-        }
         let errands = self.errands(census);
         self.attempts.retain(|errand, _| match errand {
             Errand::Remove(id) => retired.contains(&id.0),
@@ -108,14 +165,14 @@ impl Provisioning {
                 let planned = || staffing::zones(census, &census.fleet).remove(&id).flatten();
                 ProvisionerCall::Start(id, census.image.broker(id).map_or_else(planned, |it| it.rack.clone()))
             }
-            Errand::Remove(id) => ProvisionerCall::Remove(self.listing()?.instances.get(&id.0)?.clone()),
+            Errand::Remove(id) => ProvisionerCall::Remove(self.listing.as_ref()?.instances.get(&id.0)?.clone()),
         };
-        self.under_way = Some((errand, retired));
+        self.under_way = Some(UnderWay { errand, call: call.clone(), since_ms: census.now_ms, retired });
         Some(call)
     }
 
     fn errands(&self, census: &Census<'_>) -> Vec<Errand> {
-        let errand = |(id, stage): (&BrokerId, &Stage)| match (stage, self.listing()) {
+        let errand = |(id, stage): (&BrokerId, &Stage)| match (stage, &self.listing) {
             (Stage::Leaving, _) if census.replicas.on(*id) == 0 => None,
             (Stage::Serving | Stage::Leaving, _) => (!census.image.is_active(*id)).then_some(Errand::Start(*id)),
             (Stage::Retired, Some(listing)) if listing.retired.contains(id) => {
@@ -126,23 +183,30 @@ impl Provisioning {
         };
         let has_news = census.image.brokers().any(|broker| !self.registered.contains(&broker.id));
         let list = (census.now_ms >= self.list_ms || self.listing.is_none() || has_news).then_some(Errand::List);
-        census.fleet.0.iter().filter_map(errand).chain(list).collect()
+        let is_fresh = self.listing.as_ref().is_some_and(|it| census.now_ms - it.time_ms < MIN_LIST_PAUSE_MS);
+        census.fleet.0.iter().filter_map(errand).chain(list).filter(|it| *it != Errand::List || !is_fresh).collect()
     }
 
     /// Takes the outcome of the call under way. Instances with ids below `first_id` are not the provisioner's.
     pub(super) fn on_outcome(&mut self, now_ms: i64, first_id: BrokerId, outcome: Outcome) {
-        let Some((errand, retired)) = self.under_way.take() else { return };
-        match (errand, &outcome) {
-            (Errand::List, Ok(instances)) => {
+        let Some(UnderWay { errand, call, retired, .. }) = self.under_way.take() else { return };
+        match (call, &outcome) {
+            (ProvisionerCall::List, Ok(instances)) => {
                 let own = instances.iter().filter(|instance| instance.broker >= first_id);
-                self.listing = Some(Listing { instances: own.map(|it| (it.broker, it.clone())).collect(), retired });
+                let instances = own.map(|it| (it.broker, it.clone())).collect();
+                self.listing = Some(Listing { time_ms: now_ms, instances, retired });
                 self.list_ms = now_ms + LIST_INTERVAL_MS;
                 self.attempts.remove(&errand);
                 return;
             }
-            (Errand::List, Err(_)) => self.listing = None,
-            (Errand::Remove(_), _) => self.list_ms = now_ms,
-            (Errand::Start(_), _) => {}
+            (ProvisionerCall::List, Err(_)) => self.listing = None,
+            (ProvisionerCall::Remove(Instance { broker, handle, .. }), _) => {
+                let failed_ms = &mut self.doubts.entry(broker).or_default().failed_ms;
+                failed_ms.retain(|failed, until_ms| *failed != handle && *until_ms > now_ms);
+                failed_ms.extend(outcome.is_err().then_some((handle, now_ms + LATE_CALL_MS)));
+                self.list_ms = now_ms;
+            }
+            (ProvisionerCall::Start(..), _) => {}
         }
         let first = Attempts { first_ms: now_ms, next_ms: now_ms, pause_ms: FIRST_PAUSE_MS, error: None };
         let attempts = self.attempts.entry(errand).or_insert(first);
@@ -151,10 +215,18 @@ impl Provisioning {
         attempts.error = outcome.err();
     }
 
+    /// The end of the pause after the last list, while that pause lasts at `now_ms`.
+    pub(super) fn next_deadline_ms(&self, now_ms: i64) -> Option<i64> {
+        self.listing.as_ref().map(|it| it.time_ms + MIN_LIST_PAUSE_MS).filter(|end_ms| *end_ms > now_ms)
+    }
+
     /// What the operator should know about the provisioner.
     pub(super) fn problems(&self, census: &Census<'_>) -> Vec<String> {
         let problem = |(errand, attempts): (&Errand, &Attempts)| {
             let is_late = census.now_ms - attempts.first_ms >= PATIENCE_MS;
+            if matches!(errand, Errand::Remove(id) if self.is_gone(census, id.0)) {
+                return None;
+            }
             Some(match (errand, &attempts.error) {
                 (Errand::List, Some(error)) => format!("the provisioner cannot list the brokers: {error}"),
                 (Errand::Start(id), Some(error)) => format!("the provisioner cannot start broker {id}: {error}"),
@@ -170,11 +242,13 @@ impl Provisioning {
         };
         let is_unlisted = |id: &BrokerId| {
             let was_removed = self.attempts.contains_key(&Errand::Remove(std::cmp::Reverse(*id)));
-            !was_removed && census.image.is_active(*id) && self.listing().is_some_and(|listing| listing.lacks(*id))
+            !was_removed && census.image.is_active(*id) && self.listing.as_ref().is_some_and(|it| it.lacks(*id))
         };
         let unlisted = census.fleet.in_stage(Stage::Retired).filter(is_unlisted);
         let unlisted =
             unlisted.map(|id| format!("broker {id} is empty and runs, but the provisioner does not list it: stop it"));
-        self.attempts.iter().filter_map(problem).chain(unlisted).collect()
+        let silent = self.under_way.as_ref().filter(|call| census.now_ms - call.since_ms >= PATIENCE_MS);
+        let silent = silent.map(|_| format!("the provisioner has not answered for {} s", PATIENCE_MS / 1000));
+        self.attempts.iter().filter_map(problem).chain(unlisted).chain(silent).collect()
     }
 }

@@ -5,14 +5,14 @@
 //! a load that jumps between partitions is not chased. Brokers throttle the copies themselves.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
-use super::census::Census;
+use super::Reports;
+use super::census::{Census, zone_count};
 use super::demand::Demand;
 use super::traffic::Traffic;
-use super::{Reports, Stage};
 use crate::balance::{BrokerCapacity, ClusterLoad, Goals, PartitionLoad, PlannedMove, plan};
 use crate::decide::{
     AlterPartitionReassignmentsRequest, ControllerRequest, ElectLeadersRequest, ElectionType, PartitionReassignment,
@@ -25,6 +25,8 @@ const MAX_MOVES: usize = 32;
 const ARRIVAL_MS: i64 = 5_000;
 /// Time out of service after which moves to a broker are called off.
 const STALLED_MS: i64 = 10_000;
+/// Time without a replica moved off a leaving broker after which the operator is told.
+const PATIENCE_MS: i64 = 30_000;
 /// Pause between plans that empty brokers.
 const DRAIN_PAUSE_MS: i64 = 1_000;
 /// Pause after the first plan that levels the same brokers. Each further one waits twice as long.
@@ -47,13 +49,15 @@ pub(super) struct Spreading {
     level_pause_ms: i64,
     /// Replicas on leaving brokers that the last plan could not place.
     stuck: Vec<(BrokerId, TopicPartition)>,
+    /// The number of replicas on each leaving broker that has any, and since when.
+    left: BTreeMap<BrokerId, (usize, i64)>,
     /// Replicas that the moves so far have added.
     copies: u64,
 }
 
 impl Spreading {
     pub(super) fn new() -> Self {
-        let (planned_for, stuck) = Default::default();
+        let (planned_for, stuck, left) = Default::default();
         let run = MoveRun::new(Vec::new(), MAX_MOVES, None);
         Self {
             run,
@@ -63,6 +67,7 @@ impl Spreading {
             level_ms: 0,
             level_pause_ms: FIRST_LEVEL_PAUSE_MS,
             stuck,
+            left,
             copies: 0,
         }
     }
@@ -76,9 +81,15 @@ impl Spreading {
     pub(super) fn next(&mut self, census: &Census<'_>, reports: &Reports, traffic: &Traffic) -> Vec<ControllerRequest> {
         let takers: BTreeSet<_> = census.staff().filter(|id| takes_replicas(census, reports, *id)).collect();
         let stalled = self.stalled(census, reports);
+        self.watch_progress(census);
         self.plan(census, reports, traffic, &takers);
         let mut requests: Vec<_> = reassignments(stalled.into_iter().map(|it| (it, None))).into_iter().collect();
-        for step in self.run.advance(|partition| census.replicas.moving.contains(partition)) {
+        // A move without a leader to copy from must not keep others from their turns.
+        let is_copying = |name: &TopicPartition| {
+            let partition = census.image.partition_by_name(&name.topic, name.partition);
+            partition.is_some_and(|it| it.is_reassigning() && it.has_leader())
+        };
+        for step in self.run.advance(is_copying) {
             match step {
                 MoveStep::Throttle(_) => {}
                 MoveStep::ElectPreferredLeaders(partitions) => {
@@ -96,10 +107,16 @@ impl Spreading {
         requests
     }
 
+    fn watch_progress(&mut self, census: &Census<'_>) {
+        let counts = census.fleet.departing().map(|id| (id, census.replicas.on(id))).filter(|(_, count)| *count > 0);
+        let unchanged = |id, count| self.left.get(&id).copied().filter(|(before, _)| *before == count);
+        self.left = counts.map(|(id, count)| (id, unchanged(id, count).unwrap_or((count, census.now_ms)))).collect();
+    }
+
     /// Replaces the waiting moves by those of a new plan, if one is due.
     fn plan(&mut self, census: &Census<'_>, reports: &Reports, traffic: &Traffic, takers: &BTreeSet<BrokerId>) {
         let now_ms = census.now_ms;
-        let leaving: BTreeSet<_> = census.fleet.in_stage(Stage::Leaving).collect();
+        let leaving: BTreeSet<_> = census.fleet.departing().collect();
         if (takers, &leaving) != (&self.planned_for.0, &self.planned_for.1) {
             self.run.replace_waiting(Vec::new());
             self.planned_for = (takers.clone(), leaving.clone());
@@ -123,19 +140,26 @@ impl Spreading {
         self.drain_ms = now_ms + DRAIN_PAUSE_MS;
         let plan = plan(&cluster_load(census, reports, traffic, takers), &Goals { drained: leaving, is_levelled });
         self.stuck = plan.stuck.iter().filter(|it| !it.is_moving).map(|it| (it.broker, it.partition.clone())).collect();
-        let mut moves = plan.moves();
+        let (mut moves, narrowing): (Vec<_>, Vec<_>) = plan.moves().into_iter().partition(|it| keeps_zones(census, it));
+        for planned in narrowing {
+            let leaving = planned.from.iter().filter(|id| census.fleet.is_departing(**id));
+            self.stuck.extend(leaving.map(|id| (*id, planned.partition.clone())));
+        }
+        moves.retain(|it| is_current(census, it));
         moves.sort_by_key(|it| (it.added().next().is_some(), Reverse(heat(census, traffic, &it.partition))));
         self.run.replace_waiting(moves);
     }
 
-    /// The moves to call off: those to a broker that leaves, is full or has been away for a while. An operator's move to
-    /// one of the operator's brokers goes on.
+    /// The moves to call off: those to a broker that leaves, is full or has been away for a while. An operator's move
+    /// between the operator's brokers goes on.
     fn stalled(&self, census: &Census<'_>, reports: &Reports) -> Vec<TopicPartition> {
         let is_stalled = |name: &&TopicPartition| {
             let Some(partition) = census.image.partition_by_name(&name.topic, name.partition) else { return false };
             let awaited = partition.adding_replicas().iter().filter(|id| !partition.isr.contains(id));
-            let mut awaited = awaited.filter(|id| self.run.is_under_way(name) || census.fleet.stage(**id).is_some());
-            let is_away = |id| census.away_ms(id).is_some_and(|away_ms| away_ms >= STALLED_MS);
+            let is_added = |id: &BrokerId| census.fleet.stage(*id).is_some();
+            let is_own = self.run.is_under_way(name) || partition.removing_replicas().iter().any(is_added);
+            let mut awaited = awaited.filter(|id| is_own || is_added(id));
+            let is_away = |id| census.image.broker(id).is_none() || census.away_ms(id) >= Some(STALLED_MS);
             // Without an old replica in sync, calling the move off would be an unclean election.
             partition.isr.iter().any(|id| !partition.adding_replicas().contains(id))
                 && awaited.any(|id| census.fleet.is_departing(*id) || is_full(reports, *id) || is_away(*id))
@@ -145,14 +169,19 @@ impl Spreading {
 
     /// What the operator should know about brokers that cannot be emptied.
     pub(super) fn problems(&self, census: &Census<'_>) -> Vec<String> {
-        let problem = |id: BrokerId| match self.stuck.iter().find(|(broker, _)| *broker == id) {
-            Some((_, partition)) => Some(format!(
-                "broker {id} stays, because no other broker is in service, has room and lacks {partition}"
-            )),
-            None => (census.is_lost(id) && census.replicas.on(id) > 0)
-                .then(|| format!("broker {id} is lost; its disk is kept until its replicas are on other brokers")),
+        let problem = |(id, (count, since_ms)): (&BrokerId, &(usize, i64))| {
+            if let Some((_, partition)) = self.stuck.iter().find(|(broker, _)| broker == id) {
+                let lack = format!("no other broker in a suitable zone is in service, has room and lacks {partition}");
+                return Some(format!("broker {id} stays, because {lack}"));
+            }
+            if census.is_lost(*id) {
+                return Some(format!("broker {id} is lost; its disk is kept until its replicas are on other brokers"));
+            }
+            let cause = "they are large, lack a leader, or have a replica on a broker that is gone";
+            (census.now_ms - since_ms >= PATIENCE_MS)
+                .then(|| format!("broker {id} still has {count} replicas: {cause}"))
         };
-        census.fleet.in_stage(Stage::Leaving).filter_map(problem).collect()
+        self.left.iter().filter_map(problem).collect()
     }
 }
 
@@ -164,10 +193,18 @@ fn is_full(reports: &Reports, broker: BrokerId) -> bool {
     reports.get(&broker).is_some_and(|load| load.full_in_s == Some(0))
 }
 
-/// Whether a planned move can still be made: its partition has a leader to copy from, and has not changed since.
+/// Whether a planned move can still be made: its partition has a leader to copy from and has not changed since, and
+/// all its brokers are registered.
 fn is_current(census: &Census<'_>, planned: &PlannedMove) -> bool {
     let partition = census.image.partition_by_name(&planned.partition.topic, planned.partition.partition);
     partition.is_some_and(|it| it.has_leader() && !it.is_reassigning() && *it.replicas == *planned.from)
+        && planned.to.iter().all(|id| census.image.broker(*id).is_some())
+}
+
+/// Whether a move leaves its partition in as many zones. A replica on a lost broker counts for nothing.
+fn keeps_zones(census: &Census<'_>, planned: &PlannedMove) -> bool {
+    let kept = planned.from.iter().filter(|id| planned.to.contains(id) || !census.is_lost(**id));
+    zone_count(census.image, planned.to.iter()) >= zone_count(census.image, kept)
 }
 
 /// Whether a broker has far fewer replicas than the others, or far more load than they and than it should have.

@@ -1,7 +1,8 @@
 //! The next stage of each added broker, and its zone.
 //!
-//! A broker that is wanted again while it is leaving stays, because it still has data. Otherwise the lowest free id is
-//! added. The broker that goes is one that does not run, or else the last one of the fullest zone.
+//! A broker that is wanted again while it is leaving stays, because it still has data. So does one that a partition cannot
+//! do without. Otherwise the lowest free id is added.
+//! The broker that goes is one that does not run, or else the last one of the fullest zone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::sync::Arc;
 use weir_protocol::ids::BrokerId;
 
 use super::census::Census;
-use super::provisioning::Listing;
+use super::provisioning::Provisioning;
 use super::target::Target;
 use super::{Fleet, Stage};
 
@@ -20,23 +21,24 @@ const MAX_MEMBERS: usize = 2_000;
 pub(super) type Zones = BTreeMap<BrokerId, Option<Arc<str>>>;
 
 /// The fleet after the next step towards `target` brokers.
-pub(super) fn next_fleet(census: &Census<'_>, target: usize, listing: Option<&Listing>) -> Fleet {
+pub(super) fn next_fleet(census: &Census<'_>, target: usize, provisioning: &Provisioning) -> Fleet {
     let mut fleet = census.fleet.clone();
+    // These two are steps of their own: the target was set without knowing of them.
+    fleet.0.extend(surplus(census, provisioning).map(|id| (id, Stage::Leaving)));
+    fleet.0.extend(indispensable(census).map(|id| (id, Stage::Serving)));
+    if fleet != census.fleet {
+        return fleet;
+    }
     for (id, stage) in &census.fleet.0 {
         match stage {
             // A provisioner that does not answer could not start another broker either.
-            Stage::Serving if census.is_lost(*id) && listing.is_some() => fleet.0.insert(*id, Stage::Leaving),
+            Stage::Serving if census.is_lost(*id) && provisioning.answers() => fleet.0.insert(*id, Stage::Leaving),
             Stage::Leaving if census.replicas.on(*id) == 0 => fleet.0.insert(*id, Stage::Retired),
-            Stage::Retired if is_gone(census, *id, listing) && census.image.broker(*id).is_none() => fleet.0.remove(id),
+            Stage::Retired if provisioning.is_free(census, *id) => fleet.0.remove(id),
             _ => None,
         };
     }
-    // The provisioner has started these without being asked, or too late.
-    let listed = listing.into_iter().flat_map(|listing| listing.instances.keys().copied());
-    let surplus = listed.filter(|id| census.fleet.stage(*id).is_none());
-    let surplus: Vec<_> = surplus.take(MAX_MEMBERS.saturating_sub(fleet.0.len())).collect();
-    fleet.0.extend(surplus.iter().map(|id| (*id, Stage::Leaving)));
-    let wanted = target.saturating_sub(census.fixed().filter(|it| !surplus.contains(&it.id)).count());
+    let wanted = target.saturating_sub(census.fixed().count());
     for _ in fleet.in_stage(Stage::Serving).count()..wanted {
         fleet.0.extend(next_to_serve(census, &fleet).map(|id| (id, Stage::Serving)));
     }
@@ -46,9 +48,44 @@ pub(super) fn next_fleet(census: &Census<'_>, target: usize, listing: Option<&Li
     fleet
 }
 
-/// Whether a retired broker has been removed: the provisioner says so, and the broker is out of service.
-pub(super) fn is_gone(census: &Census<'_>, broker: BrokerId, listing: Option<&Listing>) -> bool {
-    listing.is_some_and(|listing| listing.lacks(broker)) && census.image.broker(broker).is_none_or(|it| it.fenced)
+/// The decisions in a change of the fleet, each with its reason.
+pub(super) fn changes(census: &Census<'_>, after: &Fleet, target: &Target) -> Vec<(String, String)> {
+    let explained = |(id, stage): (&BrokerId, &Stage)| {
+        let (verb, reason) = match (census.fleet.stage(*id), stage) {
+            (None, Stage::Leaving) => ("leaves", "the provisioner has it, and the cluster did not ask for it".into()),
+            (Some(Stage::Serving), Stage::Leaving) if census.is_lost(*id) => {
+                ("leaves", format!("it has not been in service for {} s", census.policy.lost_after_ms / 1000))
+            }
+            (Some(Stage::Leaving), Stage::Serving) if indispensable(census) == Some(*id) => {
+                ("stays", fewest_safe(census).reason)
+            }
+            _ => return None,
+        };
+        Some((format!("broker {id} {verb}"), reason))
+    };
+    let (present, staff) = (census.staff().count(), zones(census, after).len());
+    let resized = (staff != present && staff == target.brokers)
+        .then(|| (format!("{present} -> {staff} brokers"), target.reason.clone()));
+    resized.into_iter().chain(after.0.iter().filter_map(explained)).collect()
+}
+
+/// The brokers that the provisioner has started without being asked, or too late.
+fn surplus(census: &Census<'_>, provisioning: &Provisioning) -> impl Iterator<Item = BrokerId> {
+    let unknown = provisioning.listed().filter(|id| census.fleet.stage(*id).is_none());
+    unknown.take(MAX_MEMBERS.saturating_sub(census.fleet.0.len()))
+}
+
+/// A leaving broker without which a partition would have fewer replicas or zones. The partition was assigned by hand
+/// after the broker began to leave, or another broker has gone since.
+fn indispensable(census: &Census<'_>) -> Option<BrokerId> {
+    let leaving = census.fleet.in_stage(Stage::Leaving).filter(|id| census.replicas.on(*id) > 0);
+    let mut leaving = leaving.filter_map(|id| census.image.broker(id)).filter(|it| it.is_active()).peekable();
+    leaving.peek()?;
+    let staff = zones(census, &census.fleet);
+    let zones: BTreeSet<_> = staff.values().collect();
+    let (lacks_broker, lacks_zone) =
+        (staff.len() < census.replicas.widest.0, zones.len() < census.replicas.most_zones.0);
+    leaving.find(|it| lacks_broker || (lacks_zone && !zones.contains(&it.rack))).map(|it| it.id)
 }
 
 fn next_to_serve(census: &Census<'_>, fleet: &Fleet) -> Option<BrokerId> {
@@ -84,11 +121,20 @@ pub(super) fn zones(census: &Census<'_>, fleet: &Fleet) -> Zones {
     zones
 }
 
+/// The fewest brokers on which the replicas of a leaving broker that is lost can be restored.
+pub(super) fn fewest_to_restore(census: &Census<'_>) -> Target {
+    let (replicas, widest) = &census.replicas.widest;
+    let lost = census.fleet.in_stage(Stage::Leaving).find(|id| census.is_lost(*id) && census.replicas.on(*id) > 0);
+    let target =
+        |id| Target::new(*replicas, format!("broker {id} is lost, and topic {widest} has {replicas} replicas"));
+    lost.map(target).unwrap_or_default()
+}
+
 /// The fewest brokers on which every partition keeps its replicas and its zones.
 pub(super) fn fewest_safe(census: &Census<'_>) -> Target {
     let ((replicas, widest), (zones, most_spread)) = (&census.replicas.widest, &census.replicas.most_zones);
     let fixed = census.fixed().count();
-    let fixed_zones: BTreeSet<_> = census.fixed().filter_map(|broker| broker.rack.as_ref()).collect();
+    let fixed_zones: BTreeSet<_> = census.fixed().map(|broker| &broker.rack).collect();
     let for_zones = fixed + zones.saturating_sub(fixed_zones.len());
     Target::new(fixed, format!("an operator started {fixed}"))
         .at_least(Target::new(*replicas, format!("topic {widest} has {replicas} replicas")))

@@ -55,7 +55,13 @@ fn check(image: &MetadataImage, NoteFleetRequest { before, after, .. }: &NoteFle
     {
         return Err(format!("Broker {id} is retired, and its disk may be gone."));
     }
-    let retired: Vec<_> = after.in_stage(Stage::Retired).collect();
+    let is_gone = |id: &BrokerId| before.stage(*id) == Some(Stage::Retired) && image.broker(*id).is_none();
+    if let Some(id) = before.0.keys().find(|id| after.stage(**id).is_none() && !is_gone(id)) {
+        return Err(format!("Broker {id} is not retired and unregistered, so it would count as an operator's."));
+    }
+    // An older build may have placed a replica on a broker that was retired before. That must not block all changes.
+    let retired: Vec<_> =
+        after.in_stage(Stage::Retired).filter(|id| before.stage(*id) != Some(Stage::Retired)).collect();
     let mut replicas = image.topics().flat_map(|topic| topic.partitions()).flat_map(|(_, it)| &it.replicas);
     match replicas.find(|id| retired.contains(id)) {
         Some(id) => Err(format!("Broker {id} still has replicas.")),
