@@ -9,6 +9,7 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::config_changes::{self, AlterConfigsResponse, Existence};
 use super::{ApiError, Context, Decision, config_effects};
+use crate::autoscale::{FLEET, Stage};
 use crate::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use crate::record::ConfigRecord;
 
@@ -127,6 +128,11 @@ fn apply(
 ) -> Result<Option<Arc<str>>, ApiError> {
     let append = match operation.operation {
         ConfigOperationType::Set => return Ok(operation.value.as_ref().map(config_changes::trimmed)),
+        // Without its note a retired broker would get replicas, while its disk is being released.
+        ConfigOperationType::Delete if *operation.key == *FLEET && before.is_some_and(|it| has_retired(it)) => {
+            let message = format!("Can't delete {FLEET} while a broker is being removed; try again when it is gone.");
+            return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+        }
         ConfigOperationType::Delete => return Ok(None),
         ConfigOperationType::Append => true,
         ConfigOperationType::Subtract => false,
@@ -149,6 +155,10 @@ fn apply(
         }
     }
     Ok(Some(elements.join(",").into()))
+}
+
+fn has_retired(fleet: &str) -> bool {
+    fleet.contains(Stage::Retired.name())
 }
 
 fn elements(list: &str) -> impl Iterator<Item = &str> {
