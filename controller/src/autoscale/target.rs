@@ -91,7 +91,7 @@ impl History {
         self.note_need(now_ms, for_load(load * HYSTERESIS).max(bounds.roomy.brokers).min(policy.ceiling));
         let floor = self.floor((now_ms, wall_ms), policy);
         let needed = Target::new(for_load(load), self.load_reason(load, policy, bounds));
-        let needed = if needed.brokers > 1 { needed.at_least(floor) } else { floor.at_least(needed) };
+        let needed = if policy.brokers_for(load) > 1 { needed.at_least(floor) } else { floor.at_least(needed) };
         let mut needed = needed.at_least(bounds.roomy.clone());
         if needed.brokers > policy.ceiling {
             needed = Target::new(policy.ceiling, format!("{}; the ceiling is {}", needed.reason, policy.ceiling));
