@@ -22,6 +22,7 @@ pub mod ports;
 mod power;
 pub mod process;
 pub mod readiness;
+pub mod scaling;
 pub mod tls_client;
 pub mod transactional;
 pub mod transactions;

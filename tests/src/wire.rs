@@ -32,8 +32,9 @@ pub const PRODUCE: i16 = 12;
 pub const FETCH: i16 = 12;
 const CREATE_TOPICS: i16 = 5;
 const INCREMENTAL_ALTER_CONFIGS: i16 = 1;
-/// The resource type of a topic's configs.
+/// The resource types of a topic's configs, and of brokers'.
 const TOPIC_RESOURCE: i8 = 2;
+const BROKER_RESOURCE: i8 = 4;
 const API_VERSIONS: i16 = 0;
 /// How long one answer may take: Apache Kafka needs seconds to create a thousand topics.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -140,18 +141,27 @@ impl Wire {
 
     /// Sets one config of a topic.
     pub fn set_topic_config(&mut self, topic: &str, name: &str, value: &str) -> io::Result<()> {
+        self.set_config((TOPIC_RESOURCE, topic), name, value)
+    }
+
+    /// Sets one config of all brokers.
+    pub fn set_cluster_config(&mut self, name: &str, value: &str) -> io::Result<()> {
+        self.set_config((BROKER_RESOURCE, ""), name, value)
+    }
+
+    fn set_config(&mut self, (resource_type, of): (i8, &str), name: &str, value: &str) -> io::Result<()> {
         let config = AlterableConfig::default()
             .with_name(StrBytes::from_string(name.to_owned()))
             .with_value(Some(StrBytes::from_string(value.to_owned())));
         let resource = AlterConfigsResource::default()
-            .with_resource_type(TOPIC_RESOURCE)
-            .with_resource_name(StrBytes::from_string(topic.to_owned()))
+            .with_resource_type(resource_type)
+            .with_resource_name(StrBytes::from_string(of.to_owned()))
             .with_configs(vec![config]);
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         let response = self.call(&request, INCREMENTAL_ALTER_CONFIGS)?;
         match response.responses.first() {
             Some(answer) if answer.error_code == 0 => Ok(()),
-            answer => Err(io::Error::other(format!("{name} of topic {topic} was not set: {answer:?}"))),
+            answer => Err(io::Error::other(format!("{name} of \"{of}\" was not set: {answer:?}"))),
         }
     }
 

@@ -13,6 +13,8 @@ use super::{Measure, Policy};
 const LASTING_SAMPLES: usize = 3;
 /// Samples over which a load that jumps is averaged.
 const MEAN_SAMPLES: usize = 30;
+/// Share of a broker below which no measure stands out.
+const NOTABLE_LOAD: f64 = 0.1;
 /// Factor by which the load could rise on fewer brokers without calling the removed one back.
 const HYSTERESIS: f64 = 1.05;
 
@@ -73,7 +75,8 @@ impl History {
             self.samples.pop_front();
         }
         self.samples.push_back(demand.brokers);
-        self.measure = demand.measure;
+        // A measure that hardly counts would only confuse the explanation.
+        self.measure = if demand.brokers < NOTABLE_LOAD { Measure::default() } else { demand.measure };
         if demand.has_traffic {
             self.traffic_ms = now_ms;
         }

@@ -132,6 +132,14 @@ pub(crate) enum Scenario {
     /// The controller alone with a million partitions: memory, start from its snapshot, new leaders after a broker's
     /// death.
     Controller,
+    /// Serverless mode: the load grows eightfold in one step.
+    Step,
+    /// Serverless mode: brokers are removed under a steady load.
+    ScaleIn,
+    /// Serverless mode: a cluster without traffic, and its first record afterwards.
+    Sleep,
+    /// Serverless mode: a day of load, replayed beside an oracle.
+    Day,
 }
 
 impl Options {

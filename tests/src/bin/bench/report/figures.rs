@@ -221,6 +221,20 @@ pub(crate) static FIGURES: &[Figure] = &[
     with_bar("controller.memory", "controller with 1,000,000 partitions: memory", "MB", Bar::AtMost(2000.0)),
     with_bar("controller.start", "  start from its snapshot", "s", Bar::AtMost(10.0)),
     with_bar("controller.fence", "  a dead broker's partitions have other leaders", "s", Bar::AtMost(2.0)),
+    with_bar("step.shared", "serverless, 8 times the load: new brokers lead their share", "s", Bar::AtMost(10.0)),
+    with_bar("step.refused", "  records refused", "", Bar::AtMost(0.0)),
+    without_bar("step.p99.during", "  acknowledgement p99 in the first 20 s", "ms"),
+    without_bar("step.p99.before", "  before the step", "ms"),
+    with_bar("step.p99.after", "  from 20 s after it", "ms", Bar::TimesFigure("step.p99.before", 2.0)),
+    with_bar("shrink.gap", "serverless, brokers removed: longest gap in acknowledged writes", "s", Bar::AtMost(0.1)),
+    with_bar("shrink.gap.replicated", "  with three replicas", "s", Bar::AtMost(0.1)),
+    with_bar("sleep.memory", "serverless, asleep: memory", "MB", Bar::AtMost(40.0)),
+    with_bar("sleep.cpu", "  CPU", OF_A_CORE, Bar::AtMost(0.5)),
+    with_bar("sleep.wake", "  until a new client has written a record", "s", Bar::AtMost(1.0)),
+    with_bar("day.hours", "serverless, a day: broker-hours, as a multiple of the oracle's", "", Bar::AtMost(1.3)),
+    with_bar("day.moves", "  replicas moved for each broker-hour", "", Bar::AtMost(2.0)),
+    without_bar("day.changes", "  changes of the number of brokers", ""),
+    without_bar("day.throttled", "  load above the capacity", "s"),
 ];
 
 #[cfg(test)]

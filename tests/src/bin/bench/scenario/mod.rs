@@ -15,6 +15,7 @@ mod idle;
 mod paced;
 mod partitions;
 mod restart;
+mod serverless;
 mod throughput;
 mod tls;
 mod topics;
@@ -39,7 +40,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 28] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 32] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
@@ -73,6 +74,10 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 28] = [
     (Scenario::CatchUp, "three nodes, one of them far behind", catch_up::measure, false),
     (Scenario::FullLoad, "three nodes under full load for long", full_load::measure, false),
     (Scenario::Controller, "a controller with many partitions", controller::measure, false),
+    (Scenario::Step, "serverless, eight times the load", serverless::step::measure, false),
+    (Scenario::ScaleIn, "serverless, brokers removed under load", serverless::scale_in::measure, false),
+    (Scenario::Sleep, "serverless, no traffic", serverless::sleep::measure, false),
+    (Scenario::Day, "serverless, a day of load", serverless::day::measure, false),
 ];
 
 /// Runs the chosen scenarios. One that cannot run is noted on the sheet, and the others go on. Returns how many ran,
