@@ -58,3 +58,31 @@ pub(crate) fn layers<'a>(id: BrokerId, settings: &'a Settings, image: &'a Metada
     let set = |resource| image.configs(&resource).map_or(&NOTHING_SET, |set| &**set);
     Layers { broker: set(ConfigResource::broker(id)), cluster: set(ConfigResource::default_broker()), settings }
 }
+
+#[cfg(test)]
+mod tests {
+    use weir_controller::autoscale::SHORT_OF_DISK;
+    use weir_controller::record::ConfigRecord;
+
+    use super::*;
+
+    #[test]
+    fn a_broker_that_is_short_of_disk_keeps_less_only_of_topics_that_allow_it() {
+        let retention_ms = |broker, configs: &[(&str, &str)]| {
+            let mut image = MetadataImage::default();
+            let of_topic = configs.iter().map(|(key, value)| (ConfigResource::topic("t"), *key, *value));
+            for (resource, key, value) in of_topic.chain([(ConfigResource::default_broker(), SHORT_OF_DISK, "2,5000")])
+            {
+                let ConfigResource { resource_type, name: resource_name } = resource;
+                let record = ConfigRecord { resource_type, resource_name, name: key.into(), value: Some(value.into()) };
+                image.apply(&record.into()).unwrap();
+            }
+            topic_config(BrokerId(broker), &Settings::default(), &image, "t").log.retention_ms
+        };
+        let allowing = |usual| [("retention.ms", usual), ("serverless.retention.min.ms", "50")];
+        assert_eq!([1, 2].map(|broker| retention_ms(broker, &allowing("900"))), [900, 50]);
+        assert_eq!([retention_ms(5000, &allowing("-1")), retention_ms(5000, &allowing("10"))], [50, 10]);
+        assert_eq!(retention_ms(2, &[("retention.ms", "900")]), 900);
+        assert_eq!(retention_ms(2, &[("retention.ms", "900"), ("serverless.retention.min.ms", "-1")]), 900);
+    }
+}

@@ -84,6 +84,18 @@ pub(super) fn epoch_end(log: &Log, epoch: LeaderEpoch) -> Result<Option<EpochEnd
 }
 
 impl Partition {
+    /// Notes that the log, which ends at `log_end`, has every record that the leader had committed.
+    pub fn on_caught_up(&self, log_end: Offset) {
+        let is_added = || self.registration().adding_replicas().contains(&self.local.id());
+        self.copied_to.get_or_init(|| if is_added() { log_end } else { Offset(0) });
+    }
+
+    /// The offset below which the log must be flushed before a fetch confirms it. That fetch may end a move, and the old
+    /// replica is deleted: a power cut would then take records that had long been on disk.
+    pub fn copied_to(&self) -> Offset {
+        self.copied_to.get().copied().unwrap_or(Offset(0))
+    }
+
     /// Appends the records that the leader of `leader_epoch` sent, and takes over its high watermark and log start
     /// offset.
     pub fn append_as_follower(

@@ -24,7 +24,7 @@ mod throttles;
 mod traffic;
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -81,6 +81,8 @@ pub struct Partition {
     replica: Replica,
     /// The lowest offset at which the log was truncated since a move last looked; `i64::MAX` if it was not.
     truncated_to: AtomicI64,
+    /// The end of the log when this replica first had all committed records, if a move added it; else 0.
+    copied_to: OnceLock<Offset>,
     /// Held while the log is opened, so that other callers wait for it instead of being refused, and while it is
     /// deleted.
     files: Mutex<Files>,
@@ -114,6 +116,7 @@ impl Partition {
             index,
             replica: Replica::new(Tenure::new(registration, holder)),
             truncated_to: AtomicI64::new(i64::MAX),
+            copied_to: OnceLock::new(),
             files: Mutex::new(Files { deleted: false, before }),
             gone: AtomicBool::new(false),
             refusals: Refusals::default(),

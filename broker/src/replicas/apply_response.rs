@@ -84,6 +84,9 @@ impl Fetcher {
             Ok(Done::Appended { bytes, flush_to }) => {
                 self.shared.metrics.fetched_bytes.fetch_add(bytes, Ordering::Relaxed);
                 followed.has_caught_up = answer.high_watermark <= log_end_of(&followed.partition);
+                if followed.has_caught_up {
+                    followed.partition.on_caught_up(log.log_end_offset());
+                }
                 if bytes > 0 && followed.partition.is_throttled(ReplicaSide::Follower) {
                     self.shared.local.throttles().of(ReplicaSide::Follower).record(now_ms, bytes);
                 }
@@ -98,6 +101,9 @@ impl Fetcher {
             Err(FollowError::Over) => drop(followed.state.on_failure(now_ms)),
             // Storage has logged it. The next fetch asks for no records.
             Err(FollowError::Append(AppendError::DiskFull { .. })) => drop(followed.state.on_failure(now_ms)),
+            // The fetcher of the lane that the partition has just left was quicker. The next fetch goes on at once.
+            Err(FollowError::Append(AppendError::OffsetsOutOfOrder { .. }))
+                if log.log_end_offset() > sent.fetch_offset => {}
             Err(error) => {
                 tracing::warn!(partition = %followed.partition.topic_partition(), %error, "the leader's answer could not be applied");
                 followed.state.on_failure(now_ms);

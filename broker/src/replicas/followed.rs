@@ -202,7 +202,7 @@ impl Followed {
                 self.state.on_failure(now_ms);
                 None
             }
-            Ok(log) if owes_flush(&log) => {
+            Ok(log) if owes_flush(&log, self.partition.copied_to()) => {
                 self.flush_first(log.log_end_offset());
                 self.state.on_failure(now_ms);
                 None
@@ -236,10 +236,11 @@ impl Followed {
     }
 }
 
-/// Whether a fetch at the end of this log would confirm records that the topic wants on disk and that are not flushed
-/// yet.
-fn owes_flush(log: &Log) -> bool {
-    log.recovery_point() < log.log_end_offset() && log.config().flush_messages == 1
+/// Whether a fetch at the end of this log would confirm records that must be on disk and are not flushed yet: all, if
+/// the topic wants that, and those that a move has copied.
+fn owes_flush(log: &Log, copied_to: Offset) -> bool {
+    let flushed_to = log.recovery_point();
+    flushed_to < log.log_end_offset() && (flushed_to < copied_to || log.config().flush_messages == 1)
 }
 
 #[cfg(test)]
@@ -269,6 +270,28 @@ mod tests {
         context.set_refuses_replicas(false);
         assert!(asked(&mut followed, 999).is_empty());
         assert_eq!(asked(&mut followed, 1_000), [true], "the disk is looked at again");
+    }
+
+    #[test]
+    fn a_replica_that_a_move_adds_confirms_its_copy_only_once_that_is_flushed() {
+        let mut world = World::new();
+        world.apply(&[change(|it| (it.isr, it.adding_replicas) = (Some(ids(&[1, 3])), Some(ids(&[2]))))]);
+        let copy = |id| {
+            let partition = world.partition(id);
+            let end = partition.log().unwrap().log_end_offset();
+            let mut records = batch(3, None);
+            records[..8].copy_from_slice(&end.get().to_be_bytes());
+            partition.append_as_follower(LeaderEpoch(0), &records, Offset(0), Offset(0), 1).unwrap();
+            partition.on_caught_up(Offset(end.get() + 3));
+            Followed::new(partition.clone(), FollowerState::new(&partition.registration()), true)
+        };
+        let asked = |followed: &mut Followed, now_ms| followed.next_fetch(now_ms).map(|next| next.fetch_offset.get());
+        assert_eq!(asked(&mut copy(3), 0), Some(3), "a replica that was there before");
+        let mut added = copy(2);
+        assert_eq!(asked(&mut added, 0), None);
+        world.broker(2).logs.flush_waiting();
+        assert_eq!(asked(&mut added, 1_000), Some(3));
+        assert_eq!(asked(&mut copy(2), 1_000), Some(6), "new records need no flush");
     }
 
     #[test]
