@@ -192,6 +192,17 @@ fn a_name_that_no_rule_of_the_listener_matches_closes_the_connection() {
 }
 
 #[test]
+fn a_rule_that_cannot_be_used_stops_only_a_node_with_acls() {
+    let broker = Broker::start(&["ssl.principal.mapping.rules=RULE:^CN=(\\p{L}+)$/$1/"]);
+    broker.wait_for_log("the rules are ignored");
+    broker.client(&broker.authority.issue("client").unwrap()).connect(broker.port).unwrap();
+    let options = broker.weir.stop().unwrap().with_setting("super.users=User:ANONYMOUS");
+    let options = options.with_setting("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let (status, said) = options.start_refused().unwrap();
+    assert!(!status.success() && said.contains("ssl.principal.mapping.rules"), "{said}");
+}
+
+#[test]
 fn on_a_sasl_listener_only_its_own_key_asks_for_certificates_and_no_rule_applies() {
     let sasl =
         ["listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SASL_SSL", "sasl.enabled.mechanisms=SCRAM-SHA-512"];

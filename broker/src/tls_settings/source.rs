@@ -26,6 +26,8 @@ pub(super) struct Source {
     keys: SslKeys,
     client_auth: ClientAuth,
     rules: Option<String>,
+    /// Whether an authoriser gives rights to principals.
+    has_acls: bool,
     /// `None` for a file that cannot be looked at.
     files: Vec<Option<Stamp>>,
 }
@@ -66,7 +68,8 @@ impl Source {
             _ => ClientAuth::None,
         };
         let files = keys.files().map(Stamp::of).collect();
-        Self { has_login, keys, client_auth, rules: value(RULES).filter(|_| !has_login), files }
+        let has_acls = !layers.settings.text("authorizer.class.name").is_empty();
+        Self { has_login, keys, client_auth, rules: value(RULES).filter(|_| !has_login), has_acls, files }
     }
 
     /// The source of the same listener, as it is now.
@@ -139,7 +142,14 @@ impl Source {
 
     fn rules(&self) -> Result<PrincipalRules, ConfigError> {
         let Some(text) = &self.rules else { return Ok(PrincipalRules::default()) };
-        let refuse = |reason| ConfigError { key: RULES.to_owned(), value: text.clone(), reason };
-        text.parse::<PrincipalRules>().map_err(|invalid| refuse(invalid.to_string()))
+        text.parse::<PrincipalRules>().or_else(|invalid| {
+            let error = ConfigError { key: RULES.to_owned(), value: text.clone(), reason: invalid.to_string() };
+            if self.has_acls {
+                return Err(error);
+            }
+            // The first release started with any rules, and no right depends on a principal's name.
+            tracing::warn!(%error, "the rules are ignored: principals have the whole names of their certificates");
+            Ok(PrincipalRules::default())
+        })
     }
 }
