@@ -9,6 +9,7 @@ mod detail;
 mod limits;
 mod process;
 mod quotas;
+mod scaling;
 mod security;
 mod tls;
 
@@ -109,6 +110,7 @@ impl Collector for Gathered {
         security::encode(&mut encoder, &self.exposition.broker.administration)?;
         self.network(&mut encoder)?;
         quotas::encode(&mut encoder, &self.exposition.broker.administration.quotas)?;
+        scaling::encode(&mut encoder, &self.exposition.broker.administration)?;
         limits::encode(&mut encoder, &self.exposition.broker, self.detail)?;
         tls::handshakes(&mut encoder, &self.exposition.network)?;
         tls::certificates(&mut encoder, &self.exposition.broker.administration.certificates.status())?;
@@ -306,6 +308,7 @@ impl Collector for GatheredOfController {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
         build(&mut encoder)?;
         security::encode(&mut encoder, &self.0)?;
+        scaling::encode(&mut encoder, &self.0)?;
         gauge(&mut encoder, "topics", "Topics of the cluster.", self.0.image().topic_count())?;
         controller(&mut encoder, &self.0.controller)?;
         tls::certificates(&mut encoder, &self.0.certificates.status())?;

@@ -57,7 +57,8 @@ fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let one_broker = read_transcript("one-broker.txt", &documentation)?;
     let cluster = read_transcript("cluster.txt", &documentation)?;
     let secured = read_transcript("secured.txt", &documentation)?;
-    compare(&documentation, &[&one_broker[..], &cluster, &secured], verdict);
+    let serverless = read_transcript("serverless.txt", &documentation)?;
+    compare(&documentation, &[&one_broker[..], &cluster, &secured, &serverless], verdict);
 
     let certificates = Certificates::make(&dir.join("certificates"))?;
     let mut session = Session::new(&dir.join("weir"), ports::free_ports()?, &certificates)?;
@@ -74,6 +75,11 @@ fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let first_port = ports::free_run(SECURED_PORTS)?;
     let session = Session::new(&dir.join("secured"), [first_port, first_port + 1], &certificates);
     verdict.check("commands secure a cluster as the documentation says", &session?.run(&secured)?);
+
+    // Its node takes the second port for its controller.
+    let first_port = ports::free_run(2)?;
+    let session = Session::new(&dir.join("serverless"), [first_port, first_port + 1], &certificates);
+    verdict.check("a cluster scales as the documentation says", &session?.run(&serverless)?);
 
     if !VerifiableClients::are_installed() {
         println!("manual: skipped: Apache Kafka is not installed");

@@ -14,7 +14,7 @@ use weir_tests::process::output_of;
 use super::transcript::with_single_blanks;
 
 /// Pages whose commands are run.
-const PAGES: [&str; 11] = [
+const PAGES: [&str; 12] = [
     "README.md",
     "docs/commands.md",
     "docs/operations.md",
@@ -25,6 +25,7 @@ const PAGES: [&str; 11] = [
     "docs/groups.md",
     "docs/transactions.md",
     "docs/quotas.md",
+    "docs/serverless.md",
     "docs/limits.md",
 ];
 
