@@ -6,7 +6,7 @@
 //! real log, the network and the Raft quorum are not in this world: they have suites of their own.
 //!
 //! [`transaction`] is the same world with other clients, and with real logs at the leaders. [`cleaning`] is another world,
-//! which has real logs and their cleaner. `--scene` runs only one of the three.
+//! which has real logs and their cleaner, and [`scaling`] is that of serverless mode. `--scene` runs only one of them.
 
 mod broker;
 mod checker;
@@ -24,6 +24,7 @@ mod model_log;
 mod planted;
 mod registration;
 mod replica;
+mod scaling;
 mod schedule;
 mod scratch;
 mod topics;
@@ -41,9 +42,10 @@ use crate::planted::Bug;
 
 /// Number of seeds within which a planted bug must be found.
 const SEEDS_FOR_A_BUG: u64 = 300;
-/// Where all worlds run, those of logs and of transactions have these parts of the time.
+/// Where all worlds run, those of logs, of transactions and of scaling have these parts of the time.
 const SECONDS_PER_CLEANING_SECOND: u64 = 6;
 const SECONDS_PER_TRANSACTIONS_SECOND: u64 = 11;
+const SECONDS_PER_SCALING_SECOND: u64 = 11;
 
 /// One of the simulated worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -54,6 +56,8 @@ pub(crate) enum Scene {
     Transactions,
     /// Replicas of real logs that are cleaned at different times.
     Cleaning,
+    /// A cluster that adds and removes brokers through a provisioner that cannot be trusted.
+    Scaling,
 }
 
 /// Runs the simulator.
@@ -98,6 +102,7 @@ fn main() -> ExitCode {
 fn trace(options: &Options) -> Result<(), String> {
     match options.scene {
         Some(Scene::Cleaning) => cleaning::trace(options.first).map(drop),
+        Some(Scene::Scaling) => scaling::trace(options.first).map(drop),
         scene => in_runtime(|| world::trace(scene.unwrap_or(Scene::Cluster), options.first)).map(drop),
     }
 }
@@ -124,6 +129,14 @@ fn run_scene(scene: Scene, options: &Options, tally: &mut Tally) {
             let cleaning::Outcome { committed, passes, removed, .. } = sum;
             println!("{how}: {committed} batches committed, {passes} passes of cleaners, {removed} records removed");
             tally.count(replays(options.first, |seed| cleaning::run(seed, None)));
+        }
+        Scene::Scaling => {
+            let (how, outcomes) = run_seeds(scene, options, |seed| scaling::run(seed, None), tally);
+            let mut sum = scaling::Outcome::default();
+            outcomes.iter().for_each(|outcome| sum.add(outcome));
+            let scaling::Outcome { faults, added, retired, moves, calls } = sum;
+            println!("{how}: {faults} faults, {added} brokers added, {retired} retired, {moves} moves, {calls} calls");
+            tally.count(replays(options.first, |seed| scaling::run(seed, None)));
         }
     }
     for bug in Bug::all().iter().filter(|bug| bug.scene() == scene) {
@@ -169,6 +182,7 @@ fn run_seeds<T: Send>(
     let seconds = match (options.scene, scene) {
         (None, Scene::Cleaning) => options.seconds / SECONDS_PER_CLEANING_SECOND,
         (None, Scene::Transactions) => options.seconds / SECONDS_PER_TRANSACTIONS_SECOND,
+        (None, Scene::Scaling) => options.seconds / SECONDS_PER_SCALING_SECOND,
         _ => options.seconds,
     };
     let (started, next) = (Instant::now(), AtomicU64::new(options.first));
@@ -214,6 +228,7 @@ fn find(bug: Bug) -> Result<(), String> {
     let run = |seed| match bug.scene() {
         scene @ (Scene::Cluster | Scene::Transactions) => world::run(scene, seed, Some(bug)).map(drop),
         Scene::Cleaning => cleaning::run(seed, Some(bug)).map(drop),
+        Scene::Scaling => scaling::run(seed, Some(bug)).map(drop),
     };
     for seed in 1..=SEEDS_FOR_A_BUG {
         if let Err(broken) = run(seed) {

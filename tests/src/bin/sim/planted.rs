@@ -73,6 +73,20 @@ pub(crate) enum Bug {
     DropEpochStarts,
     /// It removes the emptied batches that hold the last sequences of producers.
     DropLastSequences,
+    /// A provisioner removes the instance that has the broker's id now, whatever its handle.
+    IgnoreHandles,
+    /// A controller that has been replaced removes an instance without the quorum's permit.
+    RemoveWithoutPermit,
+    /// The autoscaler takes every broker that the provisioner lists for its own.
+    ClaimEveryBroker,
+    /// It allows one broker more than the ceiling.
+    IgnoreCeiling,
+    /// Its shell does not tell it of calls that failed.
+    DropFailures,
+    /// Its shell begins anew after a call that failed, and so knows of no pause.
+    RestartAfterFailure,
+    /// Its problems are not shown.
+    HideProblems,
 }
 
 impl Bug {
@@ -84,6 +98,10 @@ impl Bug {
     pub(crate) fn scene(self) -> Scene {
         match self {
             Bug::CleanAlone | Bug::IgnoreHorizons | Bug::DropEpochStarts | Bug::DropLastSequences => Scene::Cleaning,
+            Bug::IgnoreHandles | Bug::RemoveWithoutPermit | Bug::ClaimEveryBroker | Bug::IgnoreCeiling => {
+                Scene::Scaling
+            }
+            Bug::DropFailures | Bug::RestartAfterFailure | Bug::HideProblems => Scene::Scaling,
             _ if self.transaction_rule().is_some() => Scene::Transactions,
             _ => Scene::Cluster,
         }
