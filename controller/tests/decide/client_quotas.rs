@@ -123,6 +123,19 @@ fn meter(cluster: &mut Cluster, request: impl Into<ControllerRequest>, is_strict
 }
 
 #[test]
+fn a_limit_of_a_tenant_is_for_a_user_alone() {
+    let mut cluster = cluster();
+    let entities: [Entity; 4] =
+        [ALICE, &[("user", None)], &[("user", Some("alice")), ("client-id", None)], ANY_ADDRESS];
+    let is_set = entities.map(|entity| {
+        let alterations = vec![alteration(entity, &[("cluster_connections", Some(5.0))])];
+        let request = AlterClientQuotasRequest { alterations, validate_only: false };
+        decided!(cluster, AlterClientQuotas(request)).1[0].1.is_ok()
+    });
+    assert_eq!(is_set, [true, true, false, false]);
+}
+
+#[test]
 fn a_strict_client_is_refused_the_topics_after_the_one_that_uses_up_its_allowance() {
     let mut cluster = cluster();
     let sizes = |cluster: &Cluster| {

@@ -5,7 +5,6 @@ mod period;
 mod present;
 
 use clap::Args;
-use weir_controller::balance::Resource;
 use weir_protocol::client::Admin;
 
 use crate::command_error::{CommandError, Failure};
@@ -68,6 +67,11 @@ fn time_ms(text: &str) -> Result<i64, String> {
     }
 }
 
+/// A size in powers of 1,000, in which the limits have their defaults and bills are made.
 fn size(bytes: u64) -> String {
-    Resource::DiskBytes.figure(bytes as f64).to_string()
+    let units = [("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3)];
+    match units.into_iter().find(|(_, unit_bytes)| bytes as f64 >= *unit_bytes) {
+        Some((unit, unit_bytes)) => format!("{:.1} {unit}", bytes as f64 / unit_bytes),
+        None => format!("{bytes} B"),
+    }
 }
