@@ -1,7 +1,7 @@
 //! The limits and the usage of serverless mode at real brokers: each limit on one node, and their sum on three.
 
+mod cluster;
 mod one_node;
-mod three_nodes;
 
 use std::process::Command;
 use std::thread::sleep;

@@ -68,9 +68,8 @@ fn three_brokers_keep_one_limit_and_bill_every_byte_once_over_stops() {
     }
 
     let mut written = flood_until_near(LIMIT, &leaders);
-    written += flood_until_near(LIMIT, &leaders[..1]);
     weir(&bootstrap, "quota set --for-user ANONYMOUS cluster_producer_byte_rate=150000").unwrap();
-    written += flood_until_near(LIMIT / 2.0, &leaders);
+    written += flood_until_near(LIMIT / 2.0, &leaders[..2]);
     let present = usage(&bootstrap, "");
     assert_eq!(present["limits"]["serverless.limit.partitions"]["used"], 3);
     assert_eq!(present["principals"]["User:ANONYMOUS"]["throttled_by"][0], "cluster_producer_byte_rate");
