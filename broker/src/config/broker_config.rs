@@ -74,16 +74,7 @@ impl BrokerConfig {
         let Listeners { broker, controller, inter_broker } = listeners(&settings, roles)?;
         let quorum = QuorumConfig::new(&settings, node_id, roles, &controller)?;
         if settings.flag(serverless::ENABLE) {
-            serverless::policy_at_start(&settings)?;
-            if quorum.is_none() {
-                let reason =
-                    "Added brokers must find this node: give its listener a port, or set controller.quorum.voters";
-                return Err(ConfigError {
-                    key: serverless::ENABLE.into(),
-                    value: "true".into(),
-                    reason: reason.into(),
-                });
-            }
+            serverless::check(&settings, roles)?;
         }
         Ok(Self {
             node_id,

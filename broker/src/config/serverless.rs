@@ -73,8 +73,7 @@ pub(super) fn derived(settings: &Settings) -> Vec<(String, String)> {
     if !settings.flag(ENABLE) {
         return Vec::new();
     }
-    let controllers = |key| list(settings.text(key)).count();
-    let controllers = controllers("controller.quorum.voters").max(controllers("controller.quorum.bootstrap.servers"));
+    let controllers = controllers(settings);
     let mut values = if controllers == 0 { own_quorum(settings).unwrap_or_default() } else { Vec::new() };
     // More replicas than the floor has brokers would keep the cluster from shrinking to it.
     let replicas = controllers.max(settings.number(FLOOR) as usize);
@@ -84,6 +83,28 @@ pub(super) fn derived(settings: &Settings) -> Vec<(String, String)> {
             .extend(keys.into_iter().filter(|key| settings.set(key).is_none()).map(|key| (key, replicas.to_string())));
     }
     values
+}
+
+/// The number of controllers that the settings name.
+fn controllers(settings: &Settings) -> usize {
+    let named = |key| list(settings.text(key)).count();
+    named("controller.quorum.voters").max(named("controller.quorum.bootstrap.servers"))
+}
+
+/// Checks that a node can run in serverless mode.
+pub(super) fn check(settings: &Settings, roles: Roles) -> Result<(), ConfigError> {
+    policy_at_start(settings)?;
+    let starts_processes = roles.controller && settings.text("serverless.provisioner") == "process";
+    let reason = match controllers(settings) {
+        0 => "Added brokers must find this node: give its listener a port, or set controller.quorum.voters",
+        // The next active controller would start them with empty disks.
+        2.. if starts_processes && settings.set("serverless.process.dir").is_none() => {
+            "Each controller must find the data of added processes: on one machine set the same serverless.process.dir on \
+             all of them, and else choose another --provisioner"
+        }
+        _ => return Ok(()),
+    };
+    Err(ConfigError { key: ENABLE.into(), value: "true".into(), reason: reason.into() })
 }
 
 /// Makes a single node a quorum that added brokers can join. Its controller listener is secured like the listener
@@ -190,5 +211,11 @@ mod tests {
         assert!(refusal(&["serverless.brokers.min=17"]).contains("above the ceiling of 16"));
         assert!(refusal(&["serverless.schedule=always"]).contains("mon-fri 08:00-18:00=4"));
         assert!(refusal(&["listeners=PLAINTEXT://:0"]).contains("controller.quorum.voters"));
+        let three = [
+            "controller.quorum.voters=1@a:2,2@b:2,3@c:2",
+            "controller.listener.names=CONTROLLER",
+            "listeners=PLAINTEXT://:1,CONTROLLER://:2",
+        ];
+        assert!(config(&three).unwrap_err().to_string().contains("the same serverless.process.dir"));
     }
 }

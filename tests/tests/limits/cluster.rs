@@ -47,6 +47,7 @@ fn three_brokers_keep_one_limit_and_bill_every_byte_once_over_stops() {
     let dir = TempDir::new().unwrap();
     let settings = [
         "serverless.enable=true".to_owned(),
+        format!("serverless.process.dir={}", dir.path().join("added").display()),
         "serverless.brokers.min=3".to_owned(),
         "serverless.brokers.max=3".to_owned(),
         "serverless.usage.interval.ms=3600000".to_owned(),
