@@ -19,6 +19,7 @@ mod files;
 mod gate;
 pub mod group;
 pub mod http;
+mod http_client;
 #[cfg(test)]
 mod kernel_thread;
 mod lifecycle;

@@ -13,6 +13,7 @@ use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret};
 use super::{jaas_file, non_empty, wrong};
 use crate::config::definition::list;
 use crate::config::{BrokerConfig, ConfigError, Settings};
+use crate::http_client::system_authorities;
 use crate::net::SecurityProtocol;
 use crate::security::sasl::{KeySet, KeySource, ListenerLogins, Refresh, TokenRules};
 
@@ -256,12 +257,8 @@ impl<'a> Keys<'a> {
     fn provider_tls(&self) -> Result<TlsConfig, ConfigError> {
         const TRUST_STORE: &str = "ssl.truststore.location";
         let mut options = self.jaas()?.options;
-        let of_system = || {
-            let found =
-                || SslKeys::SYSTEM_AUTHORITIES.into_iter().find(|path| Path::new(path).exists()).map(str::to_owned);
-            std::env::var("SSL_CERT_FILE").ok().or_else(found)
-        };
-        let keys = SslKeys::new(|key| options.remove(key).or_else(|| (key == TRUST_STORE).then(of_system).flatten()));
+        let keys =
+            SslKeys::new(|key| options.remove(key).or_else(|| (key == TRUST_STORE).then(system_authorities).flatten()));
         let failed = |cause: &dyn std::fmt::Display| {
             let jaas = self.own_name(JAAS);
             self.wrong(

@@ -9,17 +9,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use axum::body::{Body, to_bytes};
-use hyper::header::{ACCEPT, HOST};
+use axum::body::Body;
+use hyper::header::ACCEPT;
 use hyper::{Request, Uri};
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
-use weir_protocol::client::{Address, ClientError, TlsConfig, dial};
+use weir_protocol::client::TlsConfig;
 
 use super::jwt::Key;
+use crate::http_client::Peer;
 
 /// The largest key set.
 const MAX_BYTES: usize = 1 << 20;
@@ -171,27 +171,11 @@ fn read_file(path: &Path) -> Result<Vec<u8>, String> {
 
 /// The body at `url`. A redirection is an error.
 async fn get(url: &Uri, tls: Option<&TlsConfig>) -> Result<Vec<u8>, Box<dyn std::error::Error + Send + Sync>> {
-    let host = url.host().unwrap_or_default();
-    let port = url.port_u16().unwrap_or(if tls.is_some() { 443 } else { 80 });
-    let (reader, writer) = match dial(&Address::new(host.trim_matches(['[', ']']), port), tls).await {
-        Ok(halves) => halves,
-        // The client's own texts speak of brokers.
-        Err(ClientError::Connect { source, .. } | ClientError::Tls { source, .. }) => return Err(source.into()),
-        Err(other) => return Err(other.into()),
-    };
-    let socket = TokioIo::new(tokio::io::join(reader, writer));
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(socket).await?;
-    let request = Request::get(url.path_and_query().map_or("/", |it| it.as_str()))
-        .header(HOST, url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")))
-        .header(ACCEPT, "application/json")
-        .body(Body::empty())?;
-    let exchange = async move {
-        let response = sender.send_request(request).await?;
-        match response.status().is_success() {
-            true => Ok(to_bytes(Body::new(response.into_body()), MAX_BYTES).await?.to_vec()),
-            false => Err(format!("the server answers {}", response.status()).into()),
-        }
-    };
-    // The connection ends once the exchange has dropped its sender.
-    tokio::join!(exchange, connection).0
+    let path = url.path_and_query().map_or("/", |it| it.as_str());
+    let request = Request::get(path).header(ACCEPT, "application/json").body(Body::empty())?;
+    let response = Peer::Url(url.clone(), tls.cloned()).send(request, MAX_BYTES).await?;
+    match response.status().is_success() {
+        true => Ok(response.into_body().into()),
+        false => Err(format!("the server answers {}", response.status()).into()),
+    }
 }
