@@ -23,6 +23,7 @@ mod power;
 pub mod process;
 pub mod readiness;
 pub mod scaling;
+pub mod services;
 pub mod tls_client;
 pub mod transactional;
 pub mod transactions;

@@ -4,7 +4,11 @@
 //! a time limit, drops the future when that is over, and repeats calls that failed. So every call must be safe to repeat,
 //! also by another controller.
 
+mod docker;
+mod json_api;
+mod kubernetes;
 mod process;
+mod webhook;
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -37,9 +41,12 @@ pub trait Provisioner: Send + Sync {
 }
 
 /// The provisioner that `serverless.provisioner` names.
-pub(super) fn named_by(config: &BrokerConfig, customer: &Customer) -> Result<Arc<dyn Provisioner>, ConfigError> {
+pub fn named_by(config: &BrokerConfig, customer: &Customer) -> Result<Arc<dyn Provisioner>, ConfigError> {
     Ok(match config.settings.text("serverless.provisioner") {
         "process" => Arc::new(process::Processes::new(config, customer)?),
+        "docker" => Arc::new(docker::Docker::new(&config.settings, customer)?),
+        "kubernetes" => Arc::new(kubernetes::Kubernetes::new(&config.settings, customer)?),
+        "webhook" => Arc::new(webhook::Webhook::new(&config.settings, customer)?),
         other => {
             let (key, reason) = ("serverless.provisioner".to_owned(), "There is no such provisioner".to_owned());
             return Err(ConfigError { key, value: other.to_owned(), reason });

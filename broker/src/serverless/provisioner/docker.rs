@@ -1,0 +1,294 @@
+//! The `docker` provisioner: a container for each broker, through the Engine API on a Unix socket.
+//!
+//! Sees only containers with this cluster's label. A broker's disk is its container's anonymous volume. The handle is
+//! the container's id, which the engine never gives twice; a name serves only to refuse a second container for one
+//! broker. The engine restarts nothing, and containers outlive this node.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use hyper::{Method, StatusCode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use weir_protocol::ids::BrokerId;
+
+use super::json_api::{Answer, JsonApi, escaped, wrong};
+use super::{Call, Customer, Instance, Order, Provisioner};
+use crate::config::definition::list;
+use crate::config::settings::environment_variable;
+use crate::config::{ConfigError, Settings};
+
+const IMAGE: &str = "serverless.docker.image";
+const MOUNTS: &str = "serverless.docker.mounts";
+const NETWORK: &str = "serverless.docker.network";
+const CLUSTER_LABEL: &str = "weir.cluster.id";
+const NODE_LABEL: &str = "weir.node.id";
+/// The version of the API that is asked for, unless the engine has dropped it: that of Docker 20.10.
+const API_VERSION: (u16, u16) = (1, 41);
+/// Time for an orderly stop, before the engine kills the broker. It ends within the time limit of a call.
+const STOP_SECONDS: u32 = 20;
+/// Port of the first listener of a container with a network of its own. Further listeners take the next ones.
+const FIRST_PORT: u16 = 9092;
+/// Letters of the cluster's id in a container's name.
+const NAME_LETTERS: usize = 8;
+
+/// A Docker engine, and the form of this cluster's containers.
+pub(super) struct Docker {
+    api: JsonApi,
+    customer: Customer,
+    image: String,
+    network: String,
+    /// `HostConfig.Mounts`.
+    mounts: Vec<Value>,
+}
+
+/// The engine, for the requests of one call.
+struct Engine<'a> {
+    api: &'a JsonApi,
+    version: (u16, u16),
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Container {
+    id: ContainerId,
+    labels: Option<BTreeMap<String, String>>,
+    state: String,
+    /// A text such as `Exited (1) 2 seconds ago`.
+    #[serde(default)]
+    status: String,
+}
+
+/// A full id. The engine would take any other text for a name or for the start of an id.
+#[derive(Deserialize)]
+#[serde(try_from = "String")]
+struct ContainerId(String);
+
+impl TryFrom<String> for ContainerId {
+    type Error = &'static str;
+
+    fn try_from(id: String) -> Result<Self, Self::Error> {
+        (id.len() == 64 && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(Self(id)).ok_or("not an id")
+    }
+}
+
+impl Container {
+    /// A paused container counts, because a start does not help it.
+    fn is_running(&self) -> bool {
+        matches!(self.state.as_str(), "running" | "restarting" | "paused")
+    }
+
+    /// The status with which the broker gave up. Statuses from 128 up are those of signals.
+    fn failure(&self) -> Option<u8> {
+        let status = self.status.strip_prefix("Exited (")?.split_once(')')?.0.parse().ok()?;
+        (1..128).contains(&status).then_some(status)
+    }
+}
+
+impl Engine<'_> {
+    async fn send(&self, method: Method, path: &str, body: Option<Value>) -> Result<Answer<'_>, String> {
+        let (major, minor) = self.version;
+        self.api.send(method, &format!("/v{major}.{minor}/containers/{path}"), body).await
+    }
+}
+
+impl Docker {
+    pub(super) fn new(settings: &Settings, customer: &Customer) -> Result<Self, ConfigError> {
+        let api = JsonApi::on_socket("the Docker engine", settings, "serverless.docker.socket")?;
+        let (image, network) = (settings.text(IMAGE).to_owned(), settings.text(NETWORK).to_owned());
+        if image.is_empty() {
+            return Err(wrong(settings, IMAGE, "It must name an image of Weir"));
+        }
+        if matches!(network.as_str(), "" | "bridge" | "default" | "none") || network.contains(':') {
+            let reason = "It must be host, or a network of your own: only there do containers find each other by name";
+            return Err(wrong(settings, NETWORK, reason));
+        }
+        let mounts = list(settings.text(MOUNTS)).map(mount).collect::<Option<_>>();
+        let reason = "Each must be /path or /path:/path/in/container; all are mounted read-only";
+        let mounts = mounts.ok_or_else(|| wrong(settings, MOUNTS, reason))?;
+        Ok(Self { api, customer: customer.clone(), image, network, mounts })
+    }
+
+    async fn engine(&self) -> Result<Engine<'_>, String> {
+        let answer: Value = self.api.send(Method::GET, "/version", None).await?.read("tell its version")?;
+        let oldest = answer["MinAPIVersion"].as_str().and_then(|version| {
+            let (major, minor) = version.split_once('.')?;
+            Some((major.parse().ok()?, minor.parse().ok()?))
+        });
+        Ok(Engine { api: &self.api, version: oldest.unwrap_or_default().max(API_VERSION) })
+    }
+
+    /// This cluster's containers, running or not.
+    async fn containers(&self, engine: &Engine<'_>) -> Result<Vec<(BrokerId, Container)>, String> {
+        let cluster = &*self.customer.cluster_id;
+        let filters = json!({ "label": [format!("{CLUSTER_LABEL}={cluster}")] });
+        let path = format!("json?all=true&filters={}", escaped(&filters.to_string()));
+        let containers: Vec<Container> = engine.send(Method::GET, &path, None).await?.read("list containers")?;
+        // A proxy before the engine may ignore the filter.
+        let broker = |container: &Container| {
+            let labels =
+                container.labels.as_ref().filter(|it| it.get(CLUSTER_LABEL).is_some_and(|id| id == cluster))?;
+            labels.get(NODE_LABEL)?.parse().ok().map(BrokerId).filter(|id| *id >= self.customer.first_id)
+        };
+        Ok(containers.into_iter().filter_map(|container| Some((broker(&container)?, container))).collect())
+    }
+
+    async fn container(&self, engine: &Engine<'_>, broker: BrokerId) -> Result<Option<Container>, String> {
+        Ok(self.containers(engine).await?.into_iter().find(|(id, _)| *id == broker).map(|(_, container)| container))
+    }
+
+    /// The name of a broker's container, which is also a name of a host.
+    fn name(&self, broker: BrokerId) -> String {
+        let letters = self.customer.cluster_id.chars().filter(char::is_ascii_alphanumeric).take(NAME_LETTERS);
+        format!("weir-{}-{broker}", letters.collect::<String>().to_ascii_lowercase())
+    }
+
+    async fn create(&self, engine: &Engine<'_>, order: &Order) -> Result<ContainerId, String> {
+        #[derive(Deserialize)]
+        struct Created {
+            #[serde(rename = "Id")]
+            id: ContainerId,
+        }
+        let (name, image) = (self.name(order.broker), &self.image);
+        let answer = engine.send(Method::POST, &format!("create?name={name}"), Some(self.description(order)?)).await?;
+        let way_out = match answer.status {
+            StatusCode::NOT_FOUND => format!("; build {image} with docker/build or pull it, or set {IMAGE}"),
+            StatusCode::BAD_REQUEST => format!("; check {MOUNTS} and {IMAGE}"),
+            StatusCode::CONFLICT => match self.container(engine, order.broker).await? {
+                // An earlier call, perhaps of another controller, has made it meanwhile.
+                Some(container) => return Ok(container.id),
+                None => "; if that container is not this cluster's, rename it".to_owned(),
+            },
+            _ => String::new(),
+        };
+        let created = answer.read(&format!("create container {name}")).map_err(|error| error + &way_out);
+        created.map(|Created { id }| id)
+    }
+
+    /// The body of the request that creates a broker's container.
+    fn description(&self, order: &Order) -> Result<Value, String> {
+        let mut settings = order.settings.clone();
+        // The image's own directory lies in its volume.
+        settings.retain(|key, _| !matches!(key.as_str(), "log.dir" | "log.dirs" | "metadata.log.dir"));
+        match self.network.as_str() {
+            "host" => fit_for_host(&mut settings),
+            _ => fit_for_network(&mut settings, &self.name(order.broker))?,
+        }
+        let variables = settings.iter().map(|(key, value)| format!("{}={value}", environment_variable(key)));
+        let mut description = json!({
+            "Image": self.image,
+            "Env": variables.collect::<Vec<_>>(),
+            "Labels": { CLUSTER_LABEL: self.customer.cluster_id, NODE_LABEL: order.broker.to_string() },
+            "HostConfig": { "NetworkMode": self.network, "Mounts": self.mounts },
+        });
+        if self.network == "host" {
+            // The image's check asks a fixed port, which belongs to another node there.
+            description["Healthcheck"] = json!({ "Test": ["NONE"] });
+        }
+        Ok(description)
+    }
+}
+
+impl Provisioner for Docker {
+    fn list(&self) -> Call<'_, Vec<Instance>> {
+        Box::pin(async move {
+            let instance =
+                |(broker, it): (_, Container)| Instance { broker, is_running: it.is_running(), handle: it.id.0 };
+            Ok(self.containers(&self.engine().await?).await?.into_iter().map(instance).collect())
+        })
+    }
+
+    fn start<'a>(&'a self, order: &'a Order) -> Call<'a, ()> {
+        Box::pin(async move {
+            let (engine, name) = (self.engine().await?, self.name(order.broker));
+            let (failure, ContainerId(id)) = match self.container(&engine, order.broker).await? {
+                Some(container) if container.is_running() => return Ok(()),
+                Some(container) => (container.failure(), container.id),
+                None => (None, self.create(&engine, order).await?),
+            };
+            let answer = engine.send(Method::POST, &format!("{id}/start"), None).await?;
+            if answer.status != StatusCode::NOT_MODIFIED
+                && let Err(error) = answer.check(&format!("start container {name}"))
+            {
+                // A container that has never run has no data, and would keep the settings that stop it.
+                let container = self.container(&engine, order.broker).await?;
+                if container.is_some_and(|it| it.id.0 == id && it.state == "created") {
+                    engine.send(Method::DELETE, &format!("{id}?v=true"), None).await?;
+                }
+                return Err(format!("{error}; check {NETWORK} and {MOUNTS}"));
+            }
+            failure.map_or(Ok(()), |status| {
+                Err(format!(
+                    "container {name} ended with status {status} and was started again; `docker logs {name}` tells \
+                     why. Files that settings name must be in {MOUNTS}, and new settings reach only new containers"
+                ))
+            })
+        })
+    }
+
+    fn remove<'a>(&'a self, instance: &'a Instance) -> Call<'a, ()> {
+        Box::pin(async move {
+            let (engine, name, id) = (self.engine().await?, self.name(instance.broker), &instance.handle);
+            if !self.containers(&engine).await?.iter().any(|(broker, it)| *broker == instance.broker && it.id.0 == *id)
+            {
+                return Ok(());
+            }
+            let stopped = engine.send(Method::POST, &format!("{id}/stop?t={STOP_SECONDS}"), None).await?;
+            if !matches!(stopped.status, StatusCode::NOT_MODIFIED | StatusCode::NOT_FOUND) {
+                stopped.check(&format!("stop container {name}"))?;
+            }
+            let removed = engine.send(Method::DELETE, &format!("{id}?v=true"), None).await?;
+            match removed.status {
+                StatusCode::NOT_FOUND => Ok(()),
+                _ => removed.check(&format!("remove container {name}")),
+            }
+        })
+    }
+
+    fn adds_disks(&self) -> bool {
+        false
+    }
+}
+
+/// A bind mount. It is read-only, because all added brokers share it.
+fn mount(text: &str) -> Option<Value> {
+    let text = text.strip_suffix(":ro").unwrap_or(text);
+    let (source, target) = text.split_once(':').unwrap_or((text, text));
+    let is_valid = source.starts_with('/') && target.starts_with('/') && !target.contains(':');
+    is_valid.then(|| json!({ "Type": "bind", "Source": source, "Target": target, "ReadOnly": true }))
+}
+
+/// Undoes the image's defaults that are meant for a container with a network of its own.
+fn fit_for_host(settings: &mut BTreeMap<String, String>) {
+    settings.entry("http.listener".to_owned()).or_default();
+    settings.entry("advertised.address.per.client".to_owned()).or_insert_with(|| "false".to_owned());
+}
+
+/// Puts the listeners on all addresses of the container, and advertises them under its `name`.
+fn fit_for_network(settings: &mut BTreeMap<String, String>, name: &str) -> Result<(), String> {
+    let controllers = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
+    let controllers = controllers.iter().filter_map(|key| settings.get(*key));
+    if let Some(address) = controllers.flat_map(|value| list(value)).find(|address| is_loopback(address)) {
+        return Err(format!(
+            "containers in the network of {NETWORK} cannot reach the controller at {address}; give it a listener on \
+             all addresses, as in docker/serverless.yaml"
+        ));
+    }
+    let listeners = settings.get("listeners").cloned().unwrap_or_default();
+    let at = |host: &str| {
+        let names = list(&listeners).filter_map(|listener| Some(listener.split_once("://")?.0));
+        names.zip(FIRST_PORT..).map(|(name, port)| format!("{name}://{host}:{port}")).collect::<Vec<_>>().join(",")
+    };
+    settings.insert("listeners".to_owned(), at(""));
+    settings.insert("advertised.listeners".to_owned(), at(name));
+    // The image's own is the one that its health check asks.
+    settings.remove("http.listener");
+    Ok(())
+}
+
+/// Whether `host:port` or `id@host:port` names the machine of the reader.
+fn is_loopback(address: &str) -> bool {
+    let address = address.split_once('@').map_or(address, |(_, address)| address);
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|host| host.is_loopback())
+}

@@ -1,0 +1,216 @@
+//! A server that takes and gives JSON, as the Docker engine, Kubernetes and a webhook do.
+//!
+//! Turns every failure into a sentence. Of an answer it shows only the status and the field `message`, shortened and
+//! without the token.
+
+use std::io::{self, Read};
+use std::path::Path;
+
+use axum::body::Body;
+use bytes::Bytes;
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use hyper::{Method, Request, StatusCode, Uri};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use weir_protocol::client::TlsConfig;
+
+use crate::config::secrets::HIDDEN;
+use crate::config::{ConfigError, Settings};
+use crate::http_client::{HttpError, Peer, system_authorities};
+
+/// The largest answer. A list of a thousand pods fits.
+const MAX_ANSWER_BYTES: usize = 16 << 20;
+/// The largest file with a token or a name.
+const MAX_WORD_BYTES: usize = 16 << 10;
+/// The longest part of a server's message that is shown.
+const MAX_MESSAGE_CHARS: usize = 400;
+
+/// A server, and the way to it.
+pub(super) struct JsonApi {
+    peer: Peer,
+    /// The server in a sentence, with its address.
+    name: String,
+    /// The key that sets the address.
+    address_key: String,
+    /// The key that names the file with the token, and that file.
+    token_file: Option<(String, String)>,
+}
+
+/// A server's answer, of any status.
+pub(super) struct Answer<'a> {
+    pub(super) status: StatusCode,
+    api: &'a JsonApi,
+    body: Bytes,
+    token: Option<String>,
+}
+
+impl JsonApi {
+    /// The server on the Unix socket that `key` names.
+    pub(super) fn on_socket(name: &str, settings: &Settings, key: &str) -> Result<Self, ConfigError> {
+        let path = settings.text(key).strip_prefix("unix://").unwrap_or(settings.text(key));
+        if path.is_empty() || path.contains("://") {
+            return Err(wrong(settings, key, "It must be the path of a Unix socket"));
+        }
+        let name = format!("{name} at {path}");
+        Ok(Self { peer: Peer::Socket(path.into()), name, address_key: key.to_owned(), token_file: None })
+    }
+
+    /// The server at `url`. The keys `url`, `ca.file` and `token.file` below `family` belong to it.
+    pub(super) fn at_url(name: &str, url: &str, settings: &Settings, family: &str) -> Result<Self, ConfigError> {
+        let [address_key, ca_key, token_key] = ["url", "ca.file", "token.file"].map(|key| format!("{family}.{key}"));
+        if url.contains(['@', '?']) {
+            let reason = format!("It is shown in logs, so it takes neither user nor query: use {token_key}");
+            return Err(ConfigError { key: address_key, value: HIDDEN.to_owned(), reason });
+        }
+        let name = format!("{name} at {url}");
+        let peer = match url.parse::<Uri>().ok().filter(has_host_and_port) {
+            Some(url) if url.scheme_str() == Some("http") => Peer::Url(url, None),
+            Some(url) if url.scheme_str() == Some("https") => Peer::Url(url, Some(tls(settings, &ca_key)?)),
+            _ => return Err(wrong(settings, &address_key, "It must be of the form https://host:port, or with http")),
+        };
+        let token_file = match settings.text(&token_key) {
+            "" => None,
+            file => {
+                read_word(file.as_ref()).map_err(|reason| wrong(settings, &token_key, reason))?;
+                Some((token_key, file.to_owned()))
+            }
+        };
+        Ok(Self { peer, name, address_key, token_file })
+    }
+
+    /// Sends a request for `path`, which follows the path of the server's URL.
+    pub(super) async fn send(&self, method: Method, path: &str, body: Option<Value>) -> Result<Answer<'_>, String> {
+        let path = match &self.peer {
+            Peer::Url(url, _) if path.is_empty() => url.path().to_owned(),
+            Peer::Url(url, _) => format!("{}{path}", url.path().trim_end_matches('/')),
+            Peer::Socket(_) => path.to_owned(),
+        };
+        let mut request = Request::builder().method(method).uri(path).header(ACCEPT, "application/json");
+        let token = self.token().await?;
+        if let Some(token) = &token {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let request = match body {
+            Some(body) => request.header(CONTENT_TYPE, "application/json").body(Body::from(body.to_string())),
+            None => request.body(Body::empty()),
+        };
+        let request = request.map_err(|error| format!("cannot make a request to {}: {error}", self.name))?;
+        let response = self.peer.send(request, MAX_ANSWER_BYTES).await.map_err(|error| self.explain(&error))?;
+        Ok(Answer { status: response.status(), api: self, body: response.into_body(), token })
+    }
+
+    /// The token as its file has it now: Kubernetes replaces it about every hour.
+    async fn token(&self) -> Result<Option<String>, String> {
+        let Some((key, file)) = &self.token_file else { return Ok(None) };
+        let path = file.clone();
+        let read = tokio::task::spawn_blocking(move || read_word(path.as_ref())).await;
+        let token = read.unwrap_or_else(|error| Err(error.to_string()));
+        token.map(Some).map_err(|reason| format!("{key} names {file}. {reason}"))
+    }
+
+    fn explain(&self, error: &HttpError) -> String {
+        let Self { name, address_key, .. } = self;
+        match (error, &self.peer) {
+            (HttpError::Connect(error), Peer::Socket(_)) if error.kind() == io::ErrorKind::PermissionDenied => format!(
+                "user {} may not use {name}: add that user to the group that owns the socket; for a container, with \
+                 --user and --group-add",
+                rustix::process::geteuid().as_raw()
+            ),
+            (HttpError::Connect(error), Peer::Socket(_)) => format!(
+                "cannot reach {name}: {error}; start it, mount its socket if this node is in a container, or set \
+                 {address_key}"
+            ),
+            (HttpError::Connect(error), Peer::Url(_, Some(_))) if error.kind() == io::ErrorKind::InvalidData => {
+                let ca_key = address_key.replace(".url", ".ca.file");
+                format!("no TLS connection to {name}: {error}; check {address_key} and {ca_key}")
+            }
+            (HttpError::Connect(error), _) => format!("cannot reach {name}: {error}; start it, or check {address_key}"),
+            _ => format!("no usable answer from {name}: {error}; see its log, and check {address_key}"),
+        }
+    }
+}
+
+impl Answer<'_> {
+    /// An error unless the request succeeded. `action` continues the words "asked to".
+    pub(super) fn check(&self, action: &str) -> Result<(), String> {
+        if self.status.is_success() {
+            return Ok(());
+        }
+        let JsonApi { name, address_key, token_file, .. } = self.api;
+        let way_out = match (self.status, token_file) {
+            (StatusCode::UNAUTHORIZED, Some((key, _))) => format!("; check the token in the file of {key}"),
+            (StatusCode::UNAUTHORIZED, None) => "; no token was sent".to_owned(),
+            (status, _) if status.is_redirection() => format!("; redirections are not followed: set {address_key}"),
+            _ => String::new(),
+        };
+        let message = self.message().map(|message| format!(" ({message})")).unwrap_or_default();
+        Err(format!("asked to {action}, {name} answers {}{message}{way_out}", self.status))
+    }
+
+    /// The body of a request that succeeded.
+    pub(super) fn read<T: DeserializeOwned>(&self, action: &str) -> Result<T, String> {
+        self.check(action)?;
+        let JsonApi { name, address_key, .. } = self.api;
+        // The parser's own text may quote the answer.
+        serde_json::from_slice(&self.body).map_err(|error| {
+            let (line, column) = (error.line(), error.column());
+            format!(
+                "asked to {action}, {name} does not answer with the JSON of its protocol (line {line}, column \
+                 {column}); check {address_key}"
+            )
+        })
+    }
+
+    fn message(&self) -> Option<String> {
+        #[derive(Deserialize)]
+        struct Failure {
+            message: String,
+        }
+        let Failure { mut message } = serde_json::from_slice(&self.body).ok()?;
+        if let Some(token) = &self.token {
+            message = message.replace(token, HIDDEN);
+        }
+        let printable = message.trim().chars().map(|letter| if letter.is_control() { ' ' } else { letter });
+        Some(printable.take(MAX_MESSAGE_CHARS).collect())
+    }
+}
+
+/// Whether the URL has a host, and a valid port or none. `Uri` takes a wrong port for a missing one.
+fn has_host_and_port(url: &Uri) -> bool {
+    let (host, authority) = (url.host().unwrap_or_default(), url.authority().map_or("", |it| it.as_str()));
+    !host.is_empty() && (url.port().is_some() || host == authority)
+}
+
+fn tls(settings: &Settings, key: &str) -> Result<TlsConfig, ConfigError> {
+    let file = Some(settings.text(key).to_owned()).filter(|file| !file.is_empty()).or_else(system_authorities);
+    let file = file.ok_or_else(|| wrong(settings, key, "This system has no list of authorities: name a PEM file"))?;
+    let pem = std::fs::read(&file).map_err(|error| wrong(settings, key, format!("Cannot read {file}: {error}")))?;
+    TlsConfig::with_ca_pem(&pem).map_err(|error| wrong(settings, key, error.to_string()))
+}
+
+/// The one word in a file, such as a token. An error never shows the content.
+pub(super) fn read_word(path: &Path) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_WORD_BYTES as u64 + 1).read_to_end(&mut bytes));
+    read.map_err(|error| format!("The file cannot be read: {error}"))?;
+    let word = bytes.trim_ascii();
+    match bytes.len() <= MAX_WORD_BYTES && !word.is_empty() && word.iter().all(u8::is_ascii_graphic) {
+        true => Ok(String::from_utf8_lossy(word).into_owned()),
+        false => Err(format!("The file must hold one word of at most {MAX_WORD_BYTES} ASCII letters")),
+    }
+}
+
+/// `text` as the value of a URL's query (RFC 3986, section 2.1).
+pub(super) fn escaped(text: &str) -> String {
+    let escape = |byte: u8| match byte.is_ascii_alphanumeric() {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    text.bytes().map(escape).collect()
+}
+
+/// The refusal of the value of `key`.
+pub(super) fn wrong(settings: &Settings, key: &str, reason: impl Into<String>) -> ConfigError {
+    ConfigError { key: key.to_owned(), value: settings.text(key).to_owned(), reason: reason.into() }
+}

@@ -1,0 +1,109 @@
+//! The rules of the `kubernetes` provisioner.
+
+use serde_json::json;
+use weir_tests::services::http::Reply;
+
+use super::setup::{fails, kubernetes, order, started};
+
+#[tokio::test]
+async fn the_scale_changes_by_the_one_highest_pod() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    let (low, high) = (started(&*provisioner, 5000).await, started(&*provisioner, 5001).await);
+    fails(provisioner.start(&order(5003, &[])).await, &["next pod is broker 5002"]);
+    fails(provisioner.start(&order(1, &[])).await, &["next pod is broker 5002"]);
+    fails(provisioner.remove(&low).await, &["weir-added-0 stays"]);
+    provisioner.remove(&high).await.unwrap();
+    assert_eq!(provisioner.list().await.unwrap(), [low]);
+}
+
+#[tokio::test]
+async fn a_write_that_arrives_after_the_next_pod_was_made_is_refused() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    let first = started(&*provisioner, 5000).await;
+    setup.server.interfere(|cluster, request| {
+        if request.method == "PUT" {
+            cluster.scale(0);
+            cluster.scale(1);
+        }
+        None
+    });
+    provisioner.remove(&first).await.unwrap();
+    assert_ne!(provisioner.list().await.unwrap()[0].handle, first.handle);
+}
+
+#[tokio::test]
+async fn a_refused_write_is_repeated_a_few_times() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    let changes_status = |mut times: u32| {
+        setup.server.interfere(move |cluster, request| {
+            if request.method == "PUT" && times > 0 {
+                (cluster.version, times) = (cluster.version + 1, times - 1);
+            }
+            None
+        });
+    };
+    changes_status(2);
+    let instance = started(&*provisioner, 5000).await;
+    changes_status(u32::MAX);
+    fails(provisioner.remove(&instance).await, &["409"]);
+}
+
+#[tokio::test]
+async fn a_start_waits_for_the_end_of_the_removed_pod() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    let first = started(&*provisioner, 5000).await;
+    setup.server.state().service.is_stuck = true;
+    provisioner.remove(&first).await.unwrap();
+    let mut requests = 0;
+    setup.server.interfere(move |cluster, _| {
+        requests += 1;
+        // The first look takes two requests.
+        if requests == 3 {
+            assert_eq!(cluster.spec["replicas"], 0);
+            cluster.is_stuck = false;
+            cluster.scale(0);
+        }
+        None
+    });
+    assert_ne!(started(&*provisioner, 5000).await.handle, first.handle);
+}
+
+#[tokio::test]
+async fn a_pod_that_cannot_be_made_has_a_handle_of_its_own() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    setup.server.state().service.is_stuck = true;
+    let first = started(&*provisioner, 5000).await;
+    provisioner.remove(&first).await.unwrap();
+    assert_eq!(provisioner.list().await.unwrap(), []);
+    let second = started(&*provisioner, 5000).await;
+    provisioner.remove(&first).await.unwrap();
+    assert_eq!(provisioner.list().await.unwrap(), [second]);
+}
+
+#[tokio::test]
+async fn a_set_that_does_not_fit_is_not_scaled() {
+    for (field, value, words) in [
+        ("persistentVolumeClaimRetentionPolicy", json!({ "whenScaled": "Retain" }), "whenScaled to Delete"),
+        ("ordinals", json!({ "start": 3 }), "begin at 0"),
+        ("replicas", json!(60_000), "over 4096"),
+        ("replicas", json!(-1), "JSON of its protocol"),
+    ] {
+        let setup = kubernetes();
+        setup.server.state().service.spec[field] = value;
+        fails(setup.provisioner().start(&order(5000, &[])).await, &[words]);
+        assert!(setup.server.state().service.pods.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn missing_rights_or_a_missing_set_are_told_with_the_way_out() {
+    let setup = kubernetes();
+    fails(setup.with(&["serverless.kubernetes.namespace=other"]).unwrap().list().await, &["403", "other/", "Role"]);
+    setup.server.interfere(|_, _| Some(Reply::failure(404, "not found")));
+    fails(setup.provisioner().list().await, &["streams/weir-added", "docker/kubernetes.yaml"]);
+}
