@@ -57,9 +57,14 @@ impl VerifiedLoad {
         self.gaps.longest().into_iter().max().unwrap_or_default()
     }
 
+    /// Stops writing and reading. [`VerifiedLoad::end`] may follow later.
+    pub fn stop(&self) {
+        self.goes_on.store(false, Ordering::Relaxed);
+    }
+
     /// Ends the load, reads all records of the topic, and compares them with the ledger.
     pub fn end(self, verdict: &mut Verdict) -> Result<(), AnyError> {
-        self.goes_on.store(false, Ordering::Relaxed);
+        self.stop();
         let sent = self.sender.join().map_err(|_| "the sender died")??;
         self.producer.flush(self.load.settle)?;
         self.reader.join().map_err(|_| "the reader died")??;

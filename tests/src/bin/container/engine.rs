@@ -3,6 +3,7 @@
 use std::env;
 use std::ffi::OsStr;
 use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::thread;
@@ -73,7 +74,15 @@ impl Engine {
         command.env("DOCKER_HOST", format!("unix://{}", self.socket.display()));
         // This builder needs nothing but the engine.
         command.env("DOCKER_BUILDKIT", "0").env(IMAGE_VARIABLE, &self.image).env(SECRETS_VARIABLE, &self.secrets);
+        // For the compose file that mounts the engine's socket.
+        let group = self.socket.metadata().map_or(0, |socket| socket.gid());
+        command.env("DOCKER_SOCKET", &self.socket).env("DOCKER_GID", group.to_string());
         command
+    }
+
+    /// The path of the engine's socket.
+    pub(super) fn socket(&self) -> &Path {
+        &self.socket
     }
 
     /// A command that is ended if it takes too long.

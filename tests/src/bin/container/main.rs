@@ -1,5 +1,6 @@
 //! The container suite: the image that `docker/build` makes, the three zones of `docker/compose.yaml`, and compose files
-//! that were written for Kafka's images, on a Docker engine of its own. `container NAME` runs only files with this name.
+//! that were written for Kafka's images, on a Docker engine of its own. `container NAME` runs only files with this name;
+//! `container serverless` runs only the provisioners of serverless mode, and `container serverless:NAME` one of them.
 //!
 //! The engine keeps everything below a temporary directory and is ended with it. The whole suite runs in a network of its
 //! own, because an engine takes or removes the bridge of another one in the same network. Without root or an engine the
@@ -8,6 +9,9 @@
 mod engine;
 mod families;
 mod image;
+mod machines;
+mod scaling;
+mod serverless;
 
 use std::env;
 use std::error::Error;
@@ -54,7 +58,10 @@ fn main() -> Result<ExitCode, AnyError> {
     let mut verdict = Verdict::new("container");
     engine.build_image(IMAGE)?;
     if let Some(name) = env::args().nth(1) {
-        families::run(&engine, dir.path(), &name, &mut verdict)?;
+        match name.strip_prefix("serverless") {
+            Some(name) => serverless::run(&engine, dir.path(), name.trim_start_matches(':'), &mut verdict)?,
+            None => families::run(&engine, dir.path(), &name, &mut verdict)?,
+        }
         return Ok(verdict.finish());
     }
     let outcome = image::run(&engine, dir.path(), &mut verdict).and_then(|()| zones(&engine, &mut verdict));
@@ -64,6 +71,7 @@ fn main() -> Result<ExitCode, AnyError> {
     engine.compose(&["down", "--volumes", "--timeout", "5"])?;
     outcome?;
     families::run(&engine, dir.path(), "", &mut verdict)?;
+    serverless::run(&engine, dir.path(), "", &mut verdict)?;
     Ok(verdict.finish())
 }
 

@@ -1,0 +1,210 @@
+//! Serverless mode with each provisioner that asks a server: the suite's Docker engine, and models of Kubernetes and of
+//! a webhook that start real processes.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use weir_tests::certificates::Certificates;
+use weir_tests::paths;
+use weir_tests::services::http::{Server, Service};
+use weir_tests::services::kubernetes::{Cluster, NAMESPACE};
+use weir_tests::services::webhook::{Hook, PATH};
+use weir_tests::verdict::Verdict;
+
+use super::engine::Engine;
+use super::machines::Machines;
+use super::scaling::{self, FIRST_ID, SETTINGS, Source, until};
+use super::{AnyError, IMAGE, START_PATIENCE};
+
+const TOKEN: &str = "token-of-the-suite";
+
+type Scenario = fn(&Engine, &Path, &mut Verdict) -> Result<(), AnyError>;
+
+const SCENARIOS: [(&str, Scenario); 5] = [
+    ("host", on_host),
+    ("network", in_network),
+    ("mistakes", mistakes),
+    ("kubernetes", kubernetes),
+    ("webhook", webhook),
+];
+
+/// Runs the scenario with this name, or all if it is empty.
+pub(super) fn run(engine: &Engine, dir: &Path, only: &str, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let chosen: Vec<_> = SCENARIOS.iter().filter(|(name, _)| only.is_empty() || *name == only).collect();
+    if chosen.is_empty() {
+        return Err(format!("no scenario is called {only}; there are {:?}", SCENARIOS.map(|(name, _)| name)).into());
+    }
+    chosen.into_iter().try_for_each(|(name, scenario)| scenario(engine, &dir.join(name), verdict))
+}
+
+/// The added containers of an engine.
+struct Containers<'a> {
+    engine: &'a Engine,
+    /// The volumes that were there before.
+    volumes: String,
+}
+
+impl<'a> Containers<'a> {
+    fn of(engine: &'a Engine) -> io::Result<Self> {
+        Ok(Self { engine, volumes: engine.docker(&["volume", "ls", "--quiet"])? })
+    }
+
+    fn ids(&self, filter: &str) -> io::Result<String> {
+        self.engine.docker(&["ps", "--all", "--quiet", "--filter", filter])
+    }
+
+    /// Prints the logs of those that a broken scenario has left, and removes them.
+    fn clear(&self) -> io::Result<()> {
+        for id in self.ids("label=weir.node.id")?.lines() {
+            println!("{}", self.engine.shell(r#"docker logs --tail 20 "$0" 2>&1"#, id)?);
+            self.engine.docker(&["rm", "--force", "--volumes", id])?;
+        }
+        Ok(())
+    }
+}
+
+impl Source for Containers<'_> {
+    fn kill(&self, broker: i32) -> io::Result<()> {
+        self.engine.docker(&["kill", self.ids(&format!("label=weir.node.id={broker}"))?.trim()]).map(drop)
+    }
+
+    fn remains(&self) -> io::Result<String> {
+        let volumes = self.engine.docker(&["volume", "ls", "--quiet"])?;
+        let added = volumes.split_inclusive('\n').filter(|volume| !self.volumes.contains(volume));
+        Ok(self.ids("label=weir.node.id")? + &added.collect::<String>())
+    }
+}
+
+/// The first node runs on this machine, and the containers use its network.
+fn on_host(engine: &Engine, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let settings = [
+        "serverless.provisioner=docker".to_owned(),
+        format!("serverless.docker.socket={}", engine.socket().display()),
+        format!("serverless.docker.image={IMAGE}"),
+    ];
+    let containers = Containers::of(engine)?;
+    scaling::run("docker", scaling::first_node(dir, &settings)?.0, &containers, verdict);
+    Ok(containers.clear()?)
+}
+
+/// `docker/serverless.yaml`: the first node is a container in a network of its own.
+fn in_network(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let file = paths::tests_dir().join("../docker/serverless.yaml");
+    engine.compose_file(&file, &["up", "--detach"])?;
+    let containers = Containers::of(engine)?;
+    let outcome = stages_in_network(&containers, engine.compose_file(&file, &["ps", "--quiet"])?.trim());
+    verdict.holds("in a network of its own the cluster grows, heals and shrinks", outcome.is_ok(), || {
+        format!("{outcome:?}\n{}", engine.compose_file(&file, &["logs", "--tail", "40"]).unwrap_or_default())
+    });
+    containers.clear()?;
+    engine.compose_file(&file, &["down", "--volumes", "--timeout", "5"])?;
+    Ok(())
+}
+
+/// Only containers can look up the brokers' names, so `weir` in the first node's container is the client.
+fn stages_in_network(containers: &Containers<'_>, first: &str) -> Result<(), AnyError> {
+    const WRITE: &str = "n=0; until [ -e /tmp/stop ]; do printf '%0500d\\n' $(seq $((n + 1)) $((n + 80))); n=$((n + 80)); sleep 0.1; \
+                         echo $n >/tmp/sent; done | weir produce numbers && mv /tmp/sent /tmp/acknowledged";
+    let engine = containers.engine;
+    let inside = |line: &str| engine.docker(&["exec", first, "sh", "-c", line]);
+    engine.retry(START_PATIENCE, || inside("weir topic create numbers --partitions 12"))?;
+    inside(&format!("weir config set brokers {}", SETTINGS.join(" ")))?;
+    engine.docker(&["exec", "--detach", first, "sh", "-c", WRITE])?;
+    let leaders = || {
+        let topics: serde_json::Value = serde_json::from_str(&inside("weir topic describe numbers --output json")?)?;
+        let partitions = topics[0]["partitions"].as_array().into_iter().flatten();
+        Ok(partitions.filter_map(|partition| partition["leader"].as_i64()).collect::<Vec<_>>())
+    };
+    let both_lead = |leaders: &Vec<i64>| [FIRST_ID, FIRST_ID + 1].iter().all(|id| leaders.contains(&i64::from(*id)));
+    until("two added brokers lead", leaders, both_lead)?;
+    containers.kill(FIRST_ID)?;
+    until("both are healthy", || Ok(containers.ids("health=healthy")?), |ids| ids.lines().count() == 3)?;
+    until("the killed broker leads again", leaders, both_lead)?;
+
+    inside("touch /tmp/stop")?;
+    let count: u64 = engine.retry(START_PATIENCE, || inside("cat /tmp/acknowledged"))?.trim().parse()?;
+    until("containers and volumes are gone", || Ok(containers.remains()?), String::is_empty)?;
+    let read = inside("weir consume numbers --from earliest --exit-at-end")?;
+    let mut read = read.lines().map(str::parse).collect::<Result<Vec<u64>, _>>()?;
+    read.sort_unstable();
+    println!("container: network: {count} acknowledged, {} read", read.len());
+    if read.into_iter().eq(1..=count) { Ok(()) } else { Err("records are lost or doubled".into()) }
+}
+
+/// The log of a first node names the way out of each usual mistake.
+fn mistakes(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let mount = format!("{}:/engine.sock", engine.socket().display());
+    let allowed = format!("1000:{}", engine.socket().metadata()?.gid());
+    let (image, containers) = (format!("serverless.docker.image={IMAGE}"), Containers::of(engine)?);
+    for (user, setting, words) in [
+        ("1000:4321", "serverless.docker.network=host", "--group-add"),
+        (&*allowed, "serverless.docker.image=weir:missing", "docker/build"),
+        (&*allowed, "serverless.docker.mounts=/no/such/keys", "check serverless.docker.mounts"),
+        (&*allowed, "serverless.docker.network=missing", "serverless.docker.network"),
+    ] {
+        let settings = ["serverless.docker.socket=/engine.sock", "serverless.brokers.min=2", &image, setting];
+        let mut run = vec!["run", "--detach", "--name", "mistaken", "--user", user, "--volume", &mount, IMAGE];
+        run.extend(["serve", "--mode", "serverless", "--provisioner", "docker"]);
+        run.extend(settings.iter().flat_map(|setting| ["-o", setting]));
+        engine.docker(&run)?;
+        let log = || Ok(engine.shell(r#"docker logs "$0" 2>&1"#, "mistaken")?);
+        let told =
+            until(words, log, |log| log.lines().any(|it| it.contains("provisioner cannot") && it.contains(words)));
+        verdict.holds("a mistake is told with its way out", told.is_ok(), || format!("{told:?}"));
+        engine.docker(&["rm", "--force", "--volumes", "mistaken"])?;
+        for id in containers.ids("label=weir.node.id")?.lines() {
+            engine.docker(&["rm", "--force", "--volumes", id])?;
+        }
+    }
+    Ok(())
+}
+
+fn kubernetes(_: &Engine, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let (server, mut settings) = serve("kubernetes", Cluster::new(TOKEN), "", dir)?;
+    settings.push(format!("serverless.kubernetes.namespace={NAMESPACE}"));
+    let (first, controller) = scaling::first_node(dir, &settings)?;
+    // The set's template.
+    let pod = |(ordinal, uid): (&u64, &String)| {
+        let id = FIRST_ID + *ordinal as i32;
+        let own = [format!("node.id={id}"), format!("controller.quorum.voters=1@{controller}")];
+        let common = [
+            "serverless.enable=true",
+            "process.roles=broker",
+            "controller.listener.names=CONTROLLER",
+            "listeners=PLAINTEXT://127.0.0.1:0",
+            "http.listener=",
+        ];
+        ((id, uid.clone()), own.into_iter().chain(common.map(str::to_owned)).collect())
+    };
+    let pods = || server.state().service.pods.iter().map(pod).collect();
+    Ok(Machines::during(dir, pods, |machines| scaling::run("kubernetes", first, machines, verdict))?)
+}
+
+fn webhook(_: &Engine, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let (server, settings) = serve("webhook", Hook { token: TOKEN.into(), ..Hook::default() }, PATH, dir)?;
+    let (first, _) = scaling::first_node(dir, &settings)?;
+    let instance = |(id, (handle, settings)): (&u64, &(String, serde_json::Value))| {
+        let settings = settings.as_object().into_iter().flatten();
+        let settings = settings.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
+        ((*id as i32, handle.clone()), settings.collect())
+    };
+    let instances = || server.state().service.instances.iter().map(instance).collect();
+    Ok(Machines::during(dir, instances, |machines| scaling::run("webhook", first, machines, verdict))?)
+}
+
+/// Serves a model with TLS, and returns the settings of the provisioner that asks it.
+fn serve<S: Service>(kind: &str, service: S, path: &str, dir: &Path) -> io::Result<(Server<S>, Vec<String>)> {
+    let certificates = Certificates::make(dir)?;
+    let server = Server::on_loopback(service, Some(&certificates))?;
+    let token_file = dir.join("token");
+    fs::write(&token_file, TOKEN)?;
+    let settings = vec![
+        format!("serverless.provisioner={kind}"),
+        format!("serverless.{kind}.url={}{path}", server.address()),
+        format!("serverless.{kind}.ca.file={}", certificates.authority().display()),
+        format!("serverless.{kind}.token.file={}", token_file.display()),
+    ];
+    Ok((server, settings))
+}
