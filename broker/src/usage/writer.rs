@@ -117,7 +117,10 @@ impl Task {
             _ = stopped => {}
         }
         self.end_interval();
-        if timeout(LAST_WRITE_TIMEOUT, self.send()).await.is_ok() {
+        let image = self.broker.image();
+        // The last broker of a cluster is out of service by now, so a missing topic cannot be created.
+        let can_write = image.topic_by_name(USAGE_TOPIC).is_some() || image.brokers().any(|broker| broker.is_active());
+        if self.unsent.is_empty() || (can_write && timeout(LAST_WRITE_TIMEOUT, self.send()).await.is_ok()) {
             return;
         }
         let file = self.file.display();

@@ -37,11 +37,15 @@ struct Node {
 
 impl Node {
     fn start(settings: &[&str]) -> Self {
-        let (dir, [port]) = (TempDir::new().unwrap(), ports::free_ports().unwrap());
+        let (dir, [port, controller_port]) = (TempDir::new().unwrap(), ports::free_ports().unwrap());
         let mut options = WeirOptions::new(dir.path()).unwrap();
-        let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{},SASL_PLAINTEXT://127.0.0.1:{port}", options.port);
+        let listeners = format!(
+            "listeners=PLAINTEXT://127.0.0.1:{},SASL_PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}",
+            options.port
+        );
         let common = [
             &listeners,
+            "controller.listener.names=CONTROLLER",
             "sasl.enabled.mechanisms=PLAIN",
             "listener.name.sasl_plaintext.plain.sasl.jaas.config=M required user_alice=secret user_bob=secret;",
             "offsets.topic.num.partitions=1",
@@ -228,7 +232,7 @@ fn no_request_creates_a_group_beyond_the_limit_and_existing_groups_go_on() {
 }
 
 #[test]
-fn a_stop_writes_the_last_usage_and_no_client_can_add_to_it() {
+fn a_stop_keeps_the_last_usage_and_no_client_can_add_to_it() {
     let Node { weir: first, logins, _dir } = {
         let node = Node::start(&["serverless.usage.interval.ms=3600000"]);
         produce(&mut node.log_in("alice"), (TOPIC, 0), 3_000);
@@ -239,6 +243,7 @@ fn a_stop_writes_the_last_usage_and_no_client_can_add_to_it() {
         node
     };
     let node = Node { weir: Weir::start(first.stop().unwrap()).unwrap(), logins, _dir };
+    wait_until("the usage is there", || node.run("cluster usage --from 1h").contains(TOPIC));
     let csv = node.run("cluster usage --from 1h --by principal --csv");
     let lines = [r#""User:alice",,5000,0,0.000000000,0.000000"#, r#""User:bob",,0,3000,0.000000000,0.000000"#];
     assert_eq!(csv.lines().skip(1).collect::<Vec<_>>(), lines);
