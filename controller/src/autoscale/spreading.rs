@@ -155,13 +155,18 @@ impl Spreading {
     fn stalled(&self, census: &Census<'_>, reports: &Reports) -> Vec<TopicPartition> {
         let is_stalled = |name: &&TopicPartition| {
             let Some(partition) = census.image.partition_by_name(&name.topic, name.partition) else { return false };
-            let awaited = partition.adding_replicas().iter().filter(|id| !partition.isr.contains(id));
+            let (adding, removing) = (partition.adding_replicas(), partition.removing_replicas());
+            // A move that removes more replicas than it adds also waits for those that stay.
+            let is_missed =
+                |id: &BrokerId| removing.len() > adding.len() && !removing.contains(id) && census.is_lost(*id);
+            let awaited = partition.replicas.iter().filter(|id| adding.contains(id) || is_missed(id));
+            let awaited = awaited.filter(|id| !partition.isr.contains(id));
             let is_added = |id: &BrokerId| census.fleet.stage(*id).is_some();
-            let is_own = self.run.is_under_way(name) || partition.removing_replicas().iter().any(is_added);
+            let is_own = self.run.is_under_way(name) || removing.iter().any(is_added);
             let mut awaited = awaited.filter(|id| is_own || is_added(id));
             let is_away = |id| census.image.broker(id).is_none() || census.away_ms(id) >= Some(STALLED_MS);
             // Without an old replica in sync, calling the move off would be an unclean election.
-            partition.isr.iter().any(|id| !partition.adding_replicas().contains(id))
+            partition.isr.iter().any(|id| !adding.contains(id))
                 && awaited.any(|id| census.fleet.is_departing(*id) || is_full(reports, *id) || is_away(*id))
         };
         census.replicas.moving.iter().filter(is_stalled).cloned().collect()

@@ -61,6 +61,18 @@ fn a_move_to_a_leaving_broker_is_called_off_and_one_between_an_operators_brokers
 }
 
 #[test]
+fn a_move_to_fewer_replicas_that_waits_for_a_lost_broker_is_called_off() {
+    let mut rig = Rig::of(&[(1, None), (2, None), (3, None), (4, None), (5000, None)], &[&[1, 2, 5000]]);
+    (rig.copies, rig.boots) = (false, false);
+    let (partition, replicas) = (TopicPartition::new("orders", 0), Some(brokers(&[1, 5000])));
+    let partitions = vec![PartitionReassignment { partition, replicas }];
+    let request = AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true };
+    rig.fence(5000).cluster.decide(request);
+    assert!(rig.run(119).moves.is_empty());
+    assert_eq!(rig.run(5).cluster.partition(ORDERS, 0).removing_replicas(), [BrokerId(5000)]);
+}
+
+#[test]
 fn a_disk_that_fills_during_a_scale_in_stops_it_until_there_is_room() {
     let mut rig = Rig::of(&[(1, None), (5000, None)], &[&[5000]]).with_fleet("5000=leaving");
     rig.copies = false;

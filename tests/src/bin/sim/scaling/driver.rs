@@ -58,13 +58,13 @@ impl Driver {
 impl World {
     /// Lets the active controller take as many steps as fit into a tick.
     pub(super) fn drive(&mut self) -> Result<(), String> {
-        let mut policy = self.policy.clone();
-        match self.bug {
-            Some(Bug::ClaimEveryBroker) => policy.first_id = BrokerId(0),
-            Some(Bug::IgnoreCeiling) => policy.ceiling += 1,
-            _ => {}
-        }
         for _ in 0..TICK_MS / MIN_PAUSE_MS {
+            let mut policy = self.policy.clone();
+            match self.bug {
+                Some(Bug::ClaimEveryBroker) => policy.first_id = BrokerId(0),
+                Some(Bug::IgnoreCeiling) => policy.ceiling += 1,
+                _ => {}
+            }
             let Some(steps) = self.driver.next(self.now_ms, &policy, &self.metadata.image, &self.reports) else {
                 break;
             };

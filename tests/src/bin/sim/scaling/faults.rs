@@ -151,10 +151,12 @@ impl World {
         // Another replica that a move adds is not enough: the move may be called off.
         let is_spare = held
             .all(|it| it.state.isr.iter().any(|other| is_other(other) && !it.state.adding_replicas().contains(other)));
+        // A broker that the cluster never learnt of would leave a registration that looks like an operator's.
+        let is_added = self.metadata.fleet.stage(id).is_some();
         let machine = self.brokers.machine(id, None);
         machine.runs_from_ms = machine.is_operators.then_some(until_ms);
         match fault {
-            Fault::Destroy if is_spare && !machine.is_operators => drop(self.brokers.machines.remove(&id)),
+            Fault::Destroy if is_spare && is_added => drop(self.brokers.machines.remove(&id)),
             Fault::Break if is_spare && !machine.is_operators => machine.is_broken = true,
             Fault::Unregister if is_spare => return drop(self.metadata.decide(UnregisterBrokerRequest { broker: id })),
             _ => return,
