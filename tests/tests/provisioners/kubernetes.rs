@@ -6,12 +6,12 @@ use weir_tests::services::http::Reply;
 use super::setup::{fails, kubernetes, order, started};
 
 #[tokio::test]
-async fn the_scale_changes_by_the_one_highest_pod() {
+async fn the_scale_grows_to_any_pod_and_falls_only_by_the_highest() {
     let setup = kubernetes();
     let provisioner = setup.provisioner();
-    let (low, high) = (started(&*provisioner, 5000).await, started(&*provisioner, 5001).await);
-    fails(provisioner.start(&order(5003, &[])).await, &["next pod is broker 5002"]);
-    fails(provisioner.start(&order(1, &[])).await, &["next pod is broker 5002"]);
+    let (high, low) = (started(&*provisioner, 5001).await, started(&*provisioner, 5000).await);
+    fails(provisioner.start(&order(50_000, &[])).await, &["no ordinal"]);
+    fails(provisioner.start(&order(1, &[])).await, &["no ordinal"]);
     fails(provisioner.remove(&low).await, &["weir-added-0 stays"]);
     provisioner.remove(&high).await.unwrap();
     assert_eq!(provisioner.list().await.unwrap(), [low]);

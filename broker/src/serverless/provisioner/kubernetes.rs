@@ -1,4 +1,4 @@
-//! The `kubernetes` provisioner: sets the scale of a StatefulSet, one pod at a time.
+//! The `kubernetes` provisioner: sets the scale of a StatefulSet, and lowers it one pod at a time.
 //!
 //! A pod's `node.id` is the first id plus its ordinal. Its settings and its zone come from the set's template, not from
 //! the order. Kubernetes restarts pods, and deletes the disks of those that the scale leaves out.
@@ -201,11 +201,9 @@ impl Kubernetes {
 
     fn step_to_start(&self, view: &View, broker: BrokerId) -> Result<Step, String> {
         let (name, spec) = (&self.name, &view.set.spec);
-        let Some(ordinal) = self.ordinal(broker).filter(|ordinal| *ordinal <= spec.replicas) else {
+        let Some(ordinal) = self.ordinal(broker).filter(|ordinal| *ordinal < MAX_REPLICAS) else {
             return Err(format!(
-                "StatefulSet {name} cannot start broker {broker}, for its next pod is broker {}; give other brokers \
-                 ids below serverless.broker.id.base",
-                self.first_id.0 + i32::from(spec.replicas)
+                "StatefulSet {name} has no ordinal for broker {broker}; check serverless.broker.id.base"
             ));
         };
         if ordinal < spec.replicas {
@@ -218,8 +216,10 @@ impl Kubernetes {
                  spec.persistentVolumeClaimRetentionPolicy.whenScaled to Delete"
             ));
         }
-        // While the removed pod exists, its handle would pass for that of the new instance.
-        Ok(if view.pods.contains_key(&ordinal) { Step::AwaitEnd(ordinal) } else { Step::Scale(ordinal + 1) })
+        // The controller passes over an id that it is still giving up. That pod starts too, and is surplus.
+        // While a removed pod exists, its handle would pass for that of the new instance.
+        let ending = view.pods.range(spec.replicas..=ordinal).next();
+        Ok(ending.map_or(Step::Scale(ordinal + 1), |(ordinal, _)| Step::AwaitEnd(*ordinal)))
     }
 
     fn step_to_remove(&self, view: &View, instance: &Instance) -> Result<Step, String> {
