@@ -21,8 +21,9 @@ use super::AnyError;
 /// The first added broker.
 pub(super) const FIRST_ID: i32 = 5000;
 /// Settings by which the steady load fits on one broker, and eight times as much needs all three.
-pub(super) const SETTINGS: [&str; 3] =
-    ["serverless.broker.bytes.in=180000", "serverless.brokers.max=3", "serverless.scale.in.after.ms=3000"];
+pub(super) const CAPACITY: [&str; 2] = ["serverless.broker.bytes.in=180000", "serverless.brokers.max=3"];
+/// The setting by which brokers leave soon after the load has fallen.
+pub(super) const QUICK_SCALE_IN: &str = "serverless.scale.in.after.ms=3000";
 /// How long each stage may take.
 pub(super) const PATIENCE: Duration = Duration::from_secs(90);
 const PARTITIONS: i32 = 12;
@@ -49,7 +50,9 @@ pub(super) fn first_node(dir: &Path, settings: &[String]) -> io::Result<(Weir, S
     // The controller takes the port after the listener's.
     options.port = ports::free_run(2)?;
     let controller = format!("127.0.0.1:{}", options.port + 1);
-    options.settings.extend(["serverless.enable=true"].iter().chain(&SETTINGS).map(|it| (*it).to_owned()));
+    options
+        .settings
+        .extend(["serverless.enable=true", QUICK_SCALE_IN].iter().chain(&CAPACITY).map(|it| (*it).to_owned()));
     options.settings.extend_from_slice(settings);
     Ok((Weir::start(options)?, controller))
 }

@@ -15,7 +15,7 @@ use weir_tests::verdict::Verdict;
 
 use super::engine::Engine;
 use super::machines::Machines;
-use super::scaling::{self, FIRST_ID, SETTINGS, Source, until};
+use super::scaling::{self, CAPACITY, FIRST_ID, QUICK_SCALE_IN, Source, until};
 use super::{AnyError, IMAGE, START_PATIENCE};
 
 const TOKEN: &str = "token-of-the-suite";
@@ -98,6 +98,7 @@ fn in_network(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), An
     verdict.holds("in a network of its own the cluster grows, heals and shrinks", outcome.is_ok(), || {
         format!("{outcome:?}\n{}", engine.compose_file(&file, &["logs", "--tail", "40"]).unwrap_or_default())
     });
+    engine.compose_file(&file, &["stop"])?;
     containers.clear()?;
     engine.compose_file(&file, &["down", "--volumes", "--timeout", "5"])?;
     Ok(())
@@ -110,7 +111,8 @@ fn stages_in_network(containers: &Containers<'_>, first: &str) -> Result<(), Any
     let engine = containers.engine;
     let inside = |line: &str| engine.docker(&["exec", first, "sh", "-c", line]);
     engine.retry(START_PATIENCE, || inside("weir topic create numbers --partitions 12"))?;
-    inside(&format!("weir config set brokers {}", SETTINGS.join(" ")))?;
+    // This producer sends nothing while a broker is away, which must not end the cluster's growth.
+    inside(&format!("weir config set brokers {}", CAPACITY.join(" ")))?;
     engine.docker(&["exec", "--detach", first, "sh", "-c", WRITE])?;
     let leaders = || {
         let topics: serde_json::Value = serde_json::from_str(&inside("weir topic describe numbers --output json")?)?;
@@ -125,6 +127,7 @@ fn stages_in_network(containers: &Containers<'_>, first: &str) -> Result<(), Any
 
     inside("touch /tmp/stop")?;
     let count: u64 = engine.retry(START_PATIENCE, || inside("cat /tmp/acknowledged"))?.trim().parse()?;
+    inside(&format!("weir config set brokers {QUICK_SCALE_IN}"))?;
     until("containers and volumes are gone", || Ok(containers.remains()?), String::is_empty)?;
     let read = inside("weir consume numbers --from earliest --exit-at-end")?;
     let mut read = read.lines().map(str::parse).collect::<Result<Vec<u64>, _>>()?;
