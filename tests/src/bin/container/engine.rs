@@ -182,6 +182,8 @@ impl Drop for Engine {
         // An engine that does not end by itself is killed. Everything that it leaves behind is below the suite's
         // directory.
         let _ = self.process.stop(STOP_PATIENCE);
+        // An engine leaves this mount once a container has used the host's network. It would keep the directory.
+        let _ = output(Command::new("umount").arg(self.socket.with_file_name("exec/netns/default")), "");
     }
 }
 
