@@ -8,8 +8,11 @@ pub(super) const RECEIVE_BYTES: usize = 64 * 1024;
 pub(super) const CIPHERTEXT_IN_BYTES: usize = 160 * 1024;
 /// Size of the buffer for plaintext that is encrypted at once.
 const PLAINTEXT_OUT_BYTES: usize = 64 * 1024;
-/// Size of the buffer for its ciphertext: at most five records, each with header, nonce, content type and tag.
-const CIPHERTEXT_OUT_BYTES: usize = PLAINTEXT_OUT_BYTES + 16 * MAX_RECORD_OVERHEAD_BYTES;
+/// The most plaintext whose TLS records leave in one system call. More would not stay in the processor's cache.
+pub(super) const MAX_TLS_SEND_BYTES: usize = 256 * 1024;
+/// Size of the buffer for those records, each with header, nonce, content type and tag. It has room for four times their
+/// number, because the session adds its own.
+const CIPHERTEXT_OUT_BYTES: usize = MAX_TLS_SEND_BYTES + MAX_TLS_SEND_BYTES / 4096 * MAX_RECORD_OVERHEAD_BYTES;
 /// Upper bound of the bytes that a TLS record adds to its content.
 pub(super) const MAX_RECORD_OVERHEAD_BYTES: usize = 64;
 

@@ -2,7 +2,8 @@
 //!
 //! Receiving: one `recv` fills the thread's buffer with many records. Each is decrypted and copied once into its frame;
 //! only an incomplete record stays with the connection. Sending: chunks and file contents are gathered in the thread's
-//! buffer, encrypted into another and sent at once; only bytes that the socket did not accept stay with the connection.
+//! buffer and encrypted into a larger one, which is sent at once; only bytes that the socket did not accept stay with the
+//! connection.
 
 use std::io;
 use std::os::fd::AsFd;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use rustix::io::Errno;
+use rustix::net::sockopt::socket_send_buffer_size;
 use rustix::net::{SendFlags, send};
 use rustls::pki_types::CertificateDer;
 use rustls::server::UnbufferedServerConnection;
@@ -28,12 +30,14 @@ use super::super::frame_reader::FrameReader;
 use super::super::open_sockets::OpenSocket;
 use super::super::outbox::Outbox;
 use super::super::response::Chunk;
-use super::super::scratch::{self, MAX_RECORD_OVERHEAD_BYTES};
+use super::super::scratch::{self, MAX_RECORD_OVERHEAD_BYTES, MAX_TLS_SEND_BYTES};
 use super::super::tls_config::Handshakes;
 use super::Received;
 
 /// Bytes that one connection sends before others have their turn.
 const SEND_TURN_BYTES: u64 = 1024 * 1024;
+/// The socket's send buffer is at least this many times a system call that sends more than one buffer of plaintext.
+const SHARE_OF_SEND_BUFFER: usize = 4;
 /// Content of a full TLS record.
 const RECORD_CONTENT_BYTES: usize = 16 * 1024;
 /// Time for which input is discarded after the last record is sent, so that the peer can read that record.
@@ -297,27 +301,50 @@ impl TlsTransport {
         }
     }
 
-    /// Encrypts up to a buffer of plaintext and offers it to the socket. Returns the number of bytes; zero if a cold
-    /// slice at the front of the outbox was read from disk instead.
+    /// Encrypts the front of the outbox and offers it to the socket. Returns the number of bytes; zero if a cold slice
+    /// there was read from disk instead.
     fn poll_encrypt(&mut self, context: &mut Context<'_>, outbox: &mut Outbox) -> Poll<io::Result<usize>> {
-        let gathered = scratch::plaintext_out(|plaintext| {
-            let gathered = gather(outbox, plaintext)?;
-            if gathered > 0 {
-                scratch::ciphertext_out(|ciphertext| {
-                    let part = &plaintext[..gathered];
-                    let filled = encrypt(&mut self.session, &mut self.incoming, part, ciphertext)?;
-                    self.offer(&ciphertext[..filled])
-                })?;
+        let gathered = scratch::ciphertext_out(|ciphertext| {
+            let (gathered, filled) = scratch::plaintext_out(|plaintext| self.fill(outbox, plaintext, ciphertext))?;
+            if filled > 0 {
+                self.offer(&ciphertext[..filled])?;
             }
             io::Result::Ok(gathered)
         })?;
-        self.encrypted_records += gathered.div_ceil(RECORD_CONTENT_BYTES) as u64;
         if gathered == 0
             && let Some(Chunk::Records(slice)) = outbox.front()
         {
             ready!(self.warmth.poll_warm(context, slice))?;
         }
         Poll::Ready(Ok(gathered))
+    }
+
+    /// Fills `ciphertext` for one system call, through `plaintext`, which is small enough to stay in the processor's cache.
+    /// Returns the number of bytes that were taken from the outbox, and that of their records.
+    fn fill(&mut self, outbox: &mut Outbox, plaintext: &mut [u8], ciphertext: &mut [u8]) -> io::Result<(usize, usize)> {
+        let (mut gathered, mut filled, mut limit) = (0, 0, None);
+        loop {
+            let taken = match gather(outbox, plaintext) {
+                Ok(taken) if taken > 0 => taken,
+                Err(error) if gathered == 0 => return Err(error),
+                // The next call meets the error again, when the records before it are sent.
+                _ => break,
+            };
+            filled += encrypt(&mut self.session, &mut self.incoming, &plaintext[..taken], &mut ciphertext[filled..])?;
+            gathered += taken;
+            self.encrypted_records += taken.div_ceil(RECORD_CONTENT_BYTES) as u64;
+            if taken < plaintext.len() || gathered + taken > *limit.get_or_insert_with(|| self.send_limit()) {
+                break;
+            }
+        }
+        Ok((gathered, filled))
+    }
+
+    /// The most plaintext for one system call. Large calls cost less for each byte, but the connection has to keep what the
+    /// socket does not accept. So the limit follows the socket's buffer, which the kernel enlarges only for a fast peer.
+    fn send_limit(&self) -> usize {
+        let share = socket_send_buffer_size(&self.stream).unwrap_or(0) / SHARE_OF_SEND_BUFFER;
+        share.min(MAX_TLS_SEND_BYTES)
     }
 
     /// Sends as much as the socket accepts now, and keeps the rest.
