@@ -20,7 +20,7 @@ use super::listener::Listener;
 use super::metrics::NetworkThreadMetrics;
 use super::network_thread::Accepted;
 use super::open_sockets::OpenSockets;
-use super::placement::{self, ThreadView};
+use super::placement::{self, Arrivals, ThreadView};
 use super::thread_load::ThreadLoad;
 
 /// Pause while the process or the host has no handles or memory for another connection.
@@ -47,6 +47,7 @@ pub(super) struct Acceptor {
     pub(super) quota: Arc<ConnectionQuota>,
     pub(super) threads: Arc<ArcSwap<Vec<ThreadHandle>>>,
     pub(super) stop: watch::Receiver<Option<Instant>>,
+    pub(super) arrivals: Arrivals,
 }
 
 impl Acceptor {
@@ -117,9 +118,10 @@ impl Acceptor {
             connections: thread.metrics.connections.load(Ordering::Relaxed),
         };
         let id = NEXT_CONNECTION_ID.fetch_add(1, Ordering::Relaxed);
+        let is_rush = self.arrivals.note(Instant::now().into_std());
         loop {
             let threads = self.threads.load_full();
-            let thread = &threads[placement::choose(&threads.iter().map(view).collect::<Vec<_>>())];
+            let thread = &threads[placement::choose(&threads.iter().map(view).collect::<Vec<_>>(), is_rush)];
             // A thread that takes nothing over may be replaced meanwhile.
             match tokio::time::timeout(HAND_OVER_LOOK, thread.accepted.reserve()).await {
                 Err(_) => continue,

@@ -25,6 +25,7 @@ use super::memory_budget::MemoryBudget;
 use super::metrics::NetworkMetrics;
 use super::network_thread::{self, MAX_HANDED_OVER, ThreadSetup};
 use super::open_sockets::OpenSockets;
+use super::placement::Arrivals;
 use super::thread_load::{HeldWatch, ThreadLoad};
 
 /// The most threads that a process replaces. Further blocked threads wait for their disks.
@@ -107,6 +108,7 @@ impl<H: Handler> NetworkThreads<H> {
             quota: Arc::clone(&self.parts.quota),
             threads: Arc::clone(&self.handles),
             stop: self.parts.stop.clone(),
+            arrivals: Arrivals::new(Instant::now()),
         };
         self.parts.listeners.iter().map(acceptor).collect()
     }
