@@ -20,6 +20,7 @@ use super::acceptor::{Acceptor, ThreadHandle};
 use super::config::NetworkConfig;
 use super::connection_quota::ConnectionQuota;
 use super::handler::Handler;
+use super::late_wake;
 use super::listener::Listener;
 use super::memory_budget::MemoryBudget;
 use super::metrics::NetworkMetrics;
@@ -145,6 +146,7 @@ impl<H: Handler> NetworkThreads<H> {
 
 impl<H: Handler> SuperviseThreads for NetworkThreads<H> {
     fn look(&self, now: Instant) {
+        late_wake::wake_all();
         let handles = self.handles.load();
         for (handle, (_, watch)) in handles.iter().zip(&mut self.running.lock().threads) {
             watch.look(now, &handle.load, &handle.metrics);

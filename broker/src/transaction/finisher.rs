@@ -24,6 +24,7 @@ use super::shard::Decision;
 use super::{DiskThreads, Partitions, append_marker};
 use crate::broker::Broker;
 use crate::coordinator::{Marker, Reply, TRANSACTION_STATE};
+use crate::net::woken_after_answers;
 
 /// Delay after the first failure; it doubles with each one. New metadata ends it.
 const FIRST_RETRY: Duration = Duration::from_millis(5);
@@ -39,7 +40,8 @@ pub(crate) async fn finish_transactions(
     mut decisions: mpsc::UnboundedReceiver<Decided>,
 ) {
     let disks = Arc::new(disks);
-    while let Some((decision, leader_epoch)) = decisions.recv().await {
+    // The answer to EndTxn does not wait for markers, so it leaves first.
+    while let Some((decision, leader_epoch)) = woken_after_answers(decisions.recv()).await {
         let marker = decision.marker(leader_epoch);
         let (broker, disks, decision) = (broker.clone(), disks.clone(), Arc::new(decision));
         let finisher =
