@@ -4,7 +4,7 @@
 
 use std::io::{self, BufReader, Read, Write};
 use std::mem::MaybeUninit;
-use std::net::{TcpListener, TcpStream};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::time::Instant;
 
 use rustix::event::epoll;
@@ -12,6 +12,7 @@ use weir_tests::usage;
 use weir_tests::wire::read_frame;
 
 use super::LoopRun;
+use crate::latencies::Latencies;
 use crate::pace::Pace;
 
 /// Connections that the heartbeats are spread over.
@@ -64,6 +65,25 @@ pub(crate) fn drive(
     }
     let (cpu_seconds, seconds) = (usage::cpu_seconds(pid)? - cpu_before, started.elapsed().as_secs_f64());
     Ok(LoopRun { cpu_seconds, seconds, bytes: 0, acknowledgement: None, end_to_end: None })
+}
+
+/// Makes two round trips for each transaction, and measures the latency of the second.
+pub(super) fn drive_commits(port: u16, pid: u32, per_second: u64, seconds: u64) -> io::Result<LoopRun> {
+    let connect = |_| TcpStream::connect((Ipv4Addr::LOCALHOST, port)).and_then(|it| it.set_nodelay(true).map(|()| it));
+    let mut streams = (0..CONNECTIONS).map(connect).collect::<io::Result<Vec<_>>>()?;
+    let (request, mut latencies) = (request(), Latencies::new()?);
+    let (cpu_before, started, mut pace) = (usage::cpu_seconds(pid)?, Instant::now(), Pace::new(per_second));
+    for number in 0..(per_second * seconds) as usize {
+        let stream = &mut streams[number % CONNECTIONS];
+        let mut round_trip = || stream.write_all(&request).and_then(|()| read_frame(stream));
+        pace.wait();
+        round_trip()?;
+        let written = Instant::now();
+        round_trip()?;
+        latencies.record(written.elapsed());
+    }
+    let (cpu_seconds, seconds) = (usage::cpu_seconds(pid)? - cpu_before, started.elapsed().as_secs_f64());
+    Ok(LoopRun { cpu_seconds, seconds, bytes: 0, acknowledgement: Some(latencies.percentiles()), end_to_end: None })
 }
 
 /// A frame of the size of a heartbeat.

@@ -37,6 +37,8 @@ pub(crate) enum Loop {
     Poll { record_bytes: usize, records_per_second: u64, seconds: u64 },
     /// Wait for a heartbeat on one of many connections, receive it, answer it.
     Answer { per_second: u64, seconds: u64 },
+    /// The same loop for transactions: a request for the records, and then one for the commit, which is timed.
+    Commit { per_second: u64, seconds: u64 },
 }
 
 /// Task of a loop's server.
@@ -63,7 +65,7 @@ pub(crate) struct LoopRun {
     pub(crate) seconds: f64,
     /// Payload bytes moved.
     pub(crate) bytes: u64,
-    /// Acknowledgement latency, of the poll loop.
+    /// Acknowledgement latency, of the poll loop and of commits.
     pub(crate) acknowledgement: Option<Percentiles>,
     /// Latency from sending to the consumer, of the poll loop.
     pub(crate) end_to_end: Option<Percentiles>,
@@ -95,7 +97,7 @@ pub(crate) fn serve(task: &str) -> Result<(), Box<dyn Error>> {
             send_file::serve(&listener, &task.dir, piece_bytes, total_bytes)?
         }
         Loop::Poll { record_bytes, .. } => poll::serve(&listener, &task.dir, record_bytes)?,
-        Loop::Answer { .. } => answer::serve(&listener)?,
+        Loop::Answer { .. } | Loop::Commit { .. } => answer::serve(&listener)?,
     }
     // The parent reads this process's CPU time from /proc, and then ends the process.
     loop {
@@ -120,6 +122,7 @@ pub(crate) fn drive(task: &str) -> Result<(), Box<dyn Error>> {
             let address = format!("{}:{}", Ipv4Addr::LOCALHOST, task.port);
             answer::drive((&address, task.loop_pid), &[answer::request()], (per_second, seconds), |_| Ok(()))?
         }
+        Loop::Commit { per_second, seconds } => answer::drive_commits(task.port, task.loop_pid, per_second, seconds)?,
     };
     child::say(&run)?;
     Ok(())

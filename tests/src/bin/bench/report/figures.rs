@@ -130,6 +130,7 @@ pub(crate) static FIGURES: &[Figure] = &[
     ),
     without_bar("logins.none.p99", "1,000 records/s without logins: acknowledgement p99", "ms"),
     with_bar("logins.beside.p99", "  beside those logins", "ms", Bar::TimesFigure("logins.none.p99", 1.2)),
+    without_bar("logins.elsewhere.p99", "  beside the same logins at another broker of this machine", "ms"),
     with_bar("acls.memory", "100,000 ACLs: memory", "MB", Bar::AtMost(60.0)),
     with_bar("acls.decision", "  one decision", "µs", Bar::AtMost(1.0)),
     without_bar("acls.off.produce", "produce 16 KiB batches without ACLs and quotas", CPU_PER_GB),

@@ -8,6 +8,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_tests::transactional::{Protocol, Transactional};
 
 use crate::latencies::Latencies;
+use crate::loops::{self, Loop};
 use crate::pace::Pace;
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
@@ -52,6 +53,11 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
         sheet.add("transactions.commit.p99", measured, commit.percentiles().p99);
         sheet.add("transactions.whole.p50", measured, whole.percentiles().p50);
         sheet.add("transactions.whole.p99", measured, whole.percentiles().p99);
+        let bare = Loop::Commit { per_second: PER_SECOND, seconds: bench.options.seconds() };
+        if let Some(commit) = loops::run(bare, bench.work_dir)?.acknowledgement {
+            sheet.add("transactions.commit.p50", Measured::Loop, commit.p50);
+            sheet.add("transactions.commit.p99", Measured::Loop, commit.p99);
+        }
     }
     subject.discard()
 }
