@@ -1,4 +1,4 @@
-# Serverless mode in Kubernetes 1.27 or later. Name your image in both sets, then: kubectl create -f docker/kubernetes.yaml
+# Serverless mode in Kubernetes 1.27 or later. Name your image in both sets, then: kubectl apply -f docker/kubernetes.yaml
 #
 # Three nodes are brokers and controllers, and add brokers by scaling the set weir-added. Clients in the same namespace
 # use weir:9092. See docs/provisioners.md, also for what was tested.
@@ -87,8 +87,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: weir-added}
 spec:
-  # Never apply this set again, but edit it: this line would remove every added broker with its data.
-  replicas: 0
+  # Never name `replicas` here: applying a lower number would remove added brokers with their data. Without it the set begins
+  # with one pod, which the cluster removes.
   serviceName: weir-nodes
   podManagementPolicy: Parallel
   persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: Retain}

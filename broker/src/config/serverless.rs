@@ -58,6 +58,7 @@ pub fn policy(layers: Layers<'_>, adds_disks: bool) -> Policy {
         zones: list(&layers.text("serverless.zones")).map(Arc::from).collect(),
         partition_in_bytes_per_s: limit("serverless.limit.partition.bytes.in", capacity.written_bytes_per_s),
         partition_out_bytes_per_s: limit("serverless.limit.partition.bytes.out", capacity.consumed_bytes_per_s),
+        max_partitions: usize::try_from(number("serverless.limit.partitions")).unwrap_or(usize::MAX),
         capacity,
         adds_disks,
     }

@@ -39,7 +39,7 @@ impl HotTopics {
     /// Takes a sample. Returns the topics that should grow now.
     pub(super) fn on_sample(&mut self, census: &Census<'_>, reports: &Reports) -> Vec<NewPartitions> {
         let before = std::mem::take(&mut self.0);
-        let mut growing = Vec::new();
+        let (mut growing, mut room) = (Vec::new(), None);
         for (name, configs) in census.image.configured(ConfigResourceType::Topic) {
             let Some(most) = configs.get(MAX_PARTITIONS).and_then(|it| it.trim().parse::<usize>().ok()) else {
                 continue;
@@ -56,8 +56,12 @@ impl HotTopics {
                 continue;
             }
             let present = topic.partition_count();
-            let count = i32::try_from(most.min(present + present.min(MAX_PARTITIONS_PER_REQUEST))).unwrap_or(i32::MAX);
-            growing.push(NewPartitions { name: name.clone(), count, assignments: None });
+            let all = || census.image.topics().map(|topic| topic.partition_count()).sum();
+            let room = room.get_or_insert_with(|| census.policy.max_partitions.saturating_sub(all()));
+            let added = present.min(most - present).min(*room).min(MAX_PARTITIONS_PER_REQUEST);
+            *room -= added;
+            let count = i32::try_from(present + added).ok().filter(|_| added > 0);
+            growing.extend(count.map(|count| NewPartitions { name: name.clone(), count, assignments: None }));
         }
         growing
     }

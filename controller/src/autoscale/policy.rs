@@ -33,6 +33,8 @@ pub struct Policy {
     pub partition_in_bytes_per_s: u64,
     /// Bytes a second that consumers may read from a partition.
     pub partition_out_bytes_per_s: u64,
+    /// The partitions of the cluster at which no topic grows any more.
+    pub max_partitions: usize,
     /// Whether each added broker brings a disk of its own.
     pub adds_disks: bool,
 }

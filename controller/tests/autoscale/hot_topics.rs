@@ -31,6 +31,15 @@ fn a_topic_that_stays_hot_doubles_up_to_its_maximum() {
 }
 
 #[test]
+fn no_topic_grows_beyond_the_limit_of_the_cluster() {
+    let mut rig = growing();
+    rig.policy.max_partitions = 3;
+    assert_eq!(partitions(rig.run(15)), 3);
+    rig.rates = vec![LIMIT; 3];
+    assert_eq!(partitions(rig.run(60)), 3);
+}
+
+#[test]
 fn a_topic_that_does_not_allow_it_never_grows() {
     assert_eq!(partitions(Rig::of(&[(1, None)], &[&[1], &[1]]).load(0.2).run(60)), 2);
 }

@@ -69,6 +69,7 @@ impl Rig {
             zones: Vec::new(),
             partition_in_bytes_per_s: CAPACITY / 10,
             partition_out_bytes_per_s: CAPACITY / 10,
+            max_partitions: usize::MAX,
             adds_disks: false,
         };
         let instances: Vec<_> = brokers.iter().map(|(id, _)| *id).filter(|id| *id >= 5000).collect();

@@ -250,6 +250,7 @@ fn policy(zones: &[Arc<str>], rng: &mut SmallRng) -> Policy {
         zones: if rng.random() { zones.to_vec() } else { Vec::new() },
         partition_in_bytes_per_s: CAPACITY_BYTES_PER_S / 2,
         partition_out_bytes_per_s: CAPACITY_BYTES_PER_S,
+        max_partitions: usize::MAX,
         adds_disks: rng.random(),
     }
 }
