@@ -28,7 +28,7 @@ pub struct PrincipalRules(Vec<Rule>);
 #[derive(Clone, Debug)]
 enum Rule {
     Default,
-    Replace(Replacement),
+    Replace(Box<Replacement>),
 }
 
 #[derive(Clone, Debug)]
@@ -158,7 +158,7 @@ fn first_rule(text: &str) -> Result<(Rule, &str), String> {
     let whole = compile(&format!(r"\A(?:{translated})\z"))?;
     let pieces =
         pieces(replacement, &pattern).ok_or("has a $ in its replacement that names no group of the pattern")?;
-    Ok((Rule::Replace(Replacement { whole, pattern, pieces, change_case }), rest))
+    Ok((Rule::Replace(Box::new(Replacement { whole, pattern, pieces, change_case })), rest))
 }
 
 /// Splits at the first slash that is not escaped.

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use weir_tests::ledger::Place;
 use weir_tests::load::{AnyError, Load};
 use weir_tests::ports;
 use weir_tests::scaling::Scaling;
@@ -93,7 +94,7 @@ fn grow_topic(scaling: &Scaling, load: &Load, verdict: &mut Verdict) -> Result<(
     Ok(())
 }
 
-fn sorted_records(load: &Load) -> Result<Vec<((i32, i64), u64)>, AnyError> {
+fn sorted_records(load: &Load) -> Result<Vec<(Place, u64)>, AnyError> {
     let mut records = load.read_everything()?;
     records.sort_unstable();
     Ok(records)
