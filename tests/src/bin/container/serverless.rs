@@ -5,9 +5,12 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::thread;
+use std::time::Instant;
 
 use weir_tests::certificates::Certificates;
 use weir_tests::paths;
+use weir_tests::scaling::Scaling;
 use weir_tests::services::http::{Server, Service};
 use weir_tests::services::kubernetes::{Cluster, NAMESPACE};
 use weir_tests::services::webhook::{Hook, PATH};
@@ -22,8 +25,9 @@ const TOKEN: &str = "token-of-the-suite";
 
 type Scenario = fn(&Engine, &Path, &mut Verdict) -> Result<(), AnyError>;
 
-const SCENARIOS: [(&str, Scenario); 5] = [
+const SCENARIOS: [(&str, Scenario); 6] = [
     ("host", on_host),
+    ("gigabyte", with_a_gigabyte),
     ("network", in_network),
     ("mistakes", mistakes),
     ("kubernetes", kubernetes),
@@ -79,14 +83,48 @@ impl Source for Containers<'_> {
 
 /// The first node runs on this machine, and the containers use its network.
 fn on_host(engine: &Engine, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let settings = [
+    let containers = Containers::of(engine)?;
+    scaling::run("docker", scaling::first_node(dir, &on_host_settings(engine))?.0, &containers, verdict);
+    Ok(containers.clear()?)
+}
+
+fn on_host_settings(engine: &Engine) -> Vec<String> {
+    vec![
         "serverless.provisioner=docker".to_owned(),
         format!("serverless.docker.socket={}", engine.socket().display()),
         format!("serverless.docker.image={IMAGE}"),
-    ];
-    let containers = Containers::of(engine)?;
-    scaling::run("docker", scaling::first_node(dir, &settings)?.0, &containers, verdict);
-    Ok(containers.clear()?)
+    ]
+}
+
+/// The benchmark's scenario `step` with containers: one broker keeps 1 GB, and gets a load that needs eight.
+fn with_a_gigabyte(engine: &Engine, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    const BROKERS: usize = 8;
+    let mut settings = on_host_settings(engine);
+    settings.extend(["brokers.max=1", "broker.bytes.in=680000"].map(|it| format!("serverless.{it}")));
+    settings.extend(["partition", "cluster"].map(|it| format!("serverless.limit.{it}.bytes.in=-1")));
+    let (containers, (first, _)) = (Containers::of(engine)?, scaling::first_node(dir, &settings)?);
+    let bootstrap = first.bootstrap();
+    let weir =
+        |words: &str| engine.weir_here(&words.split(' ').chain(["--bootstrap", &bootstrap]).collect::<Vec<_>>(), "");
+    weir("topic create step --partitions 24")?;
+    weir("bench produce --topic step --records 1000000")?;
+    let cluster = Scaling::new(&bootstrap, dir);
+    // The cluster must forget the load that filled it.
+    cluster.wait_for(scaling::PATIENCE, |status| status.reason.contains("the floor is 1"))?;
+    cluster.set("serverless.brokers.max", BROKERS)?;
+    let stepped = Instant::now();
+    let (shared, written) = thread::scope(|scope| {
+        let load = scope.spawn(|| weir("bench produce --topic step --rate 4200 --duration 25s"));
+        (cluster.wait_for_size(scaling::PATIENCE, |brokers| brokers == BROKERS).map(|_| stepped.elapsed()), load.join())
+    });
+    println!("container: docker: with 1 GB, eight brokers have their shares {shared:.1?} after the step (goal: 15 s)");
+    let is_well = shared.is_ok() && matches!(written, Ok(Ok(_)));
+    verdict.holds("a gigabyte is spread over containers while it is written to", is_well, || format!("{written:?}"));
+    first.stop()?;
+    for id in containers.ids("label=weir.node.id")?.lines() {
+        engine.docker(&["rm", "--force", "--volumes", id])?;
+    }
+    Ok(())
 }
 
 /// `docker/serverless.yaml`: the first node is a container in a network of its own.

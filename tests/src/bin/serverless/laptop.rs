@@ -80,17 +80,20 @@ fn have_ended(scaling: &Scaling) -> bool {
     scaling.pids().is_empty()
 }
 
-/// Lowers the limit of a partition to about its load. The topic grows as far as it allows.
+/// Lowers the capacity of a broker, which limits a partition too, to less than a partition's load. The topic grows as far
+/// as it allows. So low a limit of partitions would have the producer send in bursts, many seconds apart.
 fn grow_topic(scaling: &Scaling, load: &Load, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let most = PARTITIONS as usize + 2;
-    Wire::connect(&load.bootstrap)?.set_topic_config(&load.topic, "serverless.partitions.max", &most.to_string())?;
-    scaling.set("serverless.limit.partition.bytes.in", 11_000)?;
-    scaling.wait_for(SETTLE, |status| status.decisions.iter().any(|it| it.change.starts_with("topic orders grows")))?;
-    scaling.set("serverless.limit.partition.bytes.in", -1)?;
-    let topics = Wire::connect(&load.bootstrap)?.metadata()?.topics;
-    let topic = topics.iter().find(|topic| topic.name.as_ref().is_some_and(|name| name.as_str() == load.topic));
-    let partitions = topic.map_or(0, |topic| topic.partitions.len());
-    verdict.holds("a hot topic grows as far as it allows", partitions == most, || format!("{partitions} partitions"));
+    let (most, mut wire) = (PARTITIONS as usize + 2, Wire::connect(&load.bootstrap)?);
+    wire.set_topic_config(&load.topic, "serverless.partitions.max", &most.to_string())?;
+    scaling.set("serverless.broker.bytes.in", 8_000)?;
+    let mut partitions = || {
+        let topics = wire.metadata().map_or(Vec::new(), |metadata| metadata.topics);
+        let topic = topics.iter().find(|topic| topic.name.as_ref().is_some_and(|name| name.as_str() == load.topic));
+        topic.map_or(0, |topic| topic.partitions.len())
+    };
+    scaling.wait_for(SETTLE, |_| partitions() > PARTITIONS as usize)?;
+    let grown = partitions();
+    verdict.holds("a hot topic grows as far as it allows", grown == most, || format!("{grown} partitions"));
     Ok(())
 }
 
