@@ -21,7 +21,7 @@ const LEAST_DATE_MS: i64 = 1_000_000_000_000;
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir cluster autoscale simulate day.csv",
-    "weir cluster autoscale simulate day.csv --replicas 3 --set serverless.headroom.percent=30",
+    "weir cluster autoscale simulate day.csv --set serverless.brokers.max=2",
 ])]
 pub(super) struct Arguments {
     /// A CSV file with a time, the bytes produced a second and the bytes consumed a second in each line. A time is a
