@@ -210,8 +210,9 @@ fn a_node_that_waits_for_its_quorum_stops_when_it_is_told_to() {
     let options = NodeOptions::combined(dir.path(), 3, &[]).expect("free ports").remove(0);
     let mut node = Node::new(options);
     node.spawn().expect("started");
-    wait_until("it listens to controllers", || {
-        std::net::TcpStream::connect(("127.0.0.1", node.options().controller_port)).is_ok()
+    // The node binds this port last.
+    wait_until("it listens for health checks", || {
+        std::net::TcpStream::connect(("127.0.0.1", node.options().http_port)).is_ok()
     });
     // An orchestrator would kill a node that does not answer.
     let said = node.readiness().expect_err("it cannot serve alone").to_string();
