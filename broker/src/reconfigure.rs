@@ -17,6 +17,7 @@ use crate::config::cleaner::{self, cleaner_config};
 use crate::config::connection_limits::{Host, MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
 use crate::config::effective::Layers;
 use crate::config::in_metadata::layers;
+use crate::config::serverless;
 use crate::config::settings::listener_key;
 use crate::cordon::check_cordon;
 use crate::net::ConnectionQuota;
@@ -58,7 +59,7 @@ impl Reconfigurer {
         }
         let local = self.partitions.local();
         let of_moves = layers.text("serverless.move.bytes.per.second").parse().ok();
-        let of_moves = of_moves.filter(|_| self.settings.flag("serverless.enable"));
+        let of_moves = of_moves.filter(|_| self.settings.flag(serverless::ENABLE));
         for (side, key) in [
             (ReplicaSide::Leader, "leader.replication.throttled.rate"),
             (ReplicaSide::Follower, "follower.replication.throttled.rate"),

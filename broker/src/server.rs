@@ -35,7 +35,7 @@ use crate::client_address::ClientAddresses;
 use crate::config::connection_limits::connection_limits;
 use crate::config::effective::Layers;
 use crate::config::in_metadata::topic_config;
-use crate::config::{BrokerConfig, ListenerConfig};
+use crate::config::{BrokerConfig, ListenerConfig, serverless};
 use crate::controller_client::ControllerClient;
 use crate::coordinator::Coordinators;
 use crate::departures::Departures;
@@ -410,7 +410,7 @@ fn log_manager_config(config: &BrokerConfig) -> LogManagerConfig {
 fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc<LogManager>) -> LocalBroker {
     let burst_seconds = config.settings.number("replication.quota.window.size.seconds").max(1) as u64;
     let throttles =
-        Throttles::new(burst_seconds.saturating_mul(1_000)).for_moves(config.settings.flag("serverless.enable"));
+        Throttles::new(burst_seconds.saturating_mul(1_000)).for_moves(config.settings.flag(serverless::ENABLE));
     LocalBroker::new(config.node_id, logs.clone(), replication.max_lag_ms, throttles)
 }
 

@@ -44,7 +44,7 @@ impl Terms {
 pub(super) struct Tenants {
     by_principal: HashMap<Arc<str>, Arc<Tenant>>,
     terms: Terms,
-    /// Of the last round, by [`Shared`].
+    /// The demands of the last round, for each [`Shared`] limit.
     demands: [Demands; Shared::ALL.len()],
     divisions: [Division; Shared::ALL.len()],
     others_claims: Arc<Claims>,

@@ -58,7 +58,7 @@ impl Sensor {
 }
 
 impl Counters {
-    /// Those of the process, without partitions.
+    /// Reads the counters of the process. Those of partitions stay empty.
     fn of(network: &NetworkMetrics) -> Self {
         let cpu = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
         let requests = network.total(|thread| &thread.requests);

@@ -29,7 +29,7 @@ const MAX_DECISIONS: usize = 20;
 /// The newest report of each broker that has been heard lately.
 pub type Reports = BTreeMap<BrokerId, Arc<BrokerLoad>>;
 
-/// What the shell does next.
+/// The next actions of the shell.
 #[derive(Debug, Default)]
 pub struct Steps {
     /// Requests to this node's controller, in order. Each is decided before the next call of [`Autoscaler::next`]. One

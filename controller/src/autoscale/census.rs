@@ -1,4 +1,4 @@
-//! What the metadata say about brokers and replicas, in the form that the decisions of scaling use.
+//! The brokers and replicas of the metadata, in the form that the decisions of scaling use.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -113,7 +113,7 @@ impl Disks {
         Target::new(brokers, format!("{stored} of data and {growth} more in a day need {brokers} disks of {disk}"))
     }
 
-    /// What the operator should know about disks.
+    /// Warnings about disks, for the operator.
     pub(super) fn problems(&self, reports: &Reports) -> Vec<String> {
         let problem = |(id, load): (&BrokerId, &std::sync::Arc<super::BrokerLoad>)| {
             let state = match load.full_in_s? {

@@ -39,7 +39,7 @@ pub struct Policy {
     pub adds_disks: bool,
 }
 
-/// What one broker can carry. No figure is zero.
+/// The load that one broker can carry. No figure is zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Capacity {
     /// Bytes a second written to its replicas.

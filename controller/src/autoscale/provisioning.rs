@@ -56,7 +56,7 @@ impl Listing {
     }
 }
 
-/// What a call is about.
+/// The purpose of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Errand {
     Start(BrokerId),
@@ -220,7 +220,7 @@ impl Provisioning {
         self.listing.as_ref().map(|it| it.time_ms + MIN_LIST_PAUSE_MS).filter(|end_ms| *end_ms > now_ms)
     }
 
-    /// What the operator should know about the provisioner.
+    /// Warnings about the provisioner, for the operator.
     pub(super) fn problems(&self, census: &Census<'_>) -> Vec<String> {
         let problem = |(errand, attempts): (&Errand, &Attempts)| {
             let is_late = census.now_ms - attempts.first_ms >= PATIENCE_MS;

@@ -172,7 +172,7 @@ impl Spreading {
         census.replicas.moving.iter().filter(is_stalled).cloned().collect()
     }
 
-    /// What the operator should know about brokers that cannot be emptied.
+    /// Warnings about brokers that cannot be emptied, for the operator.
     pub(super) fn problems(&self, census: &Census<'_>) -> Vec<String> {
         let problem = |(id, (count, since_ms)): (&BrokerId, &(usize, i64))| {
             if let Some((_, partition)) = self.stuck.iter().find(|(broker, _)| broker == id) {

@@ -23,7 +23,7 @@ pub struct Status {
     pub floor: usize,
     /// The ceiling.
     pub ceiling: usize,
-    /// What would change the target.
+    /// The conditions under which the target changes.
     pub outlook: Vec<String>,
     /// The load of the cluster by each measure.
     pub load: Vec<Use>,
@@ -33,7 +33,7 @@ pub struct Status {
     pub moving_partitions: usize,
     /// The number of replicas that this controller has had copied.
     pub copied_replicas: u64,
-    /// What the operator should know.
+    /// Warnings for the operator.
     pub problems: Vec<String>,
     /// This controller's last decisions, oldest first.
     pub decisions: Vec<Decision>,
@@ -120,7 +120,7 @@ pub(super) fn brokers(census: &Census<'_>, reports: &Reports) -> Vec<BrokerStatu
     zones.into_iter().map(status).collect()
 }
 
-/// What would change a target of `brokers`, which cannot fall below `fewest`.
+/// The conditions that change a target of `brokers`. The target cannot fall below `fewest`.
 pub(super) fn outlook(census: &Census<'_>, history: &History, brokers: usize, fewest: usize) -> Vec<String> {
     let (policy, measure) = (census.policy, history.measure());
     let figure = |load: f64| measure.figure(load * measure.capacity(&policy.capacity) as f64);

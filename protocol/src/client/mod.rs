@@ -81,7 +81,6 @@ pub use retry::{Attempt, RetryListener};
 pub use serial::SerialConnection;
 pub use tls::{Identity, Offer, SslKeys, TlsConfig, TlsConfigError, Trust, TrustStore, signatures};
 pub use transactions::TransactionDescription;
-pub use usage::UsageError;
 pub use users::{AccountsError, ScramUsers};
 pub use versions::BrokerVersions;
 pub use visible::{Visible, visible};

@@ -32,6 +32,15 @@ pub enum AccountsError {
     Unanswered(String),
 }
 
+impl From<PrivateCallError> for AccountsError {
+    fn from(error: PrivateCallError) -> Self {
+        match error {
+            PrivateCallError::Disconnected(_) => Self::Closed,
+            other => Self::Unanswered(other.to_string()),
+        }
+    }
+}
+
 impl Admin {
     /// DescribeUserScramCredentials: all users.
     pub async fn scram_users(&self) -> Result<ScramUsers, ClientError> {
@@ -95,11 +104,8 @@ impl Client {
         body: &[u8],
     ) -> Result<(Address, Bytes), AccountsError> {
         let (connection, _) = self.dedicated().any_connection::<DescribeUserScramCredentialsRequest>().await?;
-        match connection.call_private(api, version, body, self.config().request_timeout).await {
-            Ok(answer) => Ok((connection.address().clone(), answer)),
-            Err(PrivateCallError::Disconnected(_)) => Err(AccountsError::Closed),
-            Err(other) => Err(AccountsError::Unanswered(other.to_string())),
-        }
+        let answer = connection.call_private(api, version, body, self.config().request_timeout).await?;
+        Ok((connection.address().clone(), answer))
     }
 
     /// Asks any broker once, on a connection of its own. A refusal names the API of Kafka that needs the same right.
