@@ -4,11 +4,12 @@
 //! timestamps and their order. Knows no thread, no schedule and no other log: [`crate::manager`] decides which log is
 //! cleaned and when, and [`Pace`] is what a pass asks of it.
 //!
-//! First `replaced` reads the keys of what is new since the last pass, and finds the records that a later one replaces:
-//! `latest_offsets` holds the keys in memory, `key_parts` in a file if they are too many, `offset_set` the result. Then
-//! `rewrite` goes through the whole log, run after run of its segments (`runs`), and writes the records that stay. `rules`
-//! says which those are, `delete_horizon` when tombstones and transaction markers go, `aborted` which transactions were
-//! aborted. `reader` checks every batch. `attempt` holds what they share.
+//! First `search` reads the keys of what is new since the last pass, and finds the records that a later one replaces:
+//! `latest_offsets` holds the keys in memory, `key_parts` in a file if they are too many, `replaced` and `offset_set` the
+//! result. Then `rewrite` goes through the whole log, run after run of its segments (`runs`), and writes the records that
+//! stay. `rules` says which those are, `delete_horizon` when tombstones and transaction markers go, `aborted` which
+//! transactions were aborted. `prepared` saves it a second decompression. `reader` checks every batch. `attempt` holds what
+//! they share.
 //!
 //! Invariants: a record goes only if a later one with its key was read, its transaction was aborted, or it is a tombstone
 //! that no replica and no consumer needs any more. Each run is replaced in one step (`Log::begin_replacement`), and a pass
@@ -22,11 +23,13 @@ mod key_hash;
 mod key_parts;
 mod latest_offsets;
 mod offset_set;
+mod prepared;
 mod reader;
 mod replaced;
 mod rewrite;
 mod rules;
 mod runs;
+mod search;
 
 use std::collections::BTreeMap;
 
@@ -168,9 +171,9 @@ fn clean_readable(
     segments.retain(|segment| !unreadable.contains_key(&segment.base_offset));
     let attempt = Attempt { pass, counters, segments, to, cuts };
     let mut reader = Reader::new(&attempt);
-    let replaced = replaced::find(&attempt, &mut reader)?;
+    let (replaced, prepared) = search::find(&attempt, &mut reader)?;
 
-    let (config, end) = (pass.log.config(), replaced.end());
+    let (config, end) = (pass.log.config(), replaced.end);
     let bounds = Bounds {
         now_ms: pass.now_ms,
         retention_ms: config.delete_retention_ms,
@@ -181,7 +184,7 @@ fn clean_readable(
     let horizons = DeleteHorizons::new(bounds, pass.pace);
     let judged = &attempt.segments[..attempt.segments.partition_point(|segment| segment.base_offset < end)];
     let runs = runs::runs(judged, config.segment_bytes);
-    let mut rewriter = Rewriter::new(&attempt, config, &replaced, horizons)?;
+    let mut rewriter = Rewriter::new(&attempt, config, &replaced, prepared, horizons)?;
     let mut cleaned_to = end;
     for run in runs {
         if !rewriter.clean(run, &mut reader)? {

@@ -4,6 +4,8 @@
 //! end the process. A batch is given out only if its CRC is right and its offsets follow those before it, because a
 //! batch that is written again gets a new CRC over whatever it holds.
 
+mod backwards;
+
 use std::fmt::Display;
 
 use weir_protocol::ids::Offset;
@@ -33,6 +35,9 @@ pub(super) struct Batches<'r, 'a> {
     filled: usize,
     /// The lowest offset that the next batch may begin with.
     next_offset: i64,
+    /// The batches end at or above `from`, and below `end_offset`.
+    from: Offset,
+    end_offset: Offset,
 }
 
 impl<'a> Reader<'a> {
@@ -46,8 +51,8 @@ impl<'a> Reader<'a> {
         let from = from.max(segment.base_offset).max(log.log_start_offset());
         let read = log.read(from, u32::MAX, ReadUpperBound(segment.end_offset), true);
         let rest = read.map_err(|error| self.attempt.read_failed(segment, error))?.slice;
-        let next_offset = segment.base_offset.0;
-        Ok(Batches { reader: self, segment: *segment, rest, at: 0, filled: 0, next_offset })
+        let (next_offset, end_offset) = (segment.base_offset.0, segment.end_offset);
+        Ok(Batches { reader: self, segment: *segment, rest, at: 0, filled: 0, next_offset, from, end_offset })
     }
 }
 
@@ -67,7 +72,7 @@ impl Batches<'_, '_> {
         }
         self.fill(size)?;
         let place = self.at..self.at + size;
-        let is_next = header.base_offset >= self.next_offset && header.last_offset() < self.segment.end_offset.0;
+        let is_next = header.base_offset >= self.next_offset && header.last_offset() < self.end_offset.0;
         if !is_next || !crc_matches(&self.reader.buffer[place.clone()]) {
             return Err(self.corrupt(&format_args!("the batch at offset {} is damaged", header.base_offset)));
         }

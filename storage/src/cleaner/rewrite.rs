@@ -10,7 +10,6 @@
 
 use std::sync::Arc;
 
-use weir_protocol::compression::Codec;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::{BatchHeader, RecordBuffer, RetainedRecords, emptied, patch};
 
@@ -18,10 +17,11 @@ use super::CleanError;
 use super::aborted::AbortedTransactions;
 use super::attempt::{Attempt, Stop};
 use super::delete_horizon::{DeleteHorizons, Expiry};
+use super::prepared::PreparedBatches;
 use super::reader::Reader;
 use super::replaced::{Outline, Replaced};
 use super::rules::{self, Fate};
-use crate::config::{CompressionType, LogConfig};
+use crate::config::LogConfig;
 use crate::log::{MAX_DECOMPRESSED_BYTES, ProducerTraces, ReplaceableSegment, Replacement};
 
 /// Bytes that are handed to the new segment at once, unless a batch is larger. They fit the processor's cache beside those
@@ -31,15 +31,12 @@ const WRITE_BYTES: usize = 128 << 10;
 /// Most memory that is kept for batches that are not written yet.
 const KEPT_BYTES: usize = 4 << 20;
 
-/// Level for zstd batches of a topic that leaves the codec to its producers. It takes a third less time than zstd's
-/// default of 3, and its output is 3 to 5 % larger.
-const ZSTD_LEVEL: i32 = 1;
-
 /// Cleans one run after the other, in the order of their offsets.
 pub(super) struct Rewriter<'a> {
     attempt: &'a Attempt<'a>,
     config: Arc<LogConfig>,
     replaced: &'a Replaced,
+    prepared: PreparedBatches<'a>,
     producers: ProducerTraces,
     horizons: DeleteHorizons<'a>,
     /// The highest leader epoch so far.
@@ -67,11 +64,12 @@ impl<'a> Rewriter<'a> {
         attempt: &'a Attempt<'a>,
         config: Arc<LogConfig>,
         replaced: &'a Replaced,
+        prepared: PreparedBatches<'a>,
         horizons: DeleteHorizons<'a>,
     ) -> Result<Self, Stop> {
         let producers = attempt.pass.log.producer_traces().map_err(CleanError::Read)?;
         let (buffer, retained) = (RecordBuffer::default(), RetainedRecords::default());
-        Ok(Self { attempt, config, replaced, producers, horizons, leader_epoch: -1, buffer, retained })
+        Ok(Self { attempt, config, replaced, prepared, producers, horizons, leader_epoch: -1, buffer, retained })
     }
 
     /// What became of the tombstones and markers of all runs.
@@ -93,8 +91,7 @@ impl<'a> Rewriter<'a> {
                 let start = new.batches.len();
                 let is_aborted = aborted.contain(&header);
                 let ends_segment = new.replacement.ends_with(&header);
-                let left = self.put_left(&header, batch, is_aborted, ends_segment, &mut new.batches);
-                let left = left.map_err(|reason| Stop::unreadable(segment, &reason))?;
+                let left = self.put_left(segment, &header, batch, is_aborted, ends_segment, &mut new.batches)?;
                 new.records_removed += (header.records_count - left) as u64;
                 if !new.is_needed {
                     if new.batches[start..] == *batch {
@@ -112,22 +109,31 @@ impl<'a> Rewriter<'a> {
         new.finish(run)
     }
 
-    /// Adds what is left of a batch to `out`. Returns the number of records that are left, or the reason why they cannot
-    /// be read.
+    /// Adds what is left of a batch to `out`. Returns the number of records that are left.
     fn put_left(
         &mut self,
+        segment: &ReplaceableSegment,
         header: &BatchHeader,
         batch: &[u8],
         is_aborted: bool,
         ends_segment: bool,
         out: &mut Vec<u8>,
-    ) -> Result<i32, String> {
+    ) -> Result<i32, Stop> {
         let begins_epoch = header.partition_leader_epoch > self.leader_epoch;
         self.leader_epoch = self.leader_epoch.max(header.partition_leader_epoch);
         let start = out.len();
-        let left = match is_aborted || header.records_count == 0 {
-            true => 0,
-            false => self.put_records(header, batch, out)?,
+        let left = match self.replaced.outline(header) {
+            _ if is_aborted => 0,
+            Outline::Goes => 0,
+            Outline::Stays => {
+                out.extend_from_slice(batch);
+                header.records_count
+            }
+            // Marks are never taken back. So a prepared batch with as many records has the same records.
+            Outline::Leaves(left) if self.prepared.take(header, left, out)? => left,
+            Outline::Leaves(_) | Outline::Unknown => {
+                self.put_records(header, batch, out).map_err(|reason| Stop::unreadable(segment, &reason))?
+            }
         };
         if left == 0 {
             let header = rules::header_left(header, &self.producers, begins_epoch, ends_segment);
@@ -138,18 +144,9 @@ impl<'a> Rewriter<'a> {
         Ok(left)
     }
 
-    /// Adds the batch with the records that stay to `out`. Returns their number.
+    /// Adds the batch with the records that stay to `out`. Returns their number, or the reason why they cannot be read.
     fn put_records(&mut self, header: &BatchHeader, batch: &[u8], out: &mut Vec<u8>) -> Result<i32, String> {
-        let outline = if header.is_control() { Outline::Unknown } else { self.replaced.outline(header) };
-        match outline {
-            Outline::Stays => {
-                out.extend_from_slice(batch);
-                return Ok(header.records_count);
-            }
-            Outline::Goes => return Ok(0),
-            Outline::Unknown => {}
-        }
-        let level = self.compression_level(header.compression());
+        let level = rules::compression_level(&self.config, header.compression());
         let Self { replaced, producers, horizons, buffer, retained, .. } = self;
         let records = buffer.unpack(header, batch, MAX_DECOMPRESSED_BYTES).map_err(|error| error.to_string())?;
         let mut expiry = None;
@@ -175,12 +172,6 @@ impl<'a> Rewriter<'a> {
             _ => retained.put(header, records, new_horizon, level, out).map_err(|error| error.to_string())?,
         }
         Ok(retained.count())
-    }
-
-    /// The topic's level, if it is one of this codec; otherwise the cleaner's own, or `None` for the codec's default.
-    fn compression_level(&self, codec: Codec) -> Option<i32> {
-        let is_topics = self.config.compression == CompressionType::Codec(codec);
-        self.config.compression_level.filter(|_| is_topics).or((codec == Codec::Zstd).then_some(ZSTD_LEVEL))
     }
 }
 

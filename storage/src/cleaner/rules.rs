@@ -3,11 +3,17 @@
 //! Plain functions of a record or a header. Records of aborted transactions do not come here: all of them go. When
 //! tombstones and transaction markers go is the matter of [`super::delete_horizon`].
 
+use weir_protocol::compression::Codec;
 use weir_protocol::records::{
     BatchHeader, EndTransactionMarker, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE, RecordView,
 };
 
+use crate::config::{CompressionType, LogConfig};
 use crate::log::ProducerTraces;
+
+/// Level for zstd batches of a topic that leaves the codec to its producers. It takes a third less time than zstd's
+/// default of 3, and its output is 3 to 5 % larger.
+const ZSTD_LEVEL: i32 = 1;
 
 /// What becomes of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +48,13 @@ pub(super) fn of_control(record: &RecordView<'_>, fences: bool) -> Fate {
     }
 }
 
+/// The level for a batch that is compressed again: the topic's, if it is one of this codec; otherwise the cleaner's own, or
+/// `None` for the codec's default.
+pub(super) fn compression_level(config: &LogConfig, codec: Codec) -> Option<i32> {
+    let is_topics = config.compression == CompressionType::Codec(codec);
+    config.compression_level.filter(|_| is_topics).or((codec == Codec::Zstd).then_some(ZSTD_LEVEL))
+}
+
 /// The header that is left of a batch without records; `None` if nothing is left.
 ///
 /// `begins_epoch` tells that the batch is the first of its leader epoch. A replica that copies the log learns epochs from
@@ -69,7 +82,6 @@ pub(super) fn header_left(
 
 #[cfg(test)]
 mod tests {
-    use weir_protocol::compression::Codec;
     use weir_protocol::records::{BatchBuilder, ControlRecordType, RecordBuffer, RecordViews};
 
     use super::*;

@@ -1,5 +1,6 @@
 //! Passes over real logs in temporary folders, with batches made by hand.
 
+mod compressed;
 mod model;
 mod records;
 mod transactions;
@@ -115,9 +116,9 @@ impl Compacted {
         self.log.set_checkpointed_recovery_point(self.log.flush(Offset(i64::MAX)).unwrap());
     }
 
-    fn try_pass(&self, pace: &dyn Pace) -> Result<Cleaned, CleanError> {
+    fn next_pass<'a>(&'a self, pace: &'a dyn Pace) -> Pass<'a> {
         let replaceable = self.log.replaceable_segments().unwrap();
-        clean(&Pass {
+        Pass {
             log: &self.log,
             from: self.from,
             to: replaceable.last().map_or(self.from, |last| last.end_offset),
@@ -125,7 +126,11 @@ impl Compacted {
             memory_bytes: self.memory_bytes,
             unreadable: &self.unreadable,
             pace,
-        })
+        }
+    }
+
+    fn try_pass(&self, pace: &dyn Pace) -> Result<Cleaned, CleanError> {
+        clean(&self.next_pass(pace))
     }
 
     /// Cleans everything that was written.

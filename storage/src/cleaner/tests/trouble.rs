@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use super::compressed::half_replaced;
 use super::*;
 use crate::faults::{Operation, Trouble, count, during};
 
@@ -192,6 +193,23 @@ fn a_log_that_changes_during_a_pass_loses_no_record_to_one_that_is_gone() {
 }
 
 #[test]
+fn a_batch_that_was_prepared_for_a_record_that_is_cut_off_is_not_written() {
+    let change: fn(&Log) = |log| assert_eq!(log.truncate_to(Offset(16), NOW).unwrap(), Offset(16));
+    for buffers in 0.. {
+        let log = half_replaced(Codec::Zstd, 0);
+        let before = log.content();
+        let meddling = Meddling { log: &log.log, change, buffers_left: Cell::new(buffers) };
+        let outcome = log.try_pass(&meddling);
+        if meddling.buffers_left.get() < u32::MAX / 2 {
+            assert!(outcome.is_ok() && buffers > 20, "{buffers}: {outcome:?}");
+            break;
+        }
+        assert!(matches!(outcome, Err(CleanError::Gone)), "before buffer {buffers}: {outcome:?}");
+        assert_eq!(log.content(), before[..16], "before buffer {buffers}");
+    }
+}
+
+#[test]
 fn a_log_that_is_cut_after_a_pass_is_copied_again_with_the_records_that_went() {
     let mut log = one_by_one(&["a=1", "b=1", "a=2"]);
     log.pass();
@@ -202,14 +220,14 @@ fn a_log_that_is_cut_after_a_pass_is_copied_again_with_the_records_that_went() {
 }
 
 /// A log with three versions of each of fifty keys, of which the first pass has cleaned two.
-fn with_fifty_keys() -> Compacted {
+fn with_fifty_keys(codec: Codec) -> Compacted {
     let mut log = Compacted::new();
     for version in 0..3 {
         if version == 2 {
             log.pass();
         }
         for key in 0..50 {
-            log.put(batch(&[&format!("{key}={version}"), &format!("{version}-{key}=only")]));
+            log.put(packed(codec, &[&format!("{key}={version}"), &format!("{version}-{key}=only")]));
         }
         log.roll();
     }
@@ -217,8 +235,8 @@ fn with_fifty_keys() -> Compacted {
 }
 
 /// The content after every key that fits in memory, and after as few as possible.
-fn with_little_memory(room: u64) -> (u32, Vec<String>, Vec<String>) {
-    let (mut log, mut reference) = (with_fifty_keys(), with_fifty_keys());
+fn with_little_memory(codec: Codec, room: u64) -> (u32, Vec<String>, Vec<String>) {
+    let (mut log, mut reference) = (with_fifty_keys(codec), with_fifty_keys(codec));
     reference.pass();
     log.memory_bytes = 0;
     log.surroundings.room = room;
@@ -236,16 +254,20 @@ fn with_little_memory(room: u64) -> (u32, Vec<String>, Vec<String>) {
 
 #[test]
 fn more_keys_than_memory_holds_go_through_a_file() {
-    let (passes, content, expected) = with_little_memory(u64::MAX);
-    assert_eq!((passes, content.len()), (1, 200));
-    assert_eq!(content, expected);
+    for codec in [Codec::None, Codec::Zstd] {
+        let (passes, content, expected) = with_little_memory(codec, u64::MAX);
+        assert_eq!((passes, content.len()), (1, 200));
+        assert_eq!(content, expected);
+    }
 }
 
 #[test]
 fn without_room_for_the_file_several_passes_do_the_same() {
-    let (passes, content, expected) = with_little_memory(1 << 20);
-    // Fourteen keys fit.
-    assert_eq!((passes, content), (8, expected));
+    for codec in [Codec::None, Codec::Zstd] {
+        let (passes, content, expected) = with_little_memory(codec, 1 << 20);
+        // Fourteen keys fit.
+        assert_eq!((passes, content), (8, expected));
+    }
 }
 
 #[test]
@@ -253,7 +275,7 @@ fn a_shortage_at_any_moment_of_a_pass_costs_a_repetition_and_no_record() {
     const ENOSPC: i32 = 28;
     const EMFILE: i32 = 24;
     let prepare = || {
-        let mut log = with_fifty_keys();
+        let mut log = with_fifty_keys(Codec::None);
         // The keys go through a file.
         log.memory_bytes = 0;
         log.settle();
