@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 /// Load above which a thread gets no new connection while another is less busy.
 const BUSY_PERMILLE: u64 = 400;
+/// The same in a rush. Its handshakes and logins had better wait for each other than delay requests on other threads.
+const BUSY_IN_RUSH_PERMILLE: u64 = 900;
 /// Number of connections that may share a thread while another has fewer. Connections stay on their thread, and a
 /// starting client opens its connections while everything is quiet, so the number is small: a client or two with their
 /// bootstrap connections.
@@ -58,7 +60,8 @@ pub(super) struct ThreadView {
 /// The index of the chosen thread: the first one that is not busy and has few connections, in a rush the last such one;
 /// or else the least loaded one.
 pub(super) fn choose(threads: &[ThreadView], is_rush: bool) -> usize {
-    let roomy = |thread: &ThreadView| thread.load_permille < BUSY_PERMILLE && thread.connections < FEW_CONNECTIONS;
+    let busy_permille = if is_rush { BUSY_IN_RUSH_PERMILLE } else { BUSY_PERMILLE };
+    let roomy = |thread: &ThreadView| thread.load_permille < busy_permille && thread.connections < FEW_CONNECTIONS;
     let found = if is_rush { threads.iter().rposition(roomy) } else { threads.iter().position(roomy) };
     found.unwrap_or_else(|| {
         let cost = |thread: &ThreadView| (thread.load_permille / (BUSY_PERMILLE / 2), thread.connections);
@@ -79,6 +82,12 @@ mod tests {
     fn a_rush_goes_to_the_last_thread_until_its_connections_stay() {
         let threads = |last| [1, 0, last].map(|connections| ThreadView { load_permille: 100, connections });
         assert_eq!([choose(&threads(1), true), choose(&threads(FEW_CONNECTIONS), true)], [2, 1]);
+    }
+
+    #[test]
+    fn a_rush_stays_on_the_last_thread_until_that_is_nearly_full() {
+        let threads = |last| [100, last].map(|load_permille| ThreadView { load_permille, connections: 1 });
+        assert_eq!([choose(&threads(800), true), choose(&threads(950), true)], [1, 0]);
     }
 
     #[test]
