@@ -8,8 +8,9 @@ pub(super) const RECEIVE_BYTES: usize = 64 * 1024;
 pub(super) const CIPHERTEXT_IN_BYTES: usize = 160 * 1024;
 /// Size of the buffer for plaintext that is encrypted at once.
 const PLAINTEXT_OUT_BYTES: usize = 64 * 1024;
-/// The most plaintext whose TLS records leave in one system call. More would not stay in the processor's cache.
-pub(super) const MAX_TLS_SEND_BYTES: usize = 256 * 1024;
+/// The most plaintext whose TLS records leave in one system call. Each call wakes the peer, which costs more than
+/// a buffer that outgrows the processor's cache. Consumers fetch a mebibyte from a partition by default.
+pub(super) const MAX_TLS_SEND_BYTES: usize = (1024 + 64) * 1024;
 /// Size of the buffer for those records, each with header, nonce, content type and tag. It has room for four times their
 /// number, because the session adds its own.
 const CIPHERTEXT_OUT_BYTES: usize = MAX_TLS_SEND_BYTES + MAX_TLS_SEND_BYTES / 4096 * MAX_RECORD_OVERHEAD_BYTES;

@@ -106,7 +106,7 @@ impl Transport {
     pub(super) fn peer_certificates(&self) -> Vec<CertificateDer<'static>> {
         match self {
             Transport::Plaintext(_) => Vec::new(),
-            Transport::Tls(transport) => transport.peer_certificates(),
+            Transport::Tls(transport) => transport.peer_certificates().to_vec(),
         }
     }
 }

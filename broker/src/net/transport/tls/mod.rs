@@ -1,9 +1,12 @@
-//! TLS on rustls' unbuffered connection, which shares the thread's large buffers instead of owning small ones.
+//! TLS on a socket. The connection shares the thread's large buffers instead of owning small ones.
 //!
 //! Receiving: one `recv` fills the thread's buffer with many records. Each is decrypted and copied once into its frame;
 //! only an incomplete record stays with the connection. Sending: chunks and file contents are gathered in the thread's
 //! buffer and encrypted into a larger one, which is sent at once; only bytes that the socket did not accept stay with the
 //! connection.
+
+mod bulk;
+mod session;
 
 use std::io;
 use std::os::fd::AsFd;
@@ -17,27 +20,26 @@ use rustix::io::Errno;
 use rustix::net::sockopt::socket_send_buffer_size;
 use rustix::net::{SendFlags, send};
 use rustls::pki_types::CertificateDer;
-use rustls::server::UnbufferedServerConnection;
-use rustls::unbuffered::{ConnectionState, EncodeError, UnbufferedStatus};
-use rustls::{ContentType, HandshakeKind, ServerConfig, SupportedCipherSuite};
+use rustls::{CommonState, ContentType, HandshakeKind, ServerConfig};
 use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::super::buffer_pool;
-use super::super::cold_read::{Warmth, read_hot};
-use super::super::frame_reader::FrameReader;
-use super::super::open_sockets::OpenSocket;
-use super::super::outbox::Outbox;
-use super::super::response::Chunk;
-use super::super::scratch::{self, MAX_RECORD_OVERHEAD_BYTES, MAX_TLS_SEND_BYTES};
-use super::super::tls_config::Handshakes;
 use super::Received;
+use crate::net::buffer_pool;
+use crate::net::cold_read::{Warmth, read_hot};
+use crate::net::frame_reader::FrameReader;
+use crate::net::open_sockets::OpenSocket;
+use crate::net::outbox::Outbox;
+use crate::net::response::Chunk;
+use crate::net::scratch::{self, MAX_TLS_SEND_BYTES};
+use crate::net::tls_config::Handshakes;
+use session::Session;
 
 /// Bytes that one connection sends before others have their turn.
 const SEND_TURN_BYTES: u64 = 1024 * 1024;
 /// The socket's send buffer is at least this many times a system call that sends more than one buffer of plaintext.
-const SHARE_OF_SEND_BUFFER: usize = 4;
+const SHARE_OF_SEND_BUFFER: usize = 2;
 /// Content of a full TLS record.
 const RECORD_CONTENT_BYTES: usize = 16 * 1024;
 /// Time for which input is discarded after the last record is sent, so that the peer can read that record.
@@ -47,7 +49,7 @@ const MAX_UNSENT_BYTES: usize = 256 * 1024;
 
 /// The reason why a handshake failed.
 #[derive(Debug, thiserror::Error)]
-pub(in super::super) enum HandshakeError {
+pub(in crate::net) enum HandshakeError {
     #[error("plaintext on a TLS port; the client needs security.protocol=SSL or SASL_SSL")]
     NotTls,
     #[error("no rule of ssl.principal.mapping.rules matches the client's name {0:?}")]
@@ -68,41 +70,42 @@ pub(in super::super) enum HandshakeError {
 
 impl HandshakeError {
     /// Whether one side just ended the connection before the handshake was complete.
-    pub(in super::super) fn is_broken_off(&self) -> bool {
+    pub(in crate::net) fn is_broken_off(&self) -> bool {
         matches!(self, Self::PeerClosed | Self::BrokerStops | Self::MakesWay)
     }
 }
 
+/// What a session has made of its input.
+#[derive(Debug, PartialEq, Eq)]
+struct Opened {
+    /// Bytes of the complete records at its front.
+    used: usize,
+    /// Whether the peer has ended the session.
+    is_closed: bool,
+}
+
 /// A TLS connection's socket and session.
-pub(in super::super) struct TlsTransport {
+pub(in crate::net) struct TlsTransport {
     _socket: OpenSocket,
     stream: TcpStream,
-    session: UnbufferedServerConnection,
+    session: Session,
     /// An incomplete received record.
     incoming: BytesMut,
     /// Encrypted records that the socket has not accepted.
     outgoing: BytesMut,
     warmth: Warmth,
-    open: bool,
     peer_closed: bool,
     /// The first byte that was received.
     first_byte: Option<u8>,
-    /// Set after an error has ended the session, which must not be used again.
-    failed: bool,
-    /// Lower bound of the number of encrypted records.
-    encrypted_records: u64,
 }
 
-/// One in this many of a key's records is reserved for the answers under way when the connection begins to end.
-const RESERVED_SHARE: u64 = 16;
-
 impl TlsTransport {
-    pub(in super::super) fn new(
+    pub(in crate::net) fn new(
         stream: TcpStream,
         socket: OpenSocket,
         config: Arc<ServerConfig>,
     ) -> Result<TlsTransport, rustls::Error> {
-        let session = UnbufferedServerConnection::new(config)?;
+        let session = Session::new(config)?;
         Ok(TlsTransport {
             _socket: socket,
             stream,
@@ -110,27 +113,21 @@ impl TlsTransport {
             incoming: BytesMut::new(),
             outgoing: BytesMut::new(),
             warmth: Warmth::default(),
-            open: false,
             peer_closed: false,
             first_byte: None,
-            failed: false,
-            encrypted_records: 0,
         })
     }
 
     /// Drives the handshake. Afterwards `reader` contains the requests that arrived with its end.
-    pub(in super::super) fn poll_handshake(
+    pub(in crate::net) fn poll_handshake(
         &mut self,
         context: &mut Context<'_>,
         reader: &mut FrameReader,
     ) -> Poll<Result<(), HandshakeError>> {
         loop {
             let unsent = self.poll_outgoing(context)?.is_pending();
-            if self.open && !unsent {
-                return Poll::Ready(Ok(()));
-            }
-            if self.open {
-                return Poll::Pending;
+            if self.session.is_established() {
+                return if unsent { Poll::Pending } else { Poll::Ready(Ok(())) };
             }
             match ready!(self.poll_receive(context, reader)) {
                 Ok(Received::End) => return Poll::Ready(Err(HandshakeError::PeerClosed)),
@@ -140,29 +137,25 @@ impl TlsTransport {
         }
     }
 
-    /// Whether the session's key has encrypted nearly all the records it may. TLS 1.3 can always change the key. TLS
-    /// 1.2 with AES-GCM has a single key, for 2^24 records (some 250 GB).
-    pub(super) fn is_worn_out(&self) -> bool {
-        let Some(SupportedCipherSuite::Tls12(suite)) = self.session.negotiated_cipher_suite() else { return false };
-        let limit = suite.common.confidentiality_limit;
-        self.encrypted_records >= limit - limit / RESERVED_SHARE
+    pub(in crate::net::transport) fn is_worn_out(&self) -> bool {
+        self.session.is_worn_out()
     }
 
     /// The mapped name of the client, once the handshake with these settings is complete.
-    pub(in super::super) fn client_name(&self, settings: &Handshakes) -> Result<Option<String>, HandshakeError> {
-        let is_resumed = self.session.handshake_kind() == Some(HandshakeKind::Resumed);
-        settings.client_name(self.session.peer_certificates().unwrap_or_default(), is_resumed)
+    pub(in crate::net) fn client_name(&self, settings: &Handshakes) -> Result<Option<String>, HandshakeError> {
+        let is_resumed = self.session.handshake().and_then(CommonState::handshake_kind) == Some(HandshakeKind::Resumed);
+        settings.client_name(self.peer_certificates(), is_resumed)
     }
 
-    pub(super) fn stream(&self) -> &TcpStream {
+    pub(in crate::net::transport) fn stream(&self) -> &TcpStream {
         &self.stream
     }
 
-    pub(super) fn peer_certificates(&self) -> Vec<CertificateDer<'static>> {
-        self.session.peer_certificates().map(|chain| chain.to_vec()).unwrap_or_default()
+    pub(in crate::net::transport) fn peer_certificates(&self) -> &[CertificateDer<'static>] {
+        self.session.handshake().and_then(CommonState::peer_certificates).unwrap_or_default()
     }
 
-    pub(super) fn poll_receive(
+    pub(in crate::net::transport) fn poll_receive(
         &mut self,
         context: &mut Context<'_>,
         reader: &mut FrameReader,
@@ -199,71 +192,26 @@ impl TlsTransport {
         })
     }
 
-    /// Takes complete records from the front of `records` and feeds their content to `reader`. Returns the number of
-    /// bytes taken.
+    /// Feeds the content of the complete records at the front of `records` to `reader`. Returns their length.
     fn process(&mut self, records: &mut [u8], reader: &mut FrameReader) -> io::Result<usize> {
-        let mut used = 0;
-        loop {
-            let UnbufferedStatus { discard, state } = self.session.process_tls_records(&mut records[used..]);
-            let more = match state {
-                Ok(ConnectionState::ReadTraffic(mut traffic)) => {
-                    while let Some(record) = traffic.next_record() {
-                        reader.feed(record.map_err(io::Error::other)?.payload);
-                    }
-                    true
-                }
-                Ok(ConnectionState::EncodeTlsData(mut data)) => {
-                    encode(&mut self.outgoing, |room| data.encode(room))?;
-                    true
-                }
-                Ok(ConnectionState::TransmitTlsData(data)) => {
-                    // `poll_outgoing` sends it before anything else.
-                    data.done();
-                    true
-                }
-                Ok(ConnectionState::WriteTraffic(_)) => {
-                    self.open = true;
-                    false
-                }
-                Ok(ConnectionState::PeerClosed | ConnectionState::Closed) => {
-                    self.peer_closed = true;
-                    false
-                }
-                Ok(_) => false,
-                Err(error) => {
-                    self.failed = true;
-                    self.send_alert();
-                    return Err(io::Error::new(io::ErrorKind::InvalidData, error));
-                }
-            };
-            used += discard;
-            if !more {
-                break;
-            }
-        }
+        let opened = self.session.decrypt(records, &mut self.outgoing, |data| reader.feed(data));
+        let opened = opened.inspect_err(|_| self.send_last())?;
+        self.peer_closed = opened.is_closed;
         if self.outgoing.len() > MAX_UNSENT_BYTES {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "the peer asks for answers and reads none"));
         }
-        Ok(used)
+        Ok(opened.used)
     }
 
-    /// Sends the alert that rustls has after an error. While rustls wants to write, it reads no input. That matters,
-    /// because after an error the input and the session no longer agree.
-    fn send_alert(&mut self) {
-        while self.session.wants_write() {
-            let Ok(ConnectionState::EncodeTlsData(mut data)) = self.session.process_tls_records(&mut []).state else {
-                break;
-            };
-            if encode(&mut self.outgoing, |room| data.encode(room)).is_err() {
-                break;
-            }
-        }
-        let _ = send(self.stream.as_fd(), &self.outgoing, SendFlags::NOSIGNAL | SendFlags::DONTWAIT);
+    /// Sends the records that end the session, as far as the socket accepts them at once.
+    fn send_last(&mut self) {
+        let last = std::mem::take(&mut self.outgoing);
+        let _ = send(self.stream.as_fd(), &last, SendFlags::NOSIGNAL | SendFlags::DONTWAIT);
     }
 
     /// Ends the sending, and discards input for a moment: closing a socket with unread input would destroy the last
     /// records in flight.
-    pub(in super::super) async fn linger(&mut self, max_bytes: usize) {
+    pub(in crate::net) async fn linger(&mut self, max_bytes: usize) {
         let _ = rustix::net::shutdown(&self.stream, rustix::net::Shutdown::Write);
         let mut discarded = 0;
         let _ = timeout(LINGER, async {
@@ -277,11 +225,11 @@ impl TlsTransport {
         .await;
     }
 
-    pub(super) fn is_sent(&self) -> bool {
+    pub(in crate::net::transport) fn is_sent(&self) -> bool {
         self.outgoing.is_empty()
     }
 
-    pub(super) fn poll_send(
+    pub(in crate::net::transport) fn poll_send(
         &mut self,
         context: &mut Context<'_>,
         outbox: &mut Outbox,
@@ -330,9 +278,8 @@ impl TlsTransport {
                 // The next call meets the error again, when the records before it are sent.
                 _ => break,
             };
-            filled += encrypt(&mut self.session, &mut self.incoming, &plaintext[..taken], &mut ciphertext[filled..])?;
+            filled += self.session.encrypt(&mut self.incoming, &plaintext[..taken], &mut ciphertext[filled..])?;
             gathered += taken;
-            self.encrypted_records += taken.div_ceil(RECORD_CONTENT_BYTES) as u64;
             if taken < plaintext.len() || gathered + taken > *limit.get_or_insert_with(|| self.send_limit()) {
                 break;
             }
@@ -378,17 +325,10 @@ impl TlsTransport {
         Poll::Ready(Ok(()))
     }
 
-    pub(super) fn close(&mut self) {
-        if !self.open || self.failed || !self.outgoing.is_empty() {
-            return;
-        }
-        if let Ok(ConnectionState::WriteTraffic(mut traffic)) =
-            self.session.process_tls_records(&mut self.incoming).state
-        {
-            let mut alert = [0; MAX_RECORD_OVERHEAD_BYTES];
-            if let Ok(length) = traffic.queue_close_notify(&mut alert) {
-                let _ = send(self.stream.as_fd(), &alert[..length], SendFlags::NOSIGNAL | SendFlags::DONTWAIT);
-            }
+    pub(in crate::net::transport) fn close(&mut self) {
+        if self.outgoing.is_empty() {
+            self.session.close(&mut self.incoming, &mut self.outgoing);
+            self.send_last();
         }
     }
 }
@@ -423,60 +363,6 @@ fn gather(outbox: &mut Outbox, plaintext: &mut [u8]) -> io::Result<usize> {
         gathered += taken;
     }
     Ok(gathered)
-}
-
-/// Encrypts `plaintext` into `target`, after the session's own records (a key update). `incoming` is the rest of the
-/// input. The session remembers positions in it, so it must be passed unchanged.
-fn encrypt(
-    session: &mut UnbufferedServerConnection,
-    incoming: &mut BytesMut,
-    plaintext: &[u8],
-    target: &mut [u8],
-) -> io::Result<usize> {
-    let mut filled = 0;
-    loop {
-        let UnbufferedStatus { discard, state } = session.process_tls_records(incoming);
-        let done = match state {
-            Ok(ConnectionState::WriteTraffic(mut traffic)) => {
-                let written = traffic.encrypt(plaintext, &mut target[filled..]);
-                filled += written.map_err(|error| io::Error::other(error.to_string()))?;
-                true
-            }
-            Ok(ConnectionState::EncodeTlsData(mut data)) => {
-                filled += data.encode(&mut target[filled..]).map_err(|error| io::Error::other(error.to_string()))?;
-                false
-            }
-            Ok(ConnectionState::TransmitTlsData(data)) => {
-                data.done();
-                false
-            }
-            Ok(_) => return Err(io::Error::new(io::ErrorKind::NotConnected, "the TLS session is closed")),
-            Err(error) => return Err(io::Error::other(error)),
-        };
-        incoming.advance(discard);
-        if done {
-            return Ok(filled);
-        }
-    }
-}
-
-fn encode(outgoing: &mut BytesMut, mut encode: impl FnMut(&mut [u8]) -> Result<usize, EncodeError>) -> io::Result<()> {
-    let start = outgoing.len();
-    let mut room = 1024;
-    loop {
-        outgoing.resize(start + room, 0);
-        match encode(&mut outgoing[start..]) {
-            Ok(written) => {
-                outgoing.truncate(start + written);
-                return Ok(());
-            }
-            Err(EncodeError::InsufficientSize(size)) => room = size.required_size,
-            Err(error) => {
-                outgoing.truncate(start);
-                return Err(io::Error::other(error.to_string()));
-            }
-        }
-    }
 }
 
 /// A stream of TLS begins with a handshake record, and one of Kafka's protocol with a small length.

@@ -1,0 +1,189 @@
+//! The records of an established TLS 1.3 session (RFC 8446, section 5), for connections that send much.
+//!
+//! rustls copies content twice to encrypt it. Here the cipher reads it where it is, and writes where the record leaves
+//! from. rustls hands the session over as it would to a kernel's TLS: it still derives every key, and decrypts.
+//!
+//! ```text
+//! | 23 | 3 | 3 | length u16 | content, encrypted | its type, encrypted | tag, 16 bytes |
+//! ```
+//!
+//! Invariants: a key never encrypts twice with one sequence number, nor more records than its suite allows. After the
+//! handshake a client may send only data, alerts and KeyUpdate; anything else ends the session.
+
+use aws_lc_rs::aead::{self, Aad, LessSafeKey, UnboundKey};
+use rustls::crypto::cipher::{AeadKey, InboundOpaqueMessage, Iv, MessageDecrypter, Nonce, make_tls13_aad};
+use rustls::kernel::KernelConnection;
+use rustls::server::{ServerConnectionData, UnbufferedServerConnection};
+use rustls::{
+    AlertDescription, ConnectionTrafficSecrets, ContentType, Error, InvalidMessage, PeerMisbehaved, ProtocolVersion,
+    Tls13CipherSuite,
+};
+
+use super::{Opened, RECORD_CONTENT_BYTES};
+
+const HEADER_BYTES: usize = 5;
+/// The content's type and the tag.
+const TRAILER_BYTES: usize = 1 + 16;
+/// The most bytes after a record's header.
+const MAX_BODY_BYTES: usize = RECORD_CONTENT_BYTES + 256;
+/// KeyUpdate: its type, its length, and whether the receiver has to update its key too.
+const KEY_UPDATE: [u8; 5] = [24, 0, 0, 1, 0];
+const KEY_UPDATE_WITH_REQUEST: [u8; 5] = [24, 0, 0, 1, 1];
+const ALERT_LEVEL_WARNING: u8 = 1;
+const ALERT_LEVEL_FATAL: u8 = 2;
+
+/// Both directions of a session.
+pub(super) struct BulkSession {
+    secrets: KernelConnection<ServerConnectionData>,
+    suite: &'static Tls13CipherSuite,
+    sealer: Sealer,
+    /// Whether the client has asked for a new key. Any number of requests get one answer, before the next data.
+    owes_key_update: bool,
+    opener: Box<dyn MessageDecrypter>,
+    /// The sequence number of the client's next record.
+    opened_records: u64,
+    /// The beginning of a KeyUpdate whose rest comes with the next record.
+    key_update: Vec<u8>,
+}
+
+/// The key for sending.
+struct Sealer {
+    key: LessSafeKey,
+    iv: Iv,
+    /// The sequence number of the next record.
+    records: u64,
+}
+
+impl BulkSession {
+    /// Takes over from `session`, which must hold no input and nothing to send.
+    pub(super) fn new(session: UnbufferedServerConnection, suite: &'static Tls13CipherSuite) -> Result<Self, Error> {
+        let (keys, secrets) = session.dangerous_into_kernel_connection()?;
+        let (opened_records, (_, key, iv)) = (keys.rx.0, parts(keys.rx.1)?);
+        Ok(Self {
+            secrets,
+            suite,
+            sealer: Sealer::new(keys.tx)?,
+            owes_key_update: false,
+            opener: suite.aead_alg.decrypter(key, iv),
+            opened_records,
+            key_update: Vec::new(),
+        })
+    }
+
+    /// Writes the records for `plaintext` to `target`. Returns their length.
+    pub(super) fn encrypt(&mut self, plaintext: &[u8], target: &mut [u8]) -> Result<usize, Error> {
+        let mut filled = 0;
+        for content in plaintext.chunks(RECORD_CONTENT_BYTES) {
+            // A key's last record is the KeyUpdate or an alert.
+            if self.owes_key_update || self.sealer.records >= self.suite.common.confidentiality_limit - 1 {
+                filled += self.sealer.seal(ContentType::Handshake, &KEY_UPDATE, &mut target[filled..])?;
+                self.sealer = Sealer::new(self.secrets.update_tx_secret()?)?;
+                self.owes_key_update = false;
+            }
+            filled += self.sealer.seal(ContentType::ApplicationData, content, &mut target[filled..])?;
+        }
+        Ok(filled)
+    }
+
+    /// Writes the last record to `target`: the alert for `error`, or close_notify. Returns its length.
+    pub(super) fn end(mut self, error: Option<&Error>, target: &mut [u8]) -> Result<usize, Error> {
+        let (level, description) = match error {
+            None => (ALERT_LEVEL_WARNING, AlertDescription::CloseNotify),
+            Some(Error::AlertReceived(_)) => return Ok(0),
+            Some(Error::DecryptError) => (ALERT_LEVEL_FATAL, AlertDescription::BadRecordMac),
+            Some(Error::PeerSentOversizedRecord) => (ALERT_LEVEL_FATAL, AlertDescription::RecordOverflow),
+            Some(_) => (ALERT_LEVEL_FATAL, AlertDescription::UnexpectedMessage),
+        };
+        self.sealer.seal(ContentType::Alert, &[level, description.into()], target)
+    }
+
+    /// Decrypts the complete records at the front of `records` in place, and passes their data to `feed`.
+    pub(super) fn decrypt(&mut self, records: &mut [u8], mut feed: impl FnMut(&[u8])) -> Result<Opened, Error> {
+        let mut used = 0;
+        while let Some(body) = first_body(&mut records[used..])? {
+            used += HEADER_BYTES + body.len();
+            let record = InboundOpaqueMessage::new(ContentType::ApplicationData, ProtocolVersion::TLSv1_2, body);
+            let record = self.opener.decrypt(record, self.opened_records)?;
+            self.opened_records += 1;
+            match (record.typ, record.payload) {
+                (ContentType::Handshake, piece) => self.take_key_update(piece)?,
+                _ if !self.key_update.is_empty() => {
+                    return Err(PeerMisbehaved::MessageInterleavedWithHandshakeMessage.into());
+                }
+                (ContentType::ApplicationData, data) => feed(data),
+                (ContentType::Alert, &[_, description]) => match description.into() {
+                    AlertDescription::CloseNotify => return Ok(Opened { used, is_closed: true }),
+                    // Java sends it before close_notify.
+                    AlertDescription::UserCanceled => {}
+                    description => return Err(Error::AlertReceived(description)),
+                },
+                _ => return Err(InvalidMessage::InvalidContentType.into()),
+            }
+        }
+        Ok(Opened { used, is_closed: false })
+    }
+
+    /// Takes the content of a handshake record. A KeyUpdate may come in pieces, and ends with its record.
+    fn take_key_update(&mut self, piece: &[u8]) -> Result<(), Error> {
+        self.key_update.extend_from_slice(piece);
+        let is_requested = self.key_update == KEY_UPDATE_WITH_REQUEST;
+        if piece.is_empty() || !(is_requested || KEY_UPDATE.starts_with(&self.key_update)) {
+            return Err(InvalidMessage::InvalidKeyUpdate.into());
+        }
+        if self.key_update.len() == KEY_UPDATE.len() {
+            let (records, secrets) = self.secrets.update_rx_secret()?;
+            let (_, key, iv) = parts(secrets)?;
+            (self.opener, self.opened_records) = (self.suite.aead_alg.decrypter(key, iv), records);
+            self.owes_key_update |= is_requested;
+            self.key_update.clear();
+        }
+        Ok(())
+    }
+}
+
+impl Sealer {
+    fn new((records, secrets): (u64, ConnectionTrafficSecrets)) -> Result<Self, Error> {
+        let (algorithm, key, iv) = parts(secrets)?;
+        let key = UnboundKey::new(algorithm, key.as_ref()).map_err(|_| Error::EncryptError)?;
+        Ok(Self { key: LessSafeKey::new(key), iv, records })
+    }
+
+    /// Writes one record to the front of `target`. Returns its length.
+    fn seal(&mut self, kind: ContentType, content: &[u8], target: &mut [u8]) -> Result<usize, Error> {
+        let length = HEADER_BYTES + content.len() + TRAILER_BYTES;
+        let (header, body) = target.get_mut(..length).ok_or(Error::EncryptError)?.split_at_mut(HEADER_BYTES);
+        header.copy_from_slice(&make_tls13_aad(body.len()));
+        let nonce = aead::Nonce::assume_unique_for_key(Nonce::new(&self.iv, self.records).0);
+        self.records += 1;
+        let (ciphertext, trailer) = body.split_at_mut(content.len());
+        self.key
+            .seal_out_of_place_scatter(nonce, Aad::from(header), content, ciphertext, &[kind.into()], trailer)
+            .map_err(|_| Error::EncryptError)?;
+        Ok(length)
+    }
+}
+
+/// The bytes after the header of the first record; `None` if they are not complete.
+fn first_body(records: &mut [u8]) -> Result<Option<&mut [u8]>, Error> {
+    let Some((header, rest)) = records.split_first_chunk_mut::<HEADER_BYTES>() else { return Ok(None) };
+    let length = usize::from(u16::from_be_bytes([header[3], header[4]]));
+    if length > MAX_BODY_BYTES {
+        return Err(Error::PeerSentOversizedRecord);
+    }
+    if *header != make_tls13_aad(length) {
+        return Err(InvalidMessage::InvalidContentType.into());
+    }
+    Ok(rest.get_mut(..length))
+}
+
+fn parts(secrets: ConnectionTrafficSecrets) -> Result<(&'static aead::Algorithm, AeadKey, Iv), Error> {
+    match secrets {
+        ConnectionTrafficSecrets::Aes128Gcm { key, iv } => Ok((&aead::AES_128_GCM, key, iv)),
+        ConnectionTrafficSecrets::Aes256Gcm { key, iv } => Ok((&aead::AES_256_GCM, key, iv)),
+        ConnectionTrafficSecrets::Chacha20Poly1305 { key, iv } => Ok((&aead::CHACHA20_POLY1305, key, iv)),
+        _ => Err(Error::General("the session has an unknown cipher".to_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests;
