@@ -112,6 +112,25 @@ fn pipelined_requests_over_tls_are_answered_in_order() {
 }
 
 #[test]
+fn a_client_that_leaves_large_answers_unread_may_go_on_asking() {
+    let authority = Authority::new();
+    // The kernel sizes the buffer, as it does for a broker.
+    let config = NetworkConfig { socket_send_buffer_bytes: None, ..NetworkConfig::default() };
+    let server = Server::start_secured(config, ListenerSecurity::Tls(authority.tls(ClientAuth::None)));
+    for version in [&TLS13, &TLS12] {
+        let mut client = authority.connect(&server, version, false);
+        let seen = server.handler.seen().len();
+        for n in 1..=8 {
+            client.write_all(&request("file 5 3000000")).unwrap();
+            server.handler.arrived(seen + n);
+        }
+        for _ in 0..8 {
+            assert!(read_frame(&mut client) == server.handler.file_content(5, 3_000_000));
+        }
+    }
+}
+
+#[test]
 fn a_key_update_of_the_client_is_followed() {
     let authority = Authority::new();
     let server = authority.serve(ClientAuth::None);

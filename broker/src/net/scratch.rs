@@ -7,7 +7,7 @@ pub(super) const RECEIVE_BYTES: usize = 64 * 1024;
 /// Size of the buffer for received TLS records: room for many at once, and for more than the largest handshake message.
 pub(super) const CIPHERTEXT_IN_BYTES: usize = 160 * 1024;
 /// Size of the buffer for plaintext that is encrypted at once.
-const PLAINTEXT_OUT_BYTES: usize = 64 * 1024;
+pub(super) const PLAINTEXT_OUT_BYTES: usize = 64 * 1024;
 /// The most plaintext whose TLS records leave in one system call. Each call wakes the peer, which costs more than
 /// a buffer that outgrows the processor's cache. Consumers fetch a mebibyte from a partition by default.
 pub(super) const MAX_TLS_SEND_BYTES: usize = (1024 + 64) * 1024;

@@ -92,6 +92,9 @@ impl BulkSession {
             Some(Error::AlertReceived(_)) => return Ok(0),
             Some(Error::DecryptError) => (ALERT_LEVEL_FATAL, AlertDescription::BadRecordMac),
             Some(Error::PeerSentOversizedRecord) => (ALERT_LEVEL_FATAL, AlertDescription::RecordOverflow),
+            Some(Error::InvalidMessage(InvalidMessage::InvalidKeyUpdate)) => {
+                (ALERT_LEVEL_FATAL, AlertDescription::IllegalParameter)
+            }
             Some(_) => (ALERT_LEVEL_FATAL, AlertDescription::UnexpectedMessage),
         };
         self.sealer.seal(ContentType::Alert, &[level, description.into()], target)
@@ -128,7 +131,10 @@ impl BulkSession {
         self.key_update.extend_from_slice(piece);
         let is_requested = self.key_update == KEY_UPDATE_WITH_REQUEST;
         if piece.is_empty() || !(is_requested || KEY_UPDATE.starts_with(&self.key_update)) {
-            return Err(InvalidMessage::InvalidKeyUpdate.into());
+            return Err(match self.key_update[..] {
+                [24, 0, 0, 1, _] => InvalidMessage::InvalidKeyUpdate.into(),
+                _ => InvalidMessage::UnexpectedMessage("a handshake message other than one KeyUpdate").into(),
+            });
         }
         if self.key_update.len() == KEY_UPDATE.len() {
             let (records, secrets) = self.secrets.update_rx_secret()?;

@@ -16,6 +16,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::sockopt::socket_send_buffer_size;
 use rustix::net::{SendFlags, send};
@@ -38,14 +39,14 @@ use session::Session;
 
 /// Bytes that one connection sends before others have their turn.
 const SEND_TURN_BYTES: u64 = 1024 * 1024;
-/// The socket's send buffer is at least this many times a system call that sends more than one buffer of plaintext.
-const SHARE_OF_SEND_BUFFER: usize = 2;
+/// Linux calls a socket writable while this share of its send buffer is free.
+const SHARE_OF_SEND_BUFFER: usize = 3;
 /// Content of a full TLS record.
 const RECORD_CONTENT_BYTES: usize = 16 * 1024;
 /// Time for which input is discarded after the last record is sent, so that the peer can read that record.
 const LINGER: Duration = Duration::from_millis(500);
 /// The most bytes of key updates and tickets that a peer can make this side queue before it reads them.
-const MAX_UNSENT_BYTES: usize = 256 * 1024;
+const MAX_PROVOKED_BYTES: usize = 256 * 1024;
 
 /// The reason why a handshake failed.
 #[derive(Debug, thiserror::Error)]
@@ -93,6 +94,8 @@ pub(in crate::net) struct TlsTransport {
     incoming: BytesMut,
     /// Encrypted records that the socket has not accepted.
     outgoing: BytesMut,
+    /// Bytes that the peer's records have added to `outgoing` since that was empty.
+    provoked_bytes: usize,
     warmth: Warmth,
     peer_closed: bool,
     /// The first byte that was received.
@@ -112,6 +115,7 @@ impl TlsTransport {
             session,
             incoming: BytesMut::new(),
             outgoing: BytesMut::new(),
+            provoked_bytes: 0,
             warmth: Warmth::default(),
             peer_closed: false,
             first_byte: None,
@@ -194,10 +198,12 @@ impl TlsTransport {
 
     /// Feeds the content of the complete records at the front of `records` to `reader`. Returns their length.
     fn process(&mut self, records: &mut [u8], reader: &mut FrameReader) -> io::Result<usize> {
+        let unsent = self.outgoing.len();
         let opened = self.session.decrypt(records, &mut self.outgoing, |data| reader.feed(data));
         let opened = opened.inspect_err(|_| self.send_last())?;
         self.peer_closed = opened.is_closed;
-        if self.outgoing.len() > MAX_UNSENT_BYTES {
+        self.provoked_bytes += self.outgoing.len() - unsent;
+        if self.provoked_bytes > MAX_PROVOKED_BYTES {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "the peer asks for answers and reads none"));
         }
         Ok(opened.used)
@@ -288,8 +294,12 @@ impl TlsTransport {
     }
 
     /// The most plaintext for one system call. Large calls cost less for each byte, but the connection has to keep what the
-    /// socket does not accept. So the limit follows the socket's buffer, which the kernel enlarges only for a fast peer.
+    /// socket does not accept. So the limit is the room that the socket is known to have.
     fn send_limit(&self) -> usize {
+        let mut asked = [PollFd::new(&self.stream, PollFlags::OUT)];
+        if poll(&mut asked, Some(&Timespec::default())) != Ok(1) {
+            return 0;
+        }
         let share = socket_send_buffer_size(&self.stream).unwrap_or(0) / SHARE_OF_SEND_BUFFER;
         share.min(MAX_TLS_SEND_BYTES)
     }
@@ -319,6 +329,7 @@ impl TlsTransport {
                 Err(error) => return Poll::Ready(Err(error)),
             }
         }
+        self.provoked_bytes = 0;
         if self.outgoing.capacity() > 0 {
             buffer_pool::give_back(std::mem::take(&mut self.outgoing));
         }

@@ -1,7 +1,7 @@
 //! A TLS session without its socket: rustls' unbuffered connection, until [`BulkSession`] takes over.
 //!
-//! That happens in TLS 1.3, once the connection has sent a large answer. So the handshake, the login and every connection
-//! with small answers are rustls' alone.
+//! That happens in TLS 1.3, once the connection has sent [`BULK_BYTES`] at once. So the handshake, and every connection
+//! that sends little, are rustls' alone.
 
 use std::io;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use rustls::{CommonState, ServerConfig, SupportedCipherSuite};
 
 use super::bulk::BulkSession;
 use super::{Opened, RECORD_CONTENT_BYTES};
-use crate::net::scratch::MAX_RECORD_OVERHEAD_BYTES;
+use crate::net::scratch::{MAX_RECORD_OVERHEAD_BYTES, PLAINTEXT_OUT_BYTES};
 
 /// Plaintext in one piece after which [`BulkSession`] takes over.
-pub(super) const BULK_BYTES: usize = 4 * RECORD_CONTENT_BYTES;
+pub(super) const BULK_BYTES: usize = PLAINTEXT_OUT_BYTES;
 /// One in this many of a key's records is reserved for the answers under way when the connection begins to end.
 const RESERVED_SHARE: u64 = 16;
 
