@@ -9,7 +9,7 @@
 //! | `policy`, `schedule` | the operator's settings |
 //! | `fleet` | the brokers that the cluster has added, and their stages: the only durable state |
 //! | `census` | what the metadata say about brokers and replicas |
-//! | `target` | the number of brokers, and its reason |
+//! | `target`, `surplus` | the number of brokers, and its reason; the time at which spare brokers go |
 //! | `staffing` | the next stage of each added broker, and its zone |
 //! | `provisioning`, `instance` | the next call of the provisioner |
 //! | `spreading`, `traffic` | moves of replicas and leaderships; the load of each partition |
@@ -43,6 +43,7 @@ mod schedule;
 mod spreading;
 mod staffing;
 mod status;
+mod surplus;
 mod target;
 mod traffic;
 

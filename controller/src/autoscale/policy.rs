@@ -19,7 +19,8 @@ pub struct Policy {
     pub capacity: Capacity,
     /// Share of the capacity that is kept free, from 0 to below 1.
     pub headroom: f64,
-    /// Time for which the load must have fitted on fewer brokers before one is removed.
+    /// The least time for which the load must have fitted on fewer brokers before one is removed. Longer waits are
+    /// multiples of it.
     pub scale_in_after_ms: i64,
     /// The same time for a cluster without traffic.
     pub sleep_after_ms: i64,

@@ -131,7 +131,8 @@ pub(super) fn outlook(census: &Census<'_>, history: &History, brokers: usize, fe
     if brokers > fewest {
         let below = figure(History::shrinks_below(policy, brokers));
         let seconds = (history.shrinks_in_ms(census.now_ms, policy, brokers).max(0) as u64).div_ceil(1000);
-        outlook.push(format!("shrinks with {measure} below {below} for another {seconds} s"));
+        let sooner = if brokers > fewest + 1 { ", or sooner with less" } else { "" };
+        outlook.push(format!("shrinks with {measure} below {below} for another {seconds} s{sooner}"));
         outlook.push(format!("shrinks to {fewest} after {} s without traffic", policy.sleep_after_ms / 1000));
     }
     outlook

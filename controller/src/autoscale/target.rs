@@ -1,12 +1,13 @@
 //! The number of brokers that a cluster should have, and the reason.
 //!
 //! Up is quick and down is slow. The cluster grows for a load that has lasted three samples, or that is too high on
-//! average over thirty; no single sample changes anything. It shrinks to the most brokers that were needed at any time
-//! within `scale_in_after_ms`. That time is also the cool-down after growth, and the load must fit with a margin.
+//! average over thirty; no single sample changes anything. It shrinks when the load fits with a margin, and
+//! `surplus` lets the spare brokers go.
 
 use std::collections::VecDeque;
 
 use super::demand::Demand;
+use super::surplus::Surplus;
 use super::{Measure, Policy};
 
 /// Samples for which a load must last to count in full.
@@ -21,14 +22,11 @@ const HYSTERESIS: f64 = 1.05;
 /// The history of the load.
 #[derive(Debug)]
 pub(super) struct History {
-    start_ms: i64,
     /// The newest samples, in fully used brokers, oldest first.
     samples: VecDeque<f64>,
     measure: Measure,
     traffic_ms: i64,
-    /// At index n, the last time at which more than n brokers were needed. Beyond its end that is `start_ms`: the time
-    /// before is unknown.
-    needed_ms: Vec<i64>,
+    surplus: Surplus,
 }
 
 /// The facts besides the load that bound the number of brokers.
@@ -66,8 +64,12 @@ impl Target {
 
 impl History {
     pub(super) fn new(now_ms: i64) -> Self {
-        let (samples, needed_ms) = Default::default();
-        Self { start_ms: now_ms, samples, measure: Measure::default(), traffic_ms: now_ms, needed_ms }
+        Self {
+            samples: VecDeque::new(),
+            measure: Measure::default(),
+            traffic_ms: now_ms,
+            surplus: Surplus::new(now_ms),
+        }
     }
 
     pub(super) fn on_sample(&mut self, now_ms: i64, demand: Demand) {
@@ -91,7 +93,7 @@ impl History {
     pub(super) fn target(&mut self, (now_ms, wall_ms): (i64, i64), policy: &Policy, bounds: &Bounds) -> Target {
         let load = self.load(now_ms, policy);
         let for_load = |load| policy.brokers_for(load).min(bounds.useful);
-        self.note_need(now_ms, for_load(load * HYSTERESIS).max(bounds.roomy.brokers).min(policy.ceiling));
+        self.surplus.note_need(now_ms, for_load(load * HYSTERESIS).max(bounds.roomy.brokers).min(policy.ceiling));
         let floor = self.floor((now_ms, wall_ms), policy);
         let needed = Target::new(for_load(load), self.load_reason(load, policy, bounds));
         let needed = if policy.brokers_for(load) > 1 { needed.at_least(floor) } else { floor.at_least(needed) };
@@ -102,7 +104,8 @@ impl History {
         if needed.brokers >= bounds.present {
             return needed;
         }
-        let smaller = needed.at_least(self.lately_needed(now_ms, policy, bounds.present)).at_least(bounds.safe.clone());
+        let (needed, is_asleep) = (needed.at_least(bounds.safe.clone()), self.is_asleep(now_ms, policy));
+        let smaller = self.surplus.kept(now_ms, policy, is_asleep, bounds.present, needed);
         match &bounds.hold {
             Some(hold) if smaller.brokers < bounds.present => {
                 Target::new(bounds.present, format!("{} would do, but {hold}", smaller.brokers))
@@ -111,9 +114,9 @@ impl History {
         }
     }
 
-    /// The time until the load alone lets a cluster of `present` brokers shrink, if it stays as it is.
+    /// The time until the load alone lets one of `present` brokers go, if it needs all others.
     pub(super) fn shrinks_in_ms(&self, now_ms: i64, policy: &Policy, present: usize) -> i64 {
-        self.last_needed_ms(present) + self.patience_ms(now_ms, policy) - now_ms
+        self.surplus.one_goes_in_ms(now_ms, policy, self.is_asleep(now_ms, policy), present)
     }
 
     /// The load, in fully used brokers, below which one broker of `present` is not needed.
@@ -159,34 +162,6 @@ impl History {
         let scheduled = policy.schedule.floor_at(wall_ms);
         Target::new(policy.floor, format!("{state}, and the floor is {}", policy.floor))
             .at_least(Target::new(scheduled, format!("the schedule asks for {scheduled}")))
-    }
-
-    fn note_need(&mut self, now_ms: i64, brokers: usize) {
-        self.needed_ms.resize(self.needed_ms.len().max(brokers), self.start_ms);
-        self.needed_ms[..brokers].fill(now_ms);
-    }
-
-    fn last_needed_ms(&self, brokers: usize) -> i64 {
-        self.needed_ms.get(brokers.wrapping_sub(1)).copied().unwrap_or(self.start_ms)
-    }
-
-    /// The most brokers, up to `present`, that were needed within the time that the cluster waits before it shrinks.
-    fn lately_needed(&self, now_ms: i64, policy: &Policy, present: usize) -> Target {
-        let patience_ms = self.patience_ms(now_ms, policy);
-        let mut counts = (1..=present.min(policy.ceiling)).rev();
-        let brokers = counts.find(|count| now_ms - self.last_needed_ms(*count) < patience_ms).unwrap_or(0);
-        let seconds = patience_ms / 1000;
-        match self.last_needed_ms(brokers) == self.start_ms {
-            true => Target::new(brokers, format!("this controller has watched the load for less than {seconds} s")),
-            false => Target::new(brokers, format!("{brokers} were needed within the last {seconds} s")),
-        }
-    }
-
-    fn patience_ms(&self, now_ms: i64, policy: &Policy) -> i64 {
-        match self.is_asleep(now_ms, policy) {
-            true => policy.scale_in_after_ms.min(policy.sleep_after_ms),
-            false => policy.scale_in_after_ms,
-        }
     }
 
     fn is_asleep(&self, now_ms: i64, policy: &Policy) -> bool {

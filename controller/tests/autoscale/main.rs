@@ -9,4 +9,5 @@ mod provisioning;
 mod rig;
 mod spreading;
 mod staffing;
+mod surplus;
 mod target;

@@ -69,7 +69,7 @@ fn a_move_to_fewer_replicas_that_waits_for_a_lost_broker_is_called_off() {
     let request = AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true };
     rig.fence(5000).cluster.decide(request);
     assert!(rig.run(119).moves.is_empty());
-    assert_eq!(rig.run(5).cluster.partition(ORDERS, 0).removing_replicas(), [BrokerId(5000)]);
+    assert_eq!(rig.run(10).cluster.partition(ORDERS, 0).removing_replicas(), [BrokerId(5000)]);
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn a_broker_added_by_hand_takes_the_place_of_an_added_one() {
     rig.load(1.5).run(70).cluster.apply(registration(2, None, false));
     // Even if the provisioner claims it.
     rig.instances.push(2);
-    assert_eq!(rig.run(70).fleet(), "");
+    assert_eq!(rig.run(300).fleet(), "");
     assert_eq!((rig.cluster.image.broker_count(), rig.instances), (2, vec![2]));
 }
 

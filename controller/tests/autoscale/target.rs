@@ -42,8 +42,8 @@ fn a_load_that_jumps_each_second_gets_brokers_for_its_mean_and_keeps_them() {
 #[test]
 fn a_broker_goes_only_after_the_load_has_fitted_with_a_margin_for_the_whole_time() {
     let mut rig = three();
-    assert_eq!(rig.load(1.99).run(200).target(), 3);
-    assert_eq!(rig.load(1.5).run(55).target(), 3);
+    assert_eq!(rig.load(1.99).run(400).target(), 3);
+    assert_eq!(rig.load(1.5).run(355).target(), 3);
     assert_eq!(rig.run(40).target(), 2);
     assert_eq!(rig.run(5).fleet(), "5000=serving");
 }
