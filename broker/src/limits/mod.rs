@@ -145,6 +145,16 @@ impl Limits {
         self.groups_here.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok()
     }
 
+    /// Whether the clients of a partition have used more than one of its limits allows so far.
+    pub(crate) fn is_in_debt(&self, rates: &PartitionRates, now: Instant) -> bool {
+        let now_ns = self.nanos(now);
+        let is_in_debt = |of: &PartitionRate, bound| {
+            of.rate.set(self.rate(bound), now_ns);
+            !of.rate.debt(now_ns).is_zero()
+        };
+        is_in_debt(&rates.bytes_in, Bound::PartitionIn) || is_in_debt(&rates.bytes_out, Bound::PartitionOut)
+    }
+
     /// The waits and refusals that a limit has caused.
     pub(crate) fn throttles(&self, bound: Bound) -> &Throttles {
         &self.throttles[bound as usize]

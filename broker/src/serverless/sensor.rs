@@ -79,6 +79,7 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         claims: crate::limits::claims(broker),
         ..disks(broker)
     };
+    let limits = broker.administration.quotas.limits.as_ref();
     for (partition, registration) in broker.partitions.registered(&broker.image()) {
         let (produced, consumed) = (partition.traffic().produced.bytes(), partition.traffic().consumed.bytes());
         counters.partitions.insert(partition.key(), (produced, consumed));
@@ -97,12 +98,19 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         load.lagging_partitions += u64::from(registration.replicas.iter().any(is_lagging));
         let size_bytes = partition.opened_log().map_or(0, |log| log.size_bytes());
         if size_bytes > 0 {
+            let is_throttled = limits.is_some_and(|limits| limits.is_in_debt(partition.rates(), counters.time));
             let partition = partition.topic_partition();
-            load.partitions.push(PartitionTraffic { partition, in_bytes_per_s, out_bytes_per_s, size_bytes });
+            load.partitions.push(PartitionTraffic {
+                partition,
+                in_bytes_per_s,
+                out_bytes_per_s,
+                size_bytes,
+                is_throttled,
+            });
         }
     }
     if load.partitions.len() > MAX_REPORTED_PARTITIONS {
-        load.partitions.sort_unstable_by_key(|it| Reverse(it.in_bytes_per_s + it.out_bytes_per_s));
+        load.partitions.sort_unstable_by_key(|it| Reverse((it.is_throttled, it.in_bytes_per_s + it.out_bytes_per_s)));
         load.partitions[MAX_REPORTED_PARTITIONS / 2..].sort_unstable_by_key(|it| Reverse(it.size_bytes));
         load.partitions.truncate(MAX_REPORTED_PARTITIONS);
     }

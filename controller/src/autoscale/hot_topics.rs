@@ -2,12 +2,17 @@
 //!
 //! The mean of the partitions counts: more partitions do not help a single hot key. The number doubles, so that a topic
 //! grows seldom. Each growth sends keys to other partitions, which is why a topic must allow it.
+//!
+//! A partition whose clients wait is at its limit. A client that waits for one partition sends nothing to the others, so
+//! they are throttled in turns: each counts until it is used without a wait, or until no partition of the topic is throttled.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use weir_protocol::ids::PartitionIndex;
+
+use super::Reports;
 use super::census::Census;
-use super::{PartitionTraffic, Reports};
 use crate::decide::{MAX_PARTITIONS_PER_REQUEST, NewPartitions};
 use crate::image::Topic;
 use crate::record::ConfigResourceType;
@@ -22,23 +27,28 @@ const HOT_MS: i64 = 10_000;
 /// The most that one partition counts for in a sample, in shares of its limit. So neither a wrong report nor a single
 /// partition makes a topic hot.
 const MAX_SHARE: f64 = 1.5;
+/// Time without a throttled partition that ends the turns.
+const TURN_GAP_MS: i64 = 3_000;
 
 /// The heat of each topic that may grow.
 #[derive(Debug, Default)]
 pub(super) struct HotTopics(BTreeMap<Arc<str>, Heat>);
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug, Default)]
 struct Heat {
     /// The use of its partitions' limits: the mean of the last sample and the use before, because clients send in bursts.
     share: f64,
     /// The last time at which it was not hot.
     cool_ms: i64,
+    /// The partitions whose last use was throttled, and the last time at which one was.
+    throttled: BTreeSet<PartitionIndex>,
+    throttled_ms: i64,
 }
 
 impl HotTopics {
     /// Takes a sample. Returns the topics that should grow now.
     pub(super) fn on_sample(&mut self, census: &Census<'_>, reports: &Reports) -> Vec<NewPartitions> {
-        let before = std::mem::take(&mut self.0);
+        let mut before = std::mem::take(&mut self.0);
         let (mut growing, mut room) = (Vec::new(), None);
         for (name, configs) in census.image.configured(ConfigResourceType::Topic) {
             let Some(most) = configs.get(MAX_PARTITIONS).and_then(|it| it.trim().parse::<usize>().ok()) else {
@@ -46,11 +56,8 @@ impl HotTopics {
             };
             let topic = census.image.topic_by_name(name).filter(|topic| topic.partition_count() < most);
             let Some(topic) = topic else { continue };
-            let mut heat = before.get(name).copied().unwrap_or(Heat { share: 0.0, cool_ms: census.now_ms });
-            heat.share = f64::midpoint(heat.share, share(census, reports, topic));
-            if heat.share <= HOT {
-                heat.cool_ms = census.now_ms;
-            }
+            let mut heat = before.remove(name).unwrap_or(Heat { cool_ms: census.now_ms, ..Heat::default() });
+            heat.on_sample(census, reports, topic);
             if census.now_ms - heat.cool_ms < HOT_MS {
                 self.0.insert(name.clone(), heat);
                 continue;
@@ -67,12 +74,28 @@ impl HotTopics {
     }
 }
 
-/// The mean use of the limits of a topic's partitions, by these reports.
-fn share(census: &Census<'_>, reports: &Reports, topic: &Topic) -> f64 {
-    let share = |it: &PartitionTraffic| {
-        let written = it.in_bytes_per_s as f64 / census.policy.partition_in_bytes_per_s as f64;
-        written.max(it.out_bytes_per_s as f64 / census.policy.partition_out_bytes_per_s as f64).min(MAX_SHARE)
-    };
-    let partitions = reports.values().flat_map(|load| &load.partitions).filter(|it| it.partition.topic == topic.name);
-    partitions.map(share).sum::<f64>() / topic.partition_count() as f64
+impl Heat {
+    fn on_sample(&mut self, census: &Census<'_>, reports: &Reports, topic: &Topic) {
+        let (now_ms, policy) = (census.now_ms, census.policy);
+        if now_ms - self.throttled_ms > TURN_GAP_MS {
+            self.throttled.clear();
+        }
+        let mut sum = 0.0;
+        for it in reports.values().flat_map(|load| &load.partitions).filter(|it| it.partition.topic == topic.name) {
+            let written = it.in_bytes_per_s as f64 / policy.partition_in_bytes_per_s.max(1) as f64;
+            let used = written.max(it.out_bytes_per_s as f64 / policy.partition_out_bytes_per_s.max(1) as f64);
+            let index = it.partition.partition;
+            if it.is_throttled {
+                self.throttled.insert(index);
+                self.throttled_ms = now_ms;
+            } else if used > 0.0 {
+                self.throttled.remove(&index);
+            }
+            sum += used.clamp(self.throttled.contains(&index).into(), MAX_SHARE);
+        }
+        self.share = f64::midpoint(self.share, sum / topic.partition_count() as f64);
+        if self.share <= HOT {
+            self.cool_ms = now_ms;
+        }
+    }
 }

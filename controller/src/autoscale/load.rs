@@ -50,4 +50,7 @@ pub struct PartitionTraffic {
     pub out_bytes_per_s: u64,
     /// Bytes of its log.
     pub size_bytes: u64,
+    /// Whether its limit makes producers or consumers wait. The rates may be 0 meanwhile.
+    #[serde(default)]
+    pub is_throttled: bool,
 }

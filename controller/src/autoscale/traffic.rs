@@ -31,7 +31,7 @@ impl Traffic {
             rates.out_bytes_per_s /= 2;
         }
         for reported in reports.values().flat_map(|load| &load.partitions) {
-            let PartitionTraffic { partition, in_bytes_per_s, out_bytes_per_s, size_bytes } = reported;
+            let PartitionTraffic { partition, in_bytes_per_s, out_bytes_per_s, size_bytes, .. } = reported;
             let rates = self.0.entry(partition.clone()).or_default();
             rates.in_bytes_per_s = rates.in_bytes_per_s.saturating_add(in_bytes_per_s / 2);
             rates.out_bytes_per_s = rates.out_bytes_per_s.saturating_add(out_bytes_per_s / 2);

@@ -51,3 +51,31 @@ fn neither_one_hot_key_nor_one_wrong_report_makes_a_topic_grow() {
     assert_eq!(partitions(rig.run(60)), 2);
     assert_eq!(partitions(rig.load(1e9).run(1).load(0.01).run(60)), 2);
 }
+
+#[test]
+fn partitions_whose_clients_wait_are_at_their_limit_although_nothing_arrives() {
+    let mut rig = growing();
+    (rig.rates, rig.throttled) = (vec![0; 2], vec![0]);
+    assert_eq!(partitions(rig.run(60)), 2);
+    rig.throttled = vec![0, 1];
+    assert_eq!(partitions(rig.run(15)), 4);
+}
+
+#[test]
+fn partitions_that_are_throttled_in_turns_are_all_at_their_limit() {
+    let mut rig = growing();
+    (rig.rates, rig.throttled) = (vec![0; 2], vec![0]);
+    rig.run(20).throttled = vec![1];
+    assert_eq!(partitions(rig.run(15)), 4);
+}
+
+#[test]
+fn a_wait_counts_no_more_after_a_pause_or_after_a_write_without_one() {
+    for (rate, between) in [(0, vec![]), (1, vec![1])] {
+        let mut rig = growing();
+        (rig.rates, rig.throttled) = (vec![rate; 2], vec![0]);
+        rig.run(20).throttled = between;
+        rig.run(5).throttled = vec![1];
+        assert_eq!(partitions(rig.run(60)), 2);
+    }
+}

@@ -25,6 +25,8 @@ pub(crate) struct Rig {
     pub(crate) now_ms: i64,
     /// Bytes a second that each partition of `orders` gets.
     pub(crate) rates: Vec<u64>,
+    /// The partitions whose clients wait for their limit.
+    pub(crate) throttled: Vec<i32>,
     /// The other figures of every report, and of single brokers' reports.
     pub(crate) report: BrokerLoad,
     pub(crate) reports: BTreeMap<i32, BrokerLoad>,
@@ -80,6 +82,7 @@ impl Rig {
             policy,
             now_ms: 0,
             rates: vec![1; partitions.len()],
+            throttled: Vec::new(),
             report: BrokerLoad::default(),
             reports: BTreeMap::new(),
             copies: true,
@@ -222,6 +225,7 @@ impl Rig {
                         in_bytes_per_s,
                         out_bytes_per_s: 0,
                         size_bytes: 1,
+                        is_throttled: self.throttled.contains(&index),
                     });
                 }
             }

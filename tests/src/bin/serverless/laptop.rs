@@ -81,7 +81,7 @@ fn have_ended(scaling: &Scaling) -> bool {
 }
 
 /// Lowers the capacity of a broker, which limits a partition too, to less than a partition's load. The topic grows as far
-/// as it allows. So low a limit of partitions would have the producer send in bursts, many seconds apart.
+/// as it allows. So low a limit of partitions would have the producer write to them in turns, which takes minutes.
 fn grow_topic(scaling: &Scaling, load: &Load, verdict: &mut Verdict) -> Result<(), AnyError> {
     let (most, mut wire) = (PARTITIONS as usize + 2, Wire::connect(&load.bootstrap)?);
     wire.set_topic_config(&load.topic, "serverless.partitions.max", &most.to_string())?;

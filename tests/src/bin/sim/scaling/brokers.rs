@@ -159,6 +159,7 @@ impl Brokers {
                     in_bytes_per_s: *rate,
                     out_bytes_per_s: 0,
                     size_bytes: RETAINED_BYTES.min(self.end(partition)),
+                    is_throttled: false,
                 });
             }
             (*id, Arc::new(load))
