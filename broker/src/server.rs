@@ -257,6 +257,9 @@ impl Server {
         let sensor = Sensor::start(&broker, network.metrics()).map_err(StartError::Thread)?;
         let scaling = Scaling::start(&config, &broker.administration)?;
         broker.coordinators.expect_loads(&broker.partitions);
+        if serverless::is_only_node(&config) {
+            broker.lifecycle.enter_service(broker.controller());
+        }
         let network =
             network.start(Arc::new(Gate { inner: Apis::new(broker.clone()), security })).map_err(StartError::Thread)?;
         broker.lifecycle.set_ready(&network.supervisor());

@@ -86,6 +86,11 @@ pub(super) fn derived(settings: &Settings) -> Vec<(String, String)> {
     values
 }
 
+/// Whether this node is in serverless mode, and the only controller of its cluster.
+pub(crate) fn is_only_node(config: &super::BrokerConfig) -> bool {
+    config.settings.flag(ENABLE) && config.roles.controller && controllers(&config.settings) == 1
+}
+
 /// The number of controllers that the settings name.
 fn controllers(settings: &Settings) -> usize {
     let named = |key| list(settings.text(key)).count();

@@ -47,6 +47,9 @@ use runner::Runner;
 
 /// The most committed metadata changes that a broker may have yet to apply and still count as caught up.
 const MAX_READY_LAG_ENTRIES: u64 = 100;
+/// The longest wait of [`Lifecycle::enter_service`], and the interval between its checks.
+const ENTRY_TIMEOUT: Duration = Duration::from_secs(1);
+const ENTRY_POLL: Duration = Duration::from_millis(1);
 
 /// Parts of the broker that its lifecycle uses.
 pub(crate) struct Parts<'a> {
@@ -170,6 +173,17 @@ impl Lifecycle {
         let _ = self.shared.network.set(Arc::downgrade(network));
         self.shared.is_ready.store(true, Ordering::Release);
         self.shared.changed.notify_one();
+    }
+
+    /// Asks to be put into service, and waits a moment for it, while connections queue at the bound listeners. Without
+    /// another broker in service, a first client that creates a topic would get an error that it does not retry.
+    pub(crate) fn enter_service(&self, controller: &Controller) {
+        self.shared.is_ready.store(true, Ordering::Release);
+        self.shared.changed.notify_one();
+        let began = Instant::now();
+        while self.unreadiness(controller, &controller.image()).is_some() && began.elapsed() < ENTRY_TIMEOUT {
+            std::thread::sleep(ENTRY_POLL);
+        }
     }
 
     /// The reason why this broker does not serve, if there is one.
