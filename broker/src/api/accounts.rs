@@ -4,14 +4,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use bytes::Bytes;
 use weir_controller::decide::{AccessKeyRequest, ApiError, ControllerResponse};
 use weir_controller::record::AccessKeyRecord;
 use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse, VERSION};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::private_api::{self, PrivateApi};
+use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::sasl::{Secret, random_bytes};
 
+use super::dispatch::refuse_private;
 use crate::access::Access;
 use crate::administration::Administration;
 use crate::clock::now_ms;
@@ -21,15 +21,15 @@ use crate::security::{Operation, Resource};
 /// The largest request: a name, with every character escaped.
 const MAX_REQUEST_BYTES: usize = 256 * 1024;
 
-pub(super) fn handle(node: Arc<Administration>, connection: Rc<ConnectionContext>, frame: Bytes) -> Dispatch {
-    let request = private_api::decode(frame).ok();
-    let request = request
-        .filter(|it| it.api == PrivateApi::Accounts && it.version == VERSION && it.body.len() <= MAX_REQUEST_BYTES);
-    let Some((correlation_id, request)) =
-        request.and_then(|it| Some((it.correlation_id, serde_json::from_slice(&it.body).ok()?)))
-    else {
-        tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
-        return Dispatch::Close;
+pub(super) fn handle(
+    node: Arc<Administration>,
+    connection: Rc<ConnectionContext>,
+    request: &PrivateRequest,
+) -> Dispatch {
+    let PrivateRequest { version, correlation_id, ref body, .. } = *request;
+    let body = Some(body).filter(|body| version == VERSION && body.len() <= MAX_REQUEST_BYTES);
+    let Some(request) = body.and_then(|body| serde_json::from_slice(body).ok()) else {
+        return refuse_private(&connection);
     };
     Dispatch::Waiting(Box::pin(async move {
         let answer = answer(&node, &connection, request)

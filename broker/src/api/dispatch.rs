@@ -51,7 +51,8 @@ impl Handler for Apis {
                     autoscale::handle(node, connection, correlation_id)
                 }
                 Ok(request) if request.api == PrivateApi::Usage => super::usage::handle(&node, &connection, &request),
-                _ => accounts::handle(node, connection, frame.share()),
+                Ok(request) if request.api == PrivateApi::Accounts => accounts::handle(node, connection, &request),
+                _ => refuse_private(&connection),
             };
         }
         let (handler, header, request) = match open(connection, &mut frame, &administration.requests, Some) {
@@ -113,6 +114,12 @@ impl Handler for ControllerApis {
         call.meter(&request, frame.len(), arrived);
         timed(&self.administration, api, arrived, answer(call, request, frame))
     }
+}
+
+/// Closes the connection of a private request that is malformed, or not for this listener.
+pub(super) fn refuse_private(connection: &ConnectionContext) -> Dispatch {
+    tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
+    Dispatch::Close
 }
 
 /// Notes the duration of a request that has run its ordered stage, and of its waiting stage once that has ended.
