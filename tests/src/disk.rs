@@ -12,6 +12,8 @@ use crate::power;
 
 /// The size of the disk; the file is sparse.
 const DISK_BYTES: u64 = 4 << 30;
+/// Bytes that a small disk is filled with between two looks at its free space.
+const FILL_STEP_BYTES: u64 = 256 << 10;
 
 /// Mount options that leave different remains after a power cut. `noauto_da_alloc`: a file that is renamed over another
 /// is not written out early. `nodelalloc`: blocks are allocated at once, so that every commit of the journal writes
@@ -142,10 +144,15 @@ impl SmallDisk {
 
     /// Fills the disk until `free_bytes` are left.
     pub fn fill_to(&self, free_bytes: u64) {
-        let disk = rustix::fs::statvfs(&self.mount_point).expect("mounted");
-        let taken = (disk.f_bavail * disk.f_frsize).saturating_sub(free_bytes);
-        io::copy(&mut io::repeat(0).take(taken), &mut File::create(self.filler()).expect("made"))
-            .expect("there is room");
+        let mut filler = File::create(self.filler()).expect("made");
+        // In steps, because brokers write meanwhile.
+        loop {
+            let disk = rustix::fs::statvfs(&self.mount_point).expect("mounted");
+            let step = (disk.f_bavail * disk.f_frsize).saturating_sub(free_bytes).min(FILL_STEP_BYTES);
+            if io::copy(&mut io::repeat(0).take(step), &mut filler).expect("there is room") == 0 {
+                return;
+            }
+        }
     }
 
     /// Frees the space that [`Self::fill`] or [`Self::fill_to`] took.

@@ -23,6 +23,7 @@ use crate::{USAGE_TOPIC, batch, produce, usage, wait_until, weir};
 
 const TOPIC: &str = "orders";
 const INVALID_TOPIC: i16 = 17;
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 const POLICY_VIOLATION: i16 = 44;
 const MEMBER_ID_REQUIRED: i16 = 79;
 const GROUP_MAX_SIZE_REACHED: i16 = 81;
@@ -179,6 +180,56 @@ fn an_operator_raises_the_limits_of_requests_and_connections_that_shut_others_ou
 }
 
 #[test]
+fn a_tenant_s_own_requests_and_connections_are_limited_and_its_neighbour_s_are_not() {
+    let node = Node::start(&[]);
+    let is_served = |wire: &mut Wire| wire.fetch(TOPIC, 0, 0, 100).is_ok();
+    let waits_ms = |wire: &mut Wire| wire.call(&MetadataRequest::default(), 12).unwrap().throttle_time_ms;
+    wait_until("the quota is set", || {
+        weir(&node.weir.bootstrap(), "quota set --for-user alice cluster_connections=2").is_ok()
+    });
+    let mut of_alice = ["alice"; 3].map(|user| node.log_in(user));
+    let mut of_bob = ["bob"; 3].map(|user| node.log_in(user));
+    assert_eq!(of_alice.each_mut().map(is_served), [true, true, false]);
+    assert_eq!(of_bob.each_mut().map(is_served), [true; 3]);
+    let [mut alice, closed, _] = of_alice;
+    drop(closed);
+    wait_until("a closed connection makes room", || is_served(&mut node.log_in("alice")));
+
+    node.run("quota set --for-user alice cluster_request_rate=20");
+    let began = Instant::now();
+    let waited_ms: i32 = (0..41).map(|_| waits_ms(&mut alice)).sum();
+    assert!(waited_ms > 0 && began.elapsed() > Duration::from_millis(900), "one second of the rate is free");
+    assert_eq!((0..100).map(|_| waits_ms(&mut of_bob[0])).sum::<i32>(), 0);
+    let throttled_by = usage(&node.weir.bootstrap(), "")["principals"]["User:alice"]["throttled_by"].to_string();
+    assert!(throttled_by.contains("cluster_request_rate"), "{throttled_by}");
+}
+
+#[test]
+fn with_acls_only_an_operator_passes_the_limits_and_a_refused_write_is_not_billed() {
+    let node = Node::start(&[
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users=User:ANONYMOUS",
+        "serverless.usage.interval.ms=100",
+    ]);
+    node.run("acl allow alice --producer --topic orders");
+    produce(&mut node.log_in("alice"), (TOPIC, 0), 3_000);
+    let refused = node.log_in("bob").produce(TOPIC, 0, batch(2_000)).unwrap();
+    assert_eq!(refused.error_code, TOPIC_AUTHORIZATION_FAILED);
+    wait_until("the usage is there", || {
+        weir(&node.weir.bootstrap(), "cluster usage --from 1h --by principal").is_ok_and(|it| it.contains("alice"))
+    });
+    assert!(!node.run("cluster usage --from 1h --by principal").contains("bob"));
+    assert_eq!(node.log_in("alice").fetch(USAGE_TOPIC, 0, 0, 100).unwrap().error_code, TOPIC_AUTHORIZATION_FAILED);
+    let refusal = node.log_in("alice").set_cluster_config("serverless.limit.connections", "-1");
+    assert!(refusal.is_err(), "a tenant changes no limit");
+
+    node.run("config set brokers serverless.limit.connections=0");
+    assert!(node.log_in("alice").metadata().is_err());
+    node.run("config set brokers serverless.limit.connections=-1");
+    assert!(node.log_in("alice").metadata().is_ok());
+}
+
+#[test]
 fn partitions_and_their_mutations_are_refused_with_the_key() {
     let node = Node::start(&["serverless.limit.partitions=6"]);
     let create = |mut wire: Wire, topics: &[(&'static str, i32)]| {
@@ -256,6 +307,31 @@ fn a_stop_keeps_the_last_usage_and_no_client_can_add_to_it() {
         let response = node.connect().call(&request, PRODUCE).unwrap();
         assert_eq!(response.responses[0].partition_responses[0].error_code, INVALID_TOPIC);
     }
+}
+
+#[test]
+fn a_kill_loses_the_open_interval_of_the_bill_and_nothing_else() {
+    let Node { weir: first, logins, _dir } = Node::start(&["serverless.usage.interval.ms=100"]);
+    let billed = |weir: &Weir| {
+        let csv = crate::weir(&weir.bootstrap(), "cluster usage --from 1h --by principal --csv").unwrap_or_default();
+        csv.lines().nth(1).and_then(|line| line.split(',').nth(2)?.parse::<u32>().ok())
+    };
+    let write = |weir: &Weir, bytes| produce(&mut Wire::connect(&weir.bootstrap()).unwrap(), (TOPIC, 0), bytes);
+    write(&first, 1_000);
+    wait_until("the first interval is written", || billed(&first) == Some(1_000));
+    let often = first.kill().unwrap();
+
+    let second = Weir::start(often.clone().with_setting("serverless.usage.interval.ms=3600000")).unwrap();
+    wait_until("it serves", || billed(&second) == Some(1_000));
+    write(&second, 2_000);
+    second.kill().unwrap();
+
+    let node = Node { weir: Weir::start(often).unwrap(), logins, _dir };
+    wait_until("it serves", || billed(&node.weir).is_some());
+    write(&node.weir, 4_000);
+    wait_until("the last interval is written", || billed(&node.weir) > Some(1_000));
+    assert_eq!(billed(&node.weir), Some(5_000));
+    assert_eq!(fetched(&node.connect().call(&fetch_request(TOPIC, 0, 0, 1 << 20), FETCH).unwrap()), [7_000]);
 }
 
 #[test]

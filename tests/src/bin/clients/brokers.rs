@@ -120,10 +120,20 @@ pub(crate) fn start_reference(
 }
 
 /// Weir.
-pub(crate) fn start_weir(work: &Path, certificates: &Certificates) -> Result<(Endpoint, Running), AnyError> {
+pub(crate) fn start_weir(
+    work: &Path,
+    certificates: &Certificates,
+    is_serverless: bool,
+) -> Result<(Endpoint, Running), AnyError> {
     let dir = work.join("weir");
     let mut options = WeirOptions::new(&dir)?.with_ssl(certificates.clone())?.with_setting("node.id=1");
     options.settings.extend(SETTINGS.iter().map(|setting| (*setting).to_owned()));
+    if is_serverless {
+        // The node takes the next port for its controller.
+        options.port = ports::free_run(2)?;
+        // The reference is one broker too.
+        options.settings.extend(["serverless.enable=true", "serverless.brokers.max=1"].map(str::to_owned));
+    }
     let weir = Weir::start(options)?;
     println!("Weir answered after {} ms", weir.ready_after().as_millis());
     let endpoint = Endpoint {

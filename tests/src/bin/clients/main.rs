@@ -1,8 +1,9 @@
 //! The clients suite: starts Apache Kafka and Weir once, runs every driver against both, compares, and ends with a totals line.
 //!
-//! `clients [--reference-only | --cluster | --secured] [DRIVER...]`: with `--reference-only` the reference is compared with a second one of its own kind,
+//! `clients [--reference-only | --cluster | --secured | --serverless] [DRIVER...]`: with `--reference-only` the reference is compared with a second one of its own kind,
 //! which proves that the drivers' outcomes are deterministic; with `--cluster` both are three nodes with three replicas of everything, and
-//! Weir's are restarted one after the other while the drivers run; with `--secured` both have logins and ACLs, and other drivers run.
+//! Weir's are restarted one after the other while the drivers run; with `--secured` both have logins and ACLs, and other drivers run;
+//! with `--serverless` Weir is in that mode, with its default limits and a ceiling of one broker.
 
 mod brokers;
 mod restarts;
@@ -40,6 +41,8 @@ enum Subject {
     Cluster,
     /// One broker with logins and ACLs.
     Secured,
+    /// One broker in serverless mode.
+    Serverless,
     /// A second reference.
     Reference,
 }
@@ -57,6 +60,7 @@ fn main() -> Result<ExitCode, AnyError> {
         [] => Subject::Weir,
         ["--cluster"] => Subject::Cluster,
         ["--secured"] => Subject::Secured,
+        ["--serverless"] => Subject::Serverless,
         ["--reference-only"] => Subject::Reference,
         _ => return Err(format!("no such options: {}", flags.join(" ")).into()),
     };
@@ -66,7 +70,7 @@ fn main() -> Result<ExitCode, AnyError> {
     let work = work_dir()?;
     let Run { mut brokers, results } = match subject {
         Subject::Secured => secured::run(&drivers, &work)?,
-        Subject::Weir | Subject::Cluster | Subject::Reference => run(&drivers, subject, &work)?,
+        _ => run(&drivers, subject, &work)?,
     };
 
     let mut passed = 0;
@@ -103,7 +107,7 @@ fn run(drivers: &[Driver], subject: Subject, work: &Path) -> Result<Run, AnyErro
     let (subject, mut subject_broker) = match subject {
         Subject::Cluster => start_cluster(work, &certificates)?,
         Subject::Reference => start_reference("reference-again", work, &certificates)?,
-        _ => start_weir(work, &certificates)?,
+        _ => start_weir(work, &certificates, subject == Subject::Serverless)?,
     };
     let (calm, others): (Vec<Driver>, Vec<Driver>) = drivers.iter().partition(|driver| driver.at == Brokers::Several);
     let mut results = run_all(&calm, &reference, &subject)?;
@@ -123,7 +127,7 @@ fn chosen(names: &[String], subject: Subject) -> Result<Vec<Driver>, AnyError> {
     let fits = |driver: &Driver| match subject {
         Subject::Secured => true,
         Subject::Cluster => driver.at != Brokers::One,
-        Subject::Weir | Subject::Reference => driver.at != Brokers::Several,
+        Subject::Weir | Subject::Serverless | Subject::Reference => driver.at != Brokers::Several,
     };
     let is_named = |driver: &Driver| names.iter().any(|name| name == driver.name);
     let asked = |driver: &&Driver| fits(driver) && (is_named(driver) || names.is_empty() && driver.runs_unnamed());
@@ -146,6 +150,7 @@ fn known_differences(subject: Subject) -> Result<KnownDifferences, AnyError> {
     Ok(match subject {
         Subject::Reference => KnownDifferences::default(),
         Subject::Weir => read("known-differences.txt")?,
+        Subject::Serverless => read("known-differences-serverless.txt")?.on_top_of(read("known-differences.txt")?),
         Subject::Secured => read("known-differences-secured.txt")?,
         Subject::Cluster => read("known-differences-cluster.txt")?.on_top_of(read("known-differences.txt")?),
     })

@@ -1,10 +1,12 @@
 //! The disks suite: three nodes, each with a disk of its own beside the first log directory. A disk stops answering or
 //! fails while its process lives, and the suite measures how long producers are held up. The longest gap of
 //! acknowledged writes is measured for partitions that the struck node led and for those that it followed.
+//! Before that, small disks run full in serverless mode.
 //!
-//! `disks [ROUNDS]`. Ends with status 77 where no disk can be mounted, and prints the reason.
+//! `disks [ROUNDS]`; with 0 no disk is struck. Ends with status 77 where no disk can be mounted, and prints the reason.
 
 mod round;
+mod serverless;
 
 use std::env;
 use std::path::Path;
@@ -51,6 +53,10 @@ fn main() -> Result<ExitCode, AnyError> {
 }
 
 fn suite(dir: &Path, rounds: usize, verdict: &mut Verdict) -> Result<(), AnyError> {
+    serverless::run(&dir.join("serverless"), verdict)?;
+    if rounds == 0 {
+        return Ok(());
+    }
     let beside = dir.join("beside");
     run(&beside, rounds, verdict, DiskContent::BesideTheFirst, &[Strike::Freeze, Strike::Fail])?;
     let alone = dir.join("alone");
