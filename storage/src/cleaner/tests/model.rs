@@ -16,8 +16,6 @@ use crate::log::tests::disk::crash_points;
 use crate::log::tests::model::settings;
 
 const PRODUCERS: usize = 3;
-/// A few more than the smallest table holds.
-const KEYS: u8 = 18;
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -85,7 +83,9 @@ fn trouble() -> impl Strategy<Value = Trouble> {
 }
 
 fn op() -> impl Strategy<Value = Op> {
-    let records = prop::collection::vec((0..KEYS, prop::bool::weighted(0.2)), 1..6);
+    // Some keys come often, and all together are more than the smallest table holds.
+    let key = prop_oneof![0u8..6, 0u8..40];
+    let records = prop::collection::vec((key, prop::bool::weighted(0.15)), 1..10);
     let codec = prop::sample::select(Codec::ALL.to_vec());
     let producer = prop_oneof![2 => Just(None), 1 => (0..PRODUCERS).prop_map(Some)];
     let undone = prop_oneof![Just(0), any::<u64>()];
