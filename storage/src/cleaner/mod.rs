@@ -8,8 +8,8 @@
 //! `latest_offsets` holds the keys in memory, `key_parts` in a file if they are too many, `replaced` and `offset_set` the
 //! result. Then `rewrite` goes through the whole log, run after run of its segments (`runs`), and writes the records that
 //! stay. `rules` says which those are, `delete_horizon` when tombstones and transaction markers go, `aborted` which
-//! transactions were aborted. `prepared` saves it a second decompression. `reader` checks every batch. `attempt` holds what
-//! they share.
+//! transactions were aborted. `prepared` holds compressed batches that the search has rewritten already. `reader` checks
+//! every batch. `attempt` holds what they share.
 //!
 //! Invariants: a record goes only if a later one with its key was read, its transaction was aborted, or it is a tombstone
 //! that no replica and no consumer needs any more. Each run is replaced in one step (`Log::begin_replacement`), and a pass

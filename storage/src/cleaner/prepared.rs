@@ -21,9 +21,9 @@ use weir_protocol::records::batch::{BatchHeader, crc_matches};
 use super::{Interrupted, Pass};
 use crate::faults::{self, Operation};
 
-/// Size from which the top of the stack goes to the file, at most.
+/// The top of the stack goes to the file once it is larger.
 const MAX_BLOCK_BYTES: usize = 1 << 20;
-/// A block is about this fraction of the memory of a pass.
+/// It goes earlier if it takes this fraction of the memory of a pass.
 const SHARE_OF_MEMORY: usize = 128;
 /// Room on the disk that the file never takes: the largest new segment fits twice.
 const KEPT_ROOM_BYTES: u64 = 4 << 30;

@@ -2,7 +2,8 @@
 //!
 //! A batch names its length only at its beginning. So the segment is read in pieces from its end, and the batches of each
 //! piece are checked oldest first and given out newest first. To find a piece, a range of offsets is halved until its
-//! batches are few enough. The pieces leave no byte out, so this refuses the same damage as a reading from the front.
+//! batches are small enough together. The pieces leave no byte out, so this refuses the same damage as a reading from the
+//! front.
 
 use weir_protocol::ids::Offset;
 use weir_protocol::records::BatchHeader;
