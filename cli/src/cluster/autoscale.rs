@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use weir_controller::autoscale::{BrokerStatus, Decision, Status, Use};
 use weir_controller::balance::Resource;
 use weir_controller::decide::ApiError;
-use weir_protocol::client::{AccountsError, Client, ClientError};
+use weir_protocol::client::{Client, ClientError, PrivateApiError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
 use weir_protocol::private_api::PrivateApi;
@@ -68,13 +68,13 @@ async fn ask(client: &Client) -> Result<Status, CommandError> {
     let ask = || client.ask_private(PrivateApi::Autoscale, 0, &[]);
     let answer = match ask().await {
         // A broker that is being removed closes the connection too.
-        Err(AccountsError::Closed) => ask().await,
+        Err(PrivateApiError::Closed) => ask().await,
         answer => answer,
     };
     let (address, answer) = answer.map_err(|error| match error {
-        AccountsError::Client(error) => CommandError::client(DOING, error),
-        AccountsError::Closed => Unexplained::NotServerless("its brokers do not know the question".to_owned()).into(),
-        AccountsError::Unanswered(reason) => Unexplained::Unanswered(reason).into(),
+        PrivateApiError::Client(error) => CommandError::client(DOING, error),
+        PrivateApiError::Closed => Unexplained::NotServerless("its brokers do not know the question".to_owned()).into(),
+        PrivateApiError::Unanswered(reason) => Unexplained::Unanswered(reason).into(),
     })?;
     let answer: Result<Status, ApiError> =
         serde_json::from_slice(&answer).map_err(|error| Unexplained::Unanswered(error.to_string()))?;

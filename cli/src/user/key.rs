@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use serde_json::json;
 use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
-use weir_protocol::client::{AccountsError, Client};
+use weir_protocol::client::{Client, PrivateApiError};
 use weir_protocol::error_code::ErrorCode;
 
 use super::user_name;
@@ -56,12 +56,12 @@ enum Action {
 #[error("cannot {doing}: {source}")]
 struct Unanswered {
     doing: String,
-    source: AccountsError,
+    source: PrivateApiError,
 }
 
 impl Failure for Unanswered {
     fn hint(&self) -> Option<String> {
-        matches!(self.source, AccountsError::Closed)
+        matches!(self.source, PrivateApiError::Closed)
             .then(|| "Apache Kafka does so: only Weir has access keys".to_owned())
     }
 }
@@ -113,40 +113,40 @@ async fn create(client: &Client, name: &str, format: Format) -> Result<(), Comma
 pub(super) async fn all(client: &Client) -> Result<Vec<AccessKeyListing>, CommandError> {
     let answer = match ask_for_all(client).await {
         // A broker that stops closes the connection too. Then another answers, or none is reached.
-        Err(AccountsError::Closed) => ask_for_all(client).await,
+        Err(PrivateApiError::Closed) => ask_for_all(client).await,
         answer => answer,
     };
     match answer {
-        Err(AccountsError::Closed) => Ok(Vec::new()),
+        Err(PrivateApiError::Closed) => Ok(Vec::new()),
         answer => answer.map_err(|error| failed("list the access keys", error)),
     }
 }
 
-async fn ask_for_all(client: &Client) -> Result<Vec<AccessKeyListing>, AccountsError> {
+async fn ask_for_all(client: &Client) -> Result<Vec<AccessKeyListing>, PrivateApiError> {
     match client.ask_accounts(&AccountsRequest::ListAccessKeys).await? {
         AccountsResponse::AccessKeys(keys) => Ok(keys),
         _ => Err(unexpected()),
     }
 }
 
-pub(super) async fn delete(client: &Client, id: &str) -> Result<(), AccountsError> {
+pub(super) async fn delete(client: &Client, id: &str) -> Result<(), PrivateApiError> {
     match client.ask_accounts(&AccountsRequest::DeleteAccessKey { id: id.to_owned() }).await? {
         AccountsResponse::Deleted => Ok(()),
         _ => Err(unexpected()),
     }
 }
 
-fn is_absent(error: &AccountsError) -> bool {
-    matches!(error, AccountsError::Client(error) if error.code() == Some(ErrorCode::ResourceNotFound))
+fn is_absent(error: &PrivateApiError) -> bool {
+    matches!(error, PrivateApiError::Client(error) if error.code() == Some(ErrorCode::ResourceNotFound))
 }
 
-fn unexpected() -> AccountsError {
-    AccountsError::Unanswered("the broker has answered another question".to_owned())
+fn unexpected() -> PrivateApiError {
+    PrivateApiError::Unanswered("the broker has answered another question".to_owned())
 }
 
-pub(super) fn failed(doing: &str, error: AccountsError) -> CommandError {
+pub(super) fn failed(doing: &str, error: PrivateApiError) -> CommandError {
     match error {
-        AccountsError::Client(error) => CommandError::client(doing, error),
+        PrivateApiError::Client(error) => CommandError::client(doing, error),
         source => Unanswered { doing: doing.to_owned(), source }.into(),
     }
 }

@@ -81,6 +81,6 @@ pub use retry::{Attempt, RetryListener};
 pub use serial::SerialConnection;
 pub use tls::{Identity, Offer, SslKeys, TlsConfig, TlsConfigError, Trust, TrustStore, signatures};
 pub use transactions::TransactionDescription;
-pub use users::{AccountsError, ScramUsers};
+pub use users::{PrivateApiError, ScramUsers};
 pub use versions::BrokerVersions;
 pub use visible::{Visible, visible};

@@ -20,7 +20,7 @@ pub type ScramUsers = BTreeMap<String, BTreeMap<ScramMechanism, i32>>;
 
 /// Why a request of one of Weir's own APIs, such as an [`AccountsRequest`], has no answer.
 #[derive(Clone, Debug, thiserror::Error)]
-pub enum AccountsError {
+pub enum PrivateApiError {
     /// The broker closed the connection, as Apache Kafka does.
     #[error("the broker closed the connection")]
     Closed,
@@ -32,7 +32,7 @@ pub enum AccountsError {
     Unanswered(String),
 }
 
-impl From<PrivateCallError> for AccountsError {
+impl From<PrivateCallError> for PrivateApiError {
     fn from(error: PrivateCallError) -> Self {
         match error {
             PrivateCallError::Disconnected(_) => Self::Closed,
@@ -102,15 +102,15 @@ impl Client {
         api: PrivateApi,
         version: i16,
         body: &[u8],
-    ) -> Result<(Address, Bytes), AccountsError> {
+    ) -> Result<(Address, Bytes), PrivateApiError> {
         let (connection, _) = self.dedicated().any_connection::<DescribeUserScramCredentialsRequest>().await?;
         let answer = connection.call_private(api, version, body, self.config().request_timeout).await?;
         Ok((connection.address().clone(), answer))
     }
 
     /// Asks any broker once, on a connection of its own. A refusal names the API of Kafka that needs the same right.
-    pub async fn ask_accounts(&self, request: &AccountsRequest) -> Result<AccountsResponse, AccountsError> {
-        let unanswered = |error: &dyn std::fmt::Display| AccountsError::Unanswered(error.to_string());
+    pub async fn ask_accounts(&self, request: &AccountsRequest) -> Result<AccountsResponse, PrivateApiError> {
+        let unanswered = |error: &dyn std::fmt::Display| PrivateApiError::Unanswered(error.to_string());
         let body = serde_json::to_vec(request).map_err(|error| unanswered(&error))?;
         let (address, answer) = self.ask_private(PrivateApi::Accounts, VERSION, &body).await?;
         // The parser's error could quote a secret.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use tokio::task::JoinSet;
-use weir_protocol::client::{AccountsError, Client};
+use weir_protocol::client::{Client, PrivateApiError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::quota::QuotaKey;
 use weir_protocol::usage::{LimitUse, PresentUse, UsageResponse};
@@ -77,7 +77,7 @@ pub(super) async fn ask_all(client: &Client) -> Result<ClusterUse, CommandError>
                 continue;
             }
             Ok(UsageResponse::Refused(code)) => return Err(Unanswered::Refused(code).into()),
-            Ok(UsageResponse::NotServerless) | Err(AccountsError::Closed) => {
+            Ok(UsageResponse::NotServerless) | Err(PrivateApiError::Closed) => {
                 lacks_mode = true;
                 "it is not in serverless mode".to_owned()
             }
