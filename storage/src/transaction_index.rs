@@ -66,12 +66,11 @@ impl AbortedTransaction {
         if version > VERSION {
             return Err(TransactionIndexError::Version(version));
         }
-        Ok(Self {
-            producer_id: ProducerId(buf.get_i64()),
-            first_offset: Offset(buf.get_i64()),
-            last_offset: Offset(buf.get_i64()),
-            last_stable_offset: Offset(buf.get_i64()),
-        })
+        let producer_id = ProducerId(buf.get_i64());
+        let (first_offset, last_offset) = (Offset(buf.get_i64()), Offset(buf.get_i64()));
+        // A file may have one beyond the marker, which would end a search before the transactions in between.
+        let last_stable_offset = Offset(buf.get_i64().min(last_offset.0.saturating_add(1)));
+        Ok(Self { producer_id, first_offset, last_offset, last_stable_offset })
     }
 }
 
@@ -320,6 +319,12 @@ mod tests {
         let mut newer = golden;
         newer[1] = 1;
         assert!(AbortedTransaction::decode(&newer).is_err(), "a version that is not known");
+    }
+
+    #[test]
+    fn a_last_stable_offset_beyond_its_marker_hides_no_later_entry() {
+        let (_dir, index) = index_of(&[aborted(1, 0, 1, 20), aborted(1, 2, 3, 20)]);
+        assert_eq!(collected(&index, 0, 20).0, [0, 2]);
     }
 
     #[test]

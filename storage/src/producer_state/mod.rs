@@ -124,11 +124,13 @@ impl ProducerState {
 
     /// The last stable offset once `completed` is decided, for its entry in the transaction index. The caller asks for
     /// it before [`Self::complete`], which follows only when the index has the entry.
+    ///
+    /// A follower appends many batches at once, so transactions that begin after the marker may be known already. They do
+    /// not count: a search of the index ends at an entry whose last stable offset covers the read.
     pub fn last_stable_offset(&self, completed: &CompletedTransaction) -> Offset {
-        self.table
-            .as_ref()
-            .and_then(|table| table.ongoing.iter().find(|(_, txn)| txn.producer_id != completed.producer_id))
-            .map_or(Offset(completed.last_offset.0 + 1), |(first, _)| *first)
+        let ongoing = self.table.iter().flat_map(|table| table.ongoing.range(..completed.last_offset));
+        let mut others = ongoing.filter(|(_, txn)| txn.producer_id != completed.producer_id);
+        others.next().map_or(completed.last_offset + 1, |(first, _)| *first)
     }
 
     /// Marks a transaction as decided. Its first offset stays unstable until its marker is replicated.

@@ -3,6 +3,10 @@
 
 use std::path::{Path, PathBuf};
 
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+
 use super::*;
 
 /// A transaction of one record and its marker.
@@ -214,4 +218,58 @@ fn a_log_that_has_moved_away_does_not_answer_from_an_index_that_is_gone() {
     fs::remove_file(index_path(&log, 0)).unwrap();
     assert!(log.read_with_aborted(Offset(0), 1 << 20, ReadUpperBound(Offset(2)), true).is_err());
     fs::remove_dir_all(deleted).unwrap();
+}
+
+/// A leader's log after these steps, and the aborted transactions with their markers. Each step is a producer's: it
+/// writes, or ends its open transaction.
+fn written(steps: &[(usize, Option<bool>)]) -> (TestLog, Vec<(AbortedTxn, Offset)>) {
+    let (leader, mut aborted) = (new_log(keep_all()), Vec::new());
+    let mut producers = [(0, None); 3];
+    for &(producer, commits) in steps {
+        let ((sequence, open), id) = (&mut producers[producer], producer as i64);
+        if let Some(commits) = commits
+            && let Some(first_offset) = open.take()
+        {
+            let marker = leader.end_transaction(id, commits).last_offset;
+            aborted.extend((!commits).then_some((AbortedTxn { producer_id: ProducerId(id), first_offset }, marker)));
+        } else {
+            open.get_or_insert(leader.append(sequenced(id, 0, *sequence, 1, true)).first_offset);
+            *sequence += 1;
+        }
+    }
+    leader.set_high_watermark(leader.log_end_offset());
+    aborted.sort_by_key(|(transaction, _)| transaction.first_offset);
+    (leader, aborted)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(64) })]
+
+    #[test]
+    fn a_follower_knows_what_its_leader_knows_in_whatever_pieces_it_copies(
+        steps in vec((0..3usize, any::<Option<bool>>()), 1..32),
+        pieces in vec(1..32i64, 32),
+    ) {
+        let ((leader, aborted), follower) = (written(&steps), new_log(keep_all()));
+        for batches in pieces {
+            let from = follower.log_end_offset();
+            if let Some(slice) = leader.read(from, u32::MAX, ReadUpperBound(from + batches), true).unwrap().slice {
+                follower.append_as_follower(&slice.to_bytes().unwrap(), EPOCH, NOW).unwrap();
+            }
+        }
+        follower.set_high_watermark(leader.high_watermark());
+        let known = |log: &TestLog| {
+            let mut producers = log.active_producers().unwrap();
+            producers.sort_by_key(|producer| producer.producer_id);
+            (log.last_stable_offset(), producers, fs::read(index_path(log, 0)).ok())
+        };
+        prop_assert_eq!(known(&follower), known(&leader));
+        for to in (0..=leader.last_stable_offset().0).map(Offset) {
+            for from in (0..to.0).map(Offset) {
+                let overlapping = aborted.iter().filter(|(it, marker)| it.first_offset < to && *marker >= from);
+                let expected: Vec<_> = overlapping.map(|(it, _)| *it).collect();
+                prop_assert_eq!(follower.aborted_transactions(from, to).unwrap(), expected, "{}..{}", from, to);
+            }
+        }
+    }
 }
