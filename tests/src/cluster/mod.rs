@@ -9,7 +9,7 @@ mod program;
 mod watch;
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub use node::{Node, NodeOptions, Roles};
@@ -100,6 +100,11 @@ impl Cluster {
             found.extend(node.complaints(not_well)?);
         }
         Ok(found)
+    }
+
+    /// The data directory of each node.
+    pub fn data_dirs(&self) -> Vec<PathBuf> {
+        self.nodes.iter().map(|node| node.options().data_dir()).collect()
     }
 
     /// The process ids of the nodes that run.

@@ -6,14 +6,17 @@
 //!
 //! - `worker`: the transactions; `producer`, `reader`: their requests; `router`: connections and repetitions.
 //! - `history`: what they did and saw; `anomalies`: the rules for it.
+//! - `indexes`: what the replicas would tell a reader.
 
 mod anomalies;
 mod history;
+mod indexes;
 mod producer;
 mod reader;
 mod router;
 mod worker;
 
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -53,6 +56,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// A load at work.
 pub struct TransactionLoad {
     bootstrap: String,
+    data_dirs: Vec<PathBuf>,
     settle: Duration,
     /// The time at which the faults ended.
     healed: Arc<OnceLock<Instant>>,
@@ -81,7 +85,7 @@ impl TransactionLoad {
             let (bootstrap, healed) = (bootstrap.clone(), healed.clone());
             move || reader::follow(&bootstrap, &partitions(INPUT), |_| healed.get().is_none())
         });
-        Ok(TransactionLoad { bootstrap, settle, healed, workers, reader })
+        Ok(TransactionLoad { bootstrap, data_dirs: cluster.data_dirs(), settle, healed, workers, reader })
     }
 
     /// Tells the clients that the faults are over. Their last transactions time out while the suite ends other loads.
@@ -107,6 +111,7 @@ impl TransactionLoad {
         let mut router = Router::new(&self.bootstrap);
         verdict.check("the last stable offset reaches the high watermark", &wait_until_stable(&mut router));
         read_last(&self.bootstrap, &mut router, self.settle, &mut history)?;
+        verdict.check("all replicas index the same aborted transactions", &indexes::differences(&self.data_dirs)?);
 
         let found = anomalies::find(&history);
         println!("{}: {faults} faults, {}, {} anomalies", verdict.suite(), counts(&history, &diaries), found.len());
