@@ -110,3 +110,19 @@ fn moves_whose_source_has_died_hold_no_others_up() {
     rig.run(1).fence(5000).copies = true;
     assert_eq!(rig.run(10).fleet(), "5000=leaving");
 }
+
+#[test]
+fn a_change_of_the_size_copies_about_as_many_replicas_as_a_replay_counts() {
+    const REPLICAS: u64 = 48 * 3;
+    let partitions = [&[1, 2, 3][..], &[2, 3, 1], &[3, 1, 2]].repeat(16);
+    let mut rig = Rig::of(&[(1, None), (2, None), (3, None)], &partitions);
+    (rig.policy.ceiling, rig.policy.scale_in_after_ms) = (16, 30_000);
+    let mut counted = 0;
+    for (before, after) in [(3u64, 8u64), (8, 4), (4, 6), (6, 7), (7, 9), (9, 13), (13, 7)] {
+        let seconds = if after > before { 20 } else { 150 };
+        assert_eq!(rig.load((after as f64 - 0.7) / 3.0).run(seconds).target() as u64, after);
+        counted += (REPLICAS * after.abs_diff(before)).div_ceil(after.max(before));
+    }
+    let copied = rig.autoscaler.status().copied_replicas;
+    assert!(copied.abs_diff(counted) <= counted / 10, "{copied} copied, {counted} counted");
+}
