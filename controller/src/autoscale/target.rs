@@ -110,7 +110,13 @@ impl History {
             Some(hold) if smaller.brokers < bounds.present => {
                 Target::new(bounds.present, format!("{} would do, but {hold}", smaller.brokers))
             }
-            _ => Target { brokers: smaller.brokers.min(bounds.present), ..smaller },
+            _ => {
+                if smaller.brokers < bounds.present && load < self.mean() {
+                    // The load that has gone must not count again when its mean has sunk a little.
+                    self.samples.iter_mut().for_each(|sample| *sample = sample.min(load));
+                }
+                Target { brokers: smaller.brokers.min(bounds.present), ..smaller }
+            }
         }
     }
 

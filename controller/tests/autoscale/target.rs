@@ -115,3 +115,12 @@ fn requests_during_moves_keep_the_brokers_that_they_needed_and_add_none() {
     rig.report.requests_per_s = 2_000;
     assert_eq!(rig.run(200).target(), 3);
 }
+
+#[test]
+fn a_cluster_that_has_shrunk_soon_does_not_grow_again_for_the_load_that_has_gone() {
+    let mut rig = Rig::single();
+    rig.policy.scale_in_after_ms = 1_000;
+    assert_eq!(rig.load(7.3).run(40).target(), 8);
+    let targets: Vec<_> = (0..40).map(|_| rig.load(3.3).run(1).target()).collect();
+    assert!(targets.is_sorted_by(|before, after| before >= after) && targets[39] == 4, "{targets:?}");
+}
