@@ -11,6 +11,7 @@
 
 use std::fs::File;
 use std::io;
+use std::num::Wrapping;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -44,6 +45,8 @@ pub(super) struct Round {
     snapshots: Vec<Offset>,
     sync_folder: bool,
     sync_indexes: bool,
+    /// The writes to the active segment's indexes so far. Later ones need another round.
+    index_writes: Wrapping<u32>,
     flushed_bytes: u64,
 }
 
@@ -209,7 +212,9 @@ impl Log {
             segments,
             snapshots,
             sync_folder: durability == Durability::FileSystemSync || !state.active.folder_synced || epochs_replaced,
-            sync_indexes: durability == Durability::FileSystemSync || state.active.indexes_unsynced,
+            sync_indexes: durability == Durability::FileSystemSync
+                || state.active.index_writes != state.active.synced_index_writes,
+            index_writes: state.active.index_writes,
             flushed_bytes: state.unflushed_bytes,
         }))
     }
@@ -280,7 +285,7 @@ impl Log {
                 state.sealed[at].synced |= *sealed;
             } else if segment.base_offset == state.active.base_offset() {
                 state.active.folder_synced |= round.sync_folder;
-                state.active.indexes_unsynced &= !round.sync_indexes;
+                state.active.synced_index_writes = round.index_writes;
             }
         }
         state.recovery_point = state.recovery_point.max(round.log_end);
@@ -375,6 +380,27 @@ mod tests {
         };
         let rounds = [(0, false), (0, false), (0, true), (0, false), (1, false), (1, false)];
         assert_eq!(rounds.map(syncs_folder), [true, false, true, false, true, false]);
+    }
+
+    #[test]
+    fn an_abort_that_is_indexed_during_a_round_is_synced_by_the_next() {
+        let flushed = Flushed::new();
+        let abort = |producer| {
+            let mut batch = BatchBuilder::new(Codec::None).producer(producer, 0, 0).transactional(true);
+            batch.append(0, None, Some(b"v"), &[]).unwrap();
+            let marker = EndTransactionMarker { committed: false, coordinator_epoch: 0 }.to_batch(producer, 0, 0);
+            let (mut batch, mut marker) = (batch.build().unwrap().to_vec(), marker.unwrap().to_vec());
+            flushed.log.append_as_leader(&mut batch, LeaderEpoch(0), AppendOrigin::Client, 0).unwrap();
+            flushed.log.append_as_leader(&mut marker, LeaderEpoch(0), AppendOrigin::Coordinator, 0).unwrap();
+        };
+        abort(1);
+        let first = flushed.round();
+        abort(2);
+        assert!(flushed.log.finish_round(&first).unwrap());
+        let second = flushed.round();
+        assert!(second.sync_indexes && flushed.log.finish_round(&second).unwrap());
+        flushed.append(0);
+        assert!(!flushed.round().sync_indexes);
     }
 
     #[test]

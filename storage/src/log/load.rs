@@ -12,6 +12,7 @@
 //! longer exist are dropped, and leftovers of deletions are removed or queued for removal.
 
 mod check;
+mod lost_aborts;
 pub(super) mod swap;
 
 use std::collections::BTreeMap;
@@ -174,6 +175,7 @@ impl Loader<'_> {
         if self.how.shutdown == Shutdown::Unclean {
             self.check_batches(&dir, &mut sealed)?;
         }
+        self.restore_transaction_indexes(&dir, &found, &mut sealed)?;
         let last = sealed.pop();
         if self.how.shutdown != Shutdown::Clean || sealed.iter().any(|segment| !has_indexes(&found, segment)) {
             self.complete_indexes(&dir, &found, &mut sealed)?;

@@ -229,6 +229,7 @@ impl Replacement<'_> {
         files.iter().try_for_each(|file| log.sync_opened(file, File::sync_all))?;
         let _segments = log.lock_segments()?;
         self.check_old()?;
+        self.keep_sealed()?;
         log.sync_folder(&self.dir)?;
         self.swapping = true;
         let swapped = self.exchange();
@@ -237,6 +238,16 @@ impl Replacement<'_> {
             state.torn = Some(Torn::of(&state, self.now_ms));
         }
         Ok(swapped?)
+    }
+
+    /// Gives an empty active segment its file. Otherwise a start would take the new segment for the active one, and a
+    /// later replay of it would miss the transaction markers that it has lost.
+    fn keep_sealed(&self) -> Result<(), StorageError> {
+        let state = self.log.lock_answering()?;
+        if state.active.size == 0 && state.active.base_offset() == self.offsets.end {
+            self.log.make_active_file(&state)?;
+        }
+        Ok(())
     }
 
     /// Steps 2 to 5 of the swap.

@@ -131,7 +131,10 @@ pub(super) fn rebuild_transaction_indexes(
                 sealed.synced &= !changed;
             }
             None if index.is_empty() => state.active.transaction_index = None,
-            None => state.active.transaction_index = Some(Box::new(index)),
+            None => {
+                state.active.transaction_index = Some(Box::new(index));
+                state.active.index_writes += 1;
+            }
         }
     }
     Ok(())

@@ -212,8 +212,8 @@ impl Log {
                 break;
             }
         }
-        // Read after the search: if retention deleted an index meanwhile, the log start has moved by now.
-        let (log_start, log_end) = (self.log_start_offset(), self.log_end_offset());
+        // Retention may have deleted an index meanwhile. It moves the log start before it gives up the lock.
+        let (log_start, log_end) = self.lock_to_read().map(|state| (state.log_start, state.log_end))?;
         if from < log_start {
             return Err(ReadError::OffsetOutOfRange { offset: from, log_start, log_end });
         }

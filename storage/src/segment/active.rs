@@ -6,6 +6,7 @@
 //! Kafka's (`LogSegment.append`, `shouldRoll`). Never validates batches and never fsyncs them.
 
 use std::io;
+use std::num::Wrapping;
 use std::path::Path;
 
 use weir_protocol::ids::Offset;
@@ -70,8 +71,10 @@ pub(crate) struct ActiveSegment {
     pub(crate) transaction_index: Option<Box<TransactionIndex>>,
     /// Whether the folder has been fsynced since the data file was created in it.
     pub(crate) folder_synced: bool,
-    /// Whether index entries were written since the index files were last fsynced.
-    pub(crate) indexes_unsynced: bool,
+    /// Counts the writes to the index files, and wraps around.
+    pub(crate) index_writes: Wrapping<u32>,
+    /// That count when their last fsync began.
+    pub(crate) synced_index_writes: Wrapping<u32>,
 }
 
 impl ActiveSegment {
@@ -89,7 +92,8 @@ impl ActiveSegment {
             recent: RecentBatches::default(),
             transaction_index: None,
             folder_synced: false,
-            indexes_unsynced: false,
+            index_writes: Wrapping(0),
+            synced_index_writes: Wrapping(0),
         }
     }
 
@@ -198,11 +202,11 @@ impl ActiveSegment {
         // The time index goes first: a load takes it for complete up to the last entry of the offset index.
         if self.time_index.tail.is_dirty() {
             self.time_index.tail.write_out(&self.segment.open_index(dir, SegmentFile::TimeIndex)?)?;
-            self.indexes_unsynced = true;
+            self.index_writes += 1;
         }
         if self.offset_index.tail.is_dirty() {
             self.offset_index.tail.write_out(&self.segment.open_index(dir, SegmentFile::OffsetIndex)?)?;
-            self.indexes_unsynced = true;
+            self.index_writes += 1;
         }
         Ok(())
     }
@@ -223,7 +227,7 @@ impl ActiveSegment {
             file.sync_data()?;
         }
         crate::checkpoint::sync_dir(dir)?;
-        self.indexes_unsynced = false;
+        self.synced_index_writes = self.index_writes;
         Ok(())
     }
 
@@ -271,7 +275,7 @@ impl ActiveSegment {
     pub(crate) fn write_transactions(&mut self) -> io::Result<()> {
         if let Some(index) = self.transaction_index.as_mut().filter(|index| index.is_dirty()) {
             index.write_out()?;
-            self.indexes_unsynced = true;
+            self.index_writes += 1;
         }
         Ok(())
     }

@@ -133,7 +133,7 @@ pub(crate) fn load(
     if !how.trusted {
         cut_index_files(&active, dir)?;
         // The process that wrote the entries may not have fsynced them.
-        active.indexes_unsynced = true;
+        active.index_writes += 1;
     }
     Ok(LoadedSegment { active, next_offset })
 }

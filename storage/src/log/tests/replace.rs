@@ -721,3 +721,23 @@ fn an_empty_segment_can_be_replaced_by_an_empty_one() {
         log.reopen(shutdown);
     }
 }
+
+#[test]
+fn a_transaction_whose_marker_was_removed_stays_ended_through_restarts_and_a_truncation() {
+    let mut log = new_log(compacted());
+    log.append(sequenced(7, 0, 0, 1, true));
+    log.roll(NOW).unwrap();
+    log.end_transaction(7, true);
+    log.append(batch_of(1, 1));
+    log.roll(NOW).unwrap();
+    checkpoint(&log);
+    replace(&log, 1..3, &[2]).unwrap();
+    for _ in 0..2 {
+        log.close().unwrap();
+        log.reopen(Shutdown::Clean);
+        log.append(batch_of(1, 1));
+        log.append(batch_of(1, 1));
+    }
+    log.truncate_to(Offset(4), NOW).unwrap();
+    assert_eq!(log.last_stable_offset(), Offset(4));
+}

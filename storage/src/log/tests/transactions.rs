@@ -77,6 +77,50 @@ fn what_was_aborted_is_known_though_a_power_cut_took_every_index_that_was_not_fl
 }
 
 #[test]
+fn what_was_aborted_is_known_after_an_operator_has_deleted_the_indexes() {
+    for shutdown in [Shutdown::Clean, Shutdown::SameBoot, Shutdown::Unclean] {
+        for deleted in [&["index"][..], &["index", "snapshot"], &["3.index", "3.txnindex"]] {
+            let mut log = new_log(keep_all());
+            transaction(&log, 1, 0, false);
+            log.append(sequenced(2, 0, 0, 1, true));
+            log.roll(NOW).unwrap();
+            log.end_transaction(2, false);
+            transaction(&log, 1, 1, true);
+            log.roll(NOW).unwrap();
+            transaction(&log, 1, 2, false);
+            log.close().unwrap();
+            for name in log.names().iter().filter(|name| deleted.iter().any(|end| name.ends_with(end))) {
+                fs::remove_file(log.dir().join(name)).unwrap();
+            }
+            for shutdown in [shutdown, Shutdown::SameBoot] {
+                log.reopen(shutdown);
+                assert_eq!(aborted(&log), [(1, 0), (2, 2), (1, 6)], "{shutdown:?} without {deleted:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_reader_beside_retention_gets_aborted_records_only_with_their_transactions() {
+    let log = new_log(LogConfig { retention_bytes: 0, ..keep_all() });
+    std::thread::scope(|scope| {
+        let deletes = scope.spawn(|| {
+            for sequence in 0..200 {
+                transaction(&log, 7, sequence, false);
+                log.roll(NOW).unwrap();
+                log.delete_expired_segments(NOW).unwrap();
+            }
+        });
+        while !deletes.is_finished() {
+            let (from, to) = (log.log_start_offset(), ReadUpperBound(log.last_stable_offset()));
+            if let Ok((read, aborted)) = log.read_with_aborted(from, 1 << 20, to, true) {
+                assert_eq!(read.slice.is_some(), !aborted.is_empty(), "at {from}");
+            }
+        }
+    });
+}
+
+#[test]
 fn a_truncation_holds_back_no_reader_of_what_stays() {
     let log = new_log(keep_all());
     transaction(&log, 7, 0, false);
