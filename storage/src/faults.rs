@@ -19,6 +19,8 @@ pub(crate) enum Operation {
     FolderSynced,
     /// A file of a segment gets another name, or is removed by a start.
     Rename,
+    /// Retention has renamed the files of a segment: met right afterwards, and never fails.
+    SegmentDeleted,
 }
 
 /// Called right before each operation; returns the error that a test has requested.

@@ -10,6 +10,7 @@ use super::state::State;
 use super::{Log, LogStartError, StorageError};
 use crate::config::LogConfig;
 use crate::context::PendingDeletion;
+use crate::faults::{self, Operation};
 use crate::segment::SealedSegment;
 
 impl Log {
@@ -97,6 +98,7 @@ impl Log {
         // right afterwards. A segment whose file cannot be renamed stays part of the log.
         let dir = std::sync::Arc::clone(&state.dir);
         self.delete_files(&state.sealed[0], &dir, config)?;
+        let _ = faults::meet(Operation::SegmentDeleted);
         let gone = state.sealed.edit(|segments| segments.remove(0));
         let first = state.base_offset_at(0);
         if first > state.log_start {

@@ -2,12 +2,15 @@
 //! aborted ones: one transaction too many in the index hides committed records, and one too few shows aborted ones.
 
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::channel;
+use std::time::Duration;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
+use crate::faults::{Operation, amid};
 
 /// A transaction of one record and its marker.
 fn transaction(log: &TestLog, producer: i64, sequence: i32, committed: bool) -> Offset {
@@ -101,22 +104,28 @@ fn what_was_aborted_is_known_after_an_operator_has_deleted_the_indexes() {
 }
 
 #[test]
-fn a_reader_beside_retention_gets_aborted_records_only_with_their_transactions() {
+fn a_reader_that_misses_an_index_in_the_middle_of_its_deletion_is_refused() {
     let log = new_log(LogConfig { retention_bytes: 0, ..keep_all() });
+    transaction(&log, 7, 0, false);
+    log.roll(NOW).unwrap();
+    log.append(batch_of(1, 1));
+    let (log, [(opens, opening), (deletes, deleted), (answers, answered)]): (&Log, _) =
+        (&log, [(); 3].map(|()| channel()));
     std::thread::scope(|scope| {
-        let deletes = scope.spawn(|| {
-            for sequence in 0..200 {
-                transaction(&log, 7, sequence, false);
-                log.roll(NOW).unwrap();
-                log.delete_expired_segments(NOW).unwrap();
-            }
+        let reader = scope.spawn(move || {
+            let wait = move || opens.send(()).map(|()| deleted.recv().unwrap()).unwrap();
+            let told = amid(Operation::Open, wait, || log.aborted_transactions(Offset(0), Offset(2)));
+            let _ = answers.send(());
+            told
         });
-        while !deletes.is_finished() {
-            let (from, to) = (log.log_start_offset(), ReadUpperBound(log.last_stable_offset()));
-            if let Ok((read, aborted)) = log.read_with_aborted(from, 1 << 20, to, true) {
-                assert_eq!(read.slice.is_some(), !aborted.is_empty(), "at {from}");
-            }
-        }
+        opening.recv().unwrap();
+        let let_reader_go = move || {
+            let _ = deletes.send(());
+            // A reader that waits for the end of the deletion, as it must, does not answer.
+            let _ = answered.recv_timeout(Duration::from_millis(100));
+        };
+        amid(Operation::SegmentDeleted, let_reader_go, || log.delete_expired_segments(NOW)).unwrap();
+        assert!(matches!(reader.join().unwrap(), Err(ReadError::OffsetOutOfRange { .. })));
     });
 }
 
