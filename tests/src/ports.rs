@@ -1,10 +1,18 @@
 //! Free ports on the loopback address.
 //!
-//! A port is found by binding port zero and letting go of it, so another process may take it before the broker does;
-//! the kernel hands out ephemeral ports in an order that makes this rare, and a broker that loses says so at start.
+//! A port is free between its choice and the start of its broker, and while that restarts. So the ports lie below those
+//! that the kernel hands out to other sockets, and a process takes them in turn, from a random one on.
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
+use std::ops::Range;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// The ports that are handed out one by one, and the first ports of runs.
+const SINGLE: Range<u16> = 20_000..29_000;
+const FIRST_OF_RUNS: Range<u16> = 10_000..19_000;
+const ATTEMPTS: usize = 100;
 
 /// As many different free ports as asked for.
 pub fn free_ports<const N: usize>() -> io::Result<[u16; N]> {
@@ -16,7 +24,8 @@ pub fn free_ports<const N: usize>() -> io::Result<[u16; N]> {
 pub fn hold_ports<const N: usize>() -> io::Result<([u16; N], Vec<TcpListener>)> {
     let mut listeners = Vec::with_capacity(N);
     for _ in 0..N {
-        listeners.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?);
+        let free = (0..ATTEMPTS).find_map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, next_single())).ok());
+        listeners.push(free.ok_or_else(|| io::Error::other("there is no free port"))?);
     }
     let mut ports = [0; N];
     for (port, listener) in ports.iter_mut().zip(&listeners) {
@@ -25,15 +34,15 @@ pub fn hold_ports<const N: usize>() -> io::Result<([u16; N], Vec<TcpListener>)> 
     Ok((ports, listeners))
 }
 
-/// The first of `count` free ports in a row, below the ports that the kernel hands out.
+fn next_single() -> u16 {
+    static TAKEN: LazyLock<AtomicUsize> = LazyLock::new(|| AtomicUsize::new(rand::random_range(0..SINGLE.len())));
+    SINGLE.start + (TAKEN.fetch_add(1, Ordering::Relaxed) % SINGLE.len()) as u16
+}
+
+/// The first of `count` free ports in a row.
 pub fn free_run(count: u16) -> io::Result<u16> {
-    const FIRST: u16 = 10_000;
-    const CHOICES: u16 = 20_000;
-    const ATTEMPTS: usize = 100;
     for _ in 0..ATTEMPTS {
-        // The kernel's choice serves as a random number.
-        let [random] = free_ports()?;
-        let first = FIRST + random % CHOICES;
+        let first = rand::random_range(FIRST_OF_RUNS);
         if (first..first + count).all(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()) {
             return Ok(first);
         }
