@@ -6,10 +6,7 @@
 //! The batches are replayed into producers of their own. Those of the log come from its newest snapshot, and know more than
 //! cleaned batches tell.
 
-use std::fs::File;
 use std::path::Path;
-
-use weir_protocol::ids::Offset;
 
 use super::{Found, Loader, Shutdown};
 use crate::checkpoint;
@@ -56,20 +53,11 @@ impl Loader<'_> {
             let aborted = std::mem::take(&mut replay.aborted);
             if is_lost(segment) && !aborted.is_empty() {
                 tracing::warn!(partition = %self.how.topic_partition, segment = %segment.base_offset(), "making the transaction index again");
-                write_index(dir, segment.base_offset(), &aborted)?;
+                let entries: Vec<u8> = aborted.iter().flat_map(AbortedTransaction::encode).collect();
+                checkpoint::write_atomically(&segment.segment.path(dir, SegmentFile::TransactionIndex), &entries)?;
                 segment.has_transaction_index = true;
             }
         }
         Ok(())
     }
-}
-
-/// Writes a whole index or none.
-fn write_index(dir: &Path, base_offset: Offset, aborted: &[AbortedTransaction]) -> std::io::Result<()> {
-    let path = SegmentFile::TransactionIndex.path(dir, base_offset);
-    let temporary = path.with_extension("tmp");
-    std::fs::write(&temporary, aborted.iter().flat_map(AbortedTransaction::encode).collect::<Vec<_>>())?;
-    File::open(&temporary)?.sync_data()?;
-    std::fs::rename(temporary, path)?;
-    checkpoint::sync_dir(dir)
 }
