@@ -46,7 +46,7 @@ impl Replaced {
         }
     }
 
-    /// What is known of a batch.
+    /// The outline of a batch, from its header and the marks alone.
     pub(super) fn outline(&self, batch: &BatchHeader) -> Outline {
         if batch.records_count == 0 {
             return Outline::Goes;

@@ -18,6 +18,9 @@ use super::outbox::Outbox;
 pub(super) use plaintext::PlaintextTransport;
 pub(super) use tls::{HandshakeError, TlsTransport};
 
+/// Bytes that one connection sends before others have their turn.
+const SEND_TURN_BYTES: u64 = 1024 * 1024;
+
 /// Result of a call to [`Transport::poll_receive`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Received {

@@ -18,15 +18,13 @@ use super::super::open_sockets::OpenSocket;
 use super::super::outbox::Outbox;
 use super::super::response::{Chunk, FileSlice};
 use super::super::scratch;
-use super::Received;
+use super::{Received, SEND_TURN_BYTES};
 
 /// The most chunks of memory in one system call.
 const MAX_VECTORS: usize = 32;
 /// File slices up to this size are copied: a read costs less than the probes and the pipe that `sendfile` needs, and
 /// the rest of the answer leaves in the same system call.
 const MAX_COPIED_SLICE_BYTES: u32 = 16 * 1024;
-/// Bytes that one connection sends before others have their turn.
-const SEND_TURN_BYTES: u64 = 1024 * 1024;
 
 /// A plaintext connection's socket.
 #[derive(Debug)]

@@ -25,7 +25,7 @@ pub(super) fn half_replaced(codec: Codec, memory_bytes: usize) -> Compacted {
     log
 }
 
-/// What a pass leaves of [`half_replaced`].
+/// The contents of [`half_replaced`] after a pass.
 fn other_half() -> Vec<String> {
     (0..8).map(|number| format!("{} {number}=only", 2 * number + 1)).chain(["16 a=8".to_owned()]).collect()
 }

@@ -26,7 +26,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::Received;
+use super::{Received, SEND_TURN_BYTES};
 use crate::net::buffer_pool;
 use crate::net::cold_read::{Warmth, read_hot};
 use crate::net::frame_reader::FrameReader;
@@ -37,8 +37,6 @@ use crate::net::scratch::{self, MAX_TLS_SEND_BYTES};
 use crate::net::tls_config::Handshakes;
 use session::Session;
 
-/// Bytes that one connection sends before others have their turn.
-const SEND_TURN_BYTES: u64 = 1024 * 1024;
 /// Linux calls a socket writable while this share of its send buffer is free.
 const SHARE_OF_SEND_BUFFER: usize = 3;
 /// Content of a full TLS record.
@@ -76,10 +74,10 @@ impl HandshakeError {
     }
 }
 
-/// What a session has made of its input.
+/// Result of decrypting received bytes.
 #[derive(Debug, PartialEq, Eq)]
 struct Opened {
-    /// Bytes of the complete records at its front.
+    /// Bytes of the complete records at their front.
     used: usize,
     /// Whether the peer has ended the session.
     is_closed: bool,

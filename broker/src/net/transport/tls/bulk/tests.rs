@@ -113,7 +113,7 @@ fn record_bytes(content_bytes: usize) -> usize {
     HEADER_BYTES + content_bytes + TRAILER_BYTES
 }
 
-/// What the server makes of records with these contents under the client's present key.
+/// Sends the server records with these contents, under the client's key. Returns whether they close the session.
 fn outcome(contents: &[(ContentType, &[u8])]) -> Result<bool, Error> {
     let Pair { client, mut server, .. } = Pair::handed_over(SUITES[0]);
     let mut sealer = Sealer::new(client.dangerous_extract_secrets().unwrap().tx).unwrap();
