@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use weir_tests::cluster::Cluster;
-use weir_tests::load::{AnyError, Load};
+use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
 use weir_tests::wire::Wire;
 
-use crate::group_version;
-use crate::nodes::{self, COMPLAINTS, PATIENCE, Version};
+use crate::features::signs_of;
+use crate::group_version::GROUP_VERSION;
+use crate::nodes::{self, COMPLAINTS, PATIENCE, Version, create_topic};
+use crate::transaction_version::TRANSACTION_VERSION;
 
 const NOT_BY_ITSELF: &str = "auto.finalize.features.enable=false";
 const METADATA_LOG: &str = "__cluster_metadata-0";
@@ -22,12 +24,12 @@ pub(crate) fn single_node(released: &Path, dir: &Path, verdict: &mut Verdict) ->
     let mut cluster = nodes::form_alone(dir, Version::Released(released))?;
     create_topic(&mut cluster, "old")?;
     nodes::restart(&mut cluster, 0, Version::Current)?;
-    group_version::wait_for(&cluster, 1)?;
-    group_version::set(&mut cluster, 0)?;
+    GROUP_VERSION.wait_for(&cluster, 1)?;
+    GROUP_VERSION.set(&mut cluster, 0)?;
     nodes::restart(&mut cluster, 0, Version::Current)?;
-    let signs = group_version::signs_of_it(&mut cluster, &[0])?;
+    let signs = signs_of(&[GROUP_VERSION], &mut cluster, &[0])?;
     verdict.check("a feature that an operator turned off stays off after a restart", &signs);
-    group_version::set(&mut cluster, 1)?;
+    GROUP_VERSION.set(&mut cluster, 1)?;
     verdict.check("a single node has nothing to complain of", &cluster.complaints(&COMPLAINTS)?);
     Ok(())
 }
@@ -40,17 +42,17 @@ pub(crate) fn held(released: &Path, dir: &Path, verdict: &mut Verdict) -> Result
     let restart_all =
         |cluster: &mut Cluster, version| (0..3).try_for_each(|index| nodes::restart(cluster, index, version));
     restart_all(&mut cluster, Version::Current)?;
-    let signs = group_version::signs_of_it(&mut cluster, &[0, 1, 2])?;
-    verdict.check("the configuration holds the feature off after the last node", &signs);
-    group_version::set(&mut cluster, 0)?;
+    let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0, 1, 2])?;
+    verdict.check("the configuration holds the features off after the last node", &signs);
+    GROUP_VERSION.set(&mut cluster, 0)?;
     write_until_snapshots(&mut cluster)?;
     restart_all(&mut cluster, released)?;
     create_topic(&mut cluster, "back")?;
     (0..3).for_each(|index| cluster.node(index).options_mut().settings.retain(|setting| setting != NOT_BY_ITSELF));
     restart_all(&mut cluster, Version::Current)?;
-    let signs = group_version::signs_of_it(&mut cluster, &[0, 1, 2])?;
+    let signs = signs_of(&[GROUP_VERSION], &mut cluster, &[0, 1, 2])?;
     verdict.check("an operator's hold outlasts snapshots, the way back and a second upgrade", &signs);
-    group_version::set(&mut cluster, 1)?;
+    GROUP_VERSION.set(&mut cluster, 1)?;
     verdict.check("no node complains of a hold", &cluster.complaints(&COMPLAINTS)?);
     Ok(())
 }
@@ -61,10 +63,10 @@ pub(crate) fn formed_mixed(released: &Path, dir: &Path, verdict: &mut Verdict) -
     let released = Version::Released(released);
     let mut cluster = nodes::form(dir, &[Version::Current, released, released], &[])?;
     create_topic(&mut cluster, "mixed")?;
-    let signs = group_version::signs_of_it(&mut cluster, &[0])?;
-    verdict.check("a new cluster with voters of the released version begins without the feature", &signs);
+    let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0])?;
+    verdict.check("a new cluster with voters of the released version begins without the features", &signs);
     (1..3).try_for_each(|index| nodes::restart(&mut cluster, index, Version::Current))?;
-    group_version::wait_for(&cluster, 1)?;
+    GROUP_VERSION.wait_for(&cluster, 1)?;
 
     cluster.node(2).stop()?;
     let metadata_log = cluster.node(2).options().data_dir().join(METADATA_LOG);
@@ -78,7 +80,7 @@ pub(crate) fn formed_mixed(released: &Path, dir: &Path, verdict: &mut Verdict) -
     check_refusal(&mut cluster, released, "on an empty directory", verdict)?;
     nodes::restart(&mut cluster, 2, Version::Current)?;
     create_topic(&mut cluster, "afterwards")?;
-    group_version::wait_for(&cluster, 1)?;
+    GROUP_VERSION.wait_for(&cluster, 1)?;
     verdict.check("no node panics at a finalized feature", &cluster.complaints(&["panicked"])?);
     Ok(())
 }
@@ -110,14 +112,6 @@ fn write_until_snapshots(cluster: &mut Cluster) -> io::Result<()> {
             has_one.then_some(()).ok_or_else(|| io::Error::other(format!("no snapshot in {}", folder.display())))
         })
     })
-}
-
-fn create_topic(cluster: &mut Cluster, name: &str) -> io::Result<()> {
-    let (bootstrap, topic) = (cluster.bootstrap(), name.to_owned());
-    let load = Load { bootstrap, topic, partitions: 1, producer: Vec::new(), pace: None, settle: PATIENCE };
-    // A replica on every node, so that the topic outlives a wiped one.
-    load.create_topic(cluster.len() as i32, &[]).map_err(|error| io::Error::other(error.to_string()))?;
-    cluster.watch().wait_until_whole(name, PATIENCE)
 }
 
 /// Reads every file of a folder, by path.

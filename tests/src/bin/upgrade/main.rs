@@ -6,9 +6,11 @@
 //! `upgrade RELEASED`: RELEASED is the `weir` binary of the released version, which `tests/run` builds.
 
 mod edges;
+mod features;
 mod group_version;
 mod nodes;
 mod rolling;
+mod transaction_version;
 
 use std::env;
 use std::path::{Path, PathBuf};

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use weir_tests::cluster::{Cluster, NodeOptions};
+use weir_tests::load::Load;
 
 /// How long anything that must happen may take, on a machine that others use too.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
@@ -59,6 +60,15 @@ pub(crate) fn restart(cluster: &mut Cluster, index: usize, version: Version<'_>)
     version.apply(node.options_mut());
     node.start(PATIENCE)?;
     (0..cluster.len()).try_for_each(|index| cluster.watch_from(index).wait_until_all_whole(PATIENCE))
+}
+
+/// Creates a topic of one partition.
+pub(crate) fn create_topic(cluster: &mut Cluster, name: &str) -> io::Result<()> {
+    let (bootstrap, topic) = (cluster.bootstrap(), name.to_owned());
+    let load = Load { bootstrap, topic, partitions: 1, producer: Vec::new(), pace: None, settle: PATIENCE };
+    // A replica on every node, so that the topic outlives a wiped one.
+    load.create_topic(cluster.len() as i32, &[]).map_err(|error| io::Error::other(error.to_string()))?;
+    cluster.watch().wait_until_whole(name, PATIENCE)
 }
 
 /// Restarts active controllers with the versions that they have, until the node at one of `places` is the active one.

@@ -10,8 +10,10 @@ use weir_tests::load::{AnyError, Load};
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 
-use crate::group_version;
+use crate::features::signs_of;
+use crate::group_version::{self, GROUP_VERSION};
 use crate::nodes::{self, COMPLAINTS, PATIENCE, Version};
+use crate::transaction_version::{self, TRANSACTION_VERSION};
 
 const TOPIC: &str = "upgrade";
 const PARTITIONS: i32 = 6;
@@ -41,14 +43,17 @@ pub(crate) fn run(released: &Path, dir: &Path, verdict: &mut Verdict) -> Result<
     loaded.restart(1, released)?;
     loaded.upgrade_two(verdict)?;
     loaded.restart(2, Version::Current)?;
-    let Loaded { cluster, load, group, mut stood_still } = loaded;
-    group_version::wait_for(&cluster, 1)?;
+    let Loaded { mut cluster, load, group, mut stood_still } = loaded;
+    GROUP_VERSION.wait_for(&cluster, 1)?;
     let said = cluster.complaints(&[group_version::IS_FINALIZED])?;
     verdict.holds("one line says that the feature is finalized", said.len() == 1, || format!("{said:?}"));
     let partitions = group_version::partitions_of_a_member(&cluster, TOPIC)?;
     verdict.holds("a member of the new protocol gets every partition", partitions == PARTITIONS as usize, || {
         format!("it has {partitions}")
     });
+    TRANSACTION_VERSION.wait_for(&cluster, 2)?;
+    let failure = transaction_version::commit_one(&mut cluster, "transactional").err().map(|error| error.to_string());
+    verdict.check("a transaction is committed after the upgrade", failure.as_slice());
     let gap = group.longest_gap();
     stood_still.extend((gap > GROUP_GAP_MAX).then(|| format!("{gap:?} without a commit at the end")));
     verdict.check("the group is never stuck", &stood_still);
@@ -81,7 +86,7 @@ impl Loaded {
     }
 
     /// Upgrades nodes 1 and 2. One of them becomes the active controller, so that this version writes the metadata and
-    /// has to hold the feature back.
+    /// has to hold the features back.
     fn upgrade_two(&mut self, verdict: &mut Verdict) -> Result<(), AnyError> {
         self.restart(0, Version::Current)?;
         self.restart(1, Version::Current)?;
@@ -94,8 +99,8 @@ impl Loaded {
             node.start(PATIENCE)?;
             watch.wait_until_all_whole(PATIENCE)?;
         }
-        let signs = group_version::signs_of_it(&mut self.cluster, &[0, 1])?;
-        verdict.check("the feature is off while a node of the released version is registered", &signs);
+        let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut self.cluster, &[0, 1])?;
+        verdict.check("the features are off while a node of the released version is registered", &signs);
         let said = self.cluster.complaints(&["Broker 3 does not support this feature"])?;
         verdict.holds("the log names the node that holds the feature back", !said.is_empty(), String::new);
         Ok(())
