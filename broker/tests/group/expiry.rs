@@ -2,7 +2,9 @@
 
 use weir_broker::coordinator::CoordinatorShard;
 use weir_broker::group::GroupConfig;
+use weir_protocol::ids::ProducerId;
 
+use crate::fetch_offsets::transactional;
 use crate::harness::*;
 
 const RETENTION_MS: i64 = 7 * 24 * 3_600_000;
@@ -96,6 +98,35 @@ fn a_group_with_neither_members_nor_offsets_goes_at_the_next_check() {
     assert_eq!(bench.state("g"), "Empty");
     bench.advance(CHECK_MS);
     assert_eq!(bench.state("g"), "Dead");
+}
+
+/// KAFKA-19163.
+#[test]
+fn a_group_with_offsets_in_an_open_transaction_does_not_go() {
+    for (is_committed, state) in [(true, "Empty"), (false, "Dead")] {
+        let mut bench = Bench::new();
+        let ids = bench.stable_group("g", 1);
+        bench.leave("g", &[(&ids[0], None)]);
+        transactional(&mut bench, 5, 50);
+        bench.advance(2 * CHECK_MS);
+        assert_eq!((has_offset(&bench, "topic"), bench.state("g").as_str()), (false, "Empty"));
+        bench.shard.replay_end_transaction(ProducerId(5), is_committed);
+        bench.advance(CHECK_MS);
+        assert_eq!((has_offset(&bench, "topic"), bench.state("g").as_str()), (is_committed, state));
+    }
+}
+
+#[test]
+fn an_offset_that_an_open_transaction_may_replace_expires_only_after_its_end() {
+    let mut bench = Bench::with(GroupConfig { offsets_retention_ms: CHECK_MS, ..GroupConfig::default() });
+    bench.commit_simple("g", "topic", 0, 1);
+    bench.commit_simple("g", "other", 0, 1);
+    transactional(&mut bench, 5, 50);
+    bench.advance(2 * CHECK_MS);
+    assert!(has_offset(&bench, "topic") && !has_offset(&bench, "other"));
+    bench.shard.replay_end_transaction(ProducerId(5), false);
+    bench.advance(CHECK_MS);
+    assert_eq!((has_offset(&bench, "topic"), bench.state("g").as_str()), (false, "Dead"));
 }
 
 #[test]

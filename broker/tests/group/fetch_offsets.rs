@@ -71,7 +71,8 @@ fn the_offset_of_an_earlier_topic_of_that_name_is_none() {
     }
 }
 
-fn transactional(bench: &mut Bench, producer: i64, offset: i64) {
+/// Commits an offset of group `g` in partition 0 of `topic`, in a transaction that stays open.
+pub(crate) fn transactional(bench: &mut Bench, producer: i64, offset: i64) {
     let at = Offset(bench.log.len() as i64);
     let record = CoordinatorRecord::OffsetCommit {
         key: OffsetCommitKey { group: "g".into(), topic: text("topic"), partition: 0 },

@@ -21,6 +21,9 @@ use crate::{CommandOutput, weir_with};
 
 /// A group name that a shell and a table may stumble over.
 const ODD_NAME: &str = "die größte gruppe 🦀";
+/// The epochs with which a member of the consumer protocol joins and leaves.
+const JOINING: i32 = 0;
+const LEAVING: i32 = -1;
 
 /// A broker with topic `orders`: three records in partition 0, one in partition 1.
 pub(crate) fn broker_with_orders() -> Broker {
@@ -99,6 +102,23 @@ pub(crate) fn join(broker: &Broker, group: &str) {
     });
 }
 
+/// Sends a heartbeat of the consumer protocol for a member of group `app` that subscribes to `orders`.
+fn heartbeat(broker: &Broker, member: &'static str, epoch: i32) {
+    let text = StrBytes::from_static_str;
+    let request = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(GroupId(text("app")))
+        .with_member_id(text(member))
+        .with_member_epoch(epoch)
+        .with_rebalance_timeout_ms(45_000)
+        .with_subscribed_topic_names(Some(vec![TopicName(text("orders"))]))
+        .with_topic_partitions(Some(Vec::new()));
+    let answer = with_client(broker, async |client| {
+        let code = |answer: &ConsumerGroupHeartbeatResponse| ErrorCode::from_code(answer.error_code);
+        client.ask_coordinator(CoordinatorKind::Group, "app", &request, code).await.expect("the broker answers")
+    });
+    assert_eq!(answer.error_code, 0, "{answer:?}");
+}
+
 impl Broker {
     /// `weir group` with arguments that may contain blanks.
     fn group(&self, arguments: &[&str]) -> CommandOutput {
@@ -170,18 +190,7 @@ fn a_group_is_described_with_its_lag_in_records_and_time() {
 #[test]
 fn a_group_of_the_consumer_protocol_is_described_with_its_epochs_and_last_rebalance() {
     let broker = broker_with_orders();
-    let text = StrBytes::from_static_str;
-    let request = ConsumerGroupHeartbeatRequest::default()
-        .with_group_id(GroupId(text("app")))
-        .with_member_id(text("first"))
-        .with_rebalance_timeout_ms(45_000)
-        .with_subscribed_topic_names(Some(vec![TopicName(text("orders"))]))
-        .with_topic_partitions(Some(Vec::new()));
-    let joined = with_client(&broker, async |client| {
-        let code = |answer: &ConsumerGroupHeartbeatResponse| ErrorCode::from_code(answer.error_code);
-        client.ask_coordinator(CoordinatorKind::Group, "app", &request, code).await.expect("the broker answers")
-    });
-    assert_eq!(joined.error_code, 0, "{joined:?}");
+    heartbeat(&broker, "first", JOINING);
     let table = broker.group(&["describe", "app"]);
     assert!(table.out.starts_with("group app\nStable, type consumer, assignor uniform, epoch 2, "), "{table:?}");
     assert!(table.out.contains("\nlast rebalance: member first joined\n"), "{table:?}");
@@ -190,6 +199,28 @@ fn a_group_of_the_consumer_protocol_is_described_with_its_epochs_and_last_rebala
     assert!(table.out.ends_with(members), "{table:?}");
     let described = broker.group(&["describe", "app", "-o", "json"]).json();
     assert_eq!(described[0]["partitions"][1]["member_id"], "first");
+}
+
+#[test]
+fn the_log_names_the_member_that_caused_each_rebalance_and_the_reason() {
+    let broker = broker_with_orders();
+    heartbeat(&broker, "first", JOINING);
+    heartbeat(&broker, "second", JOINING);
+    heartbeat(&broker, "first", LEAVING);
+    join(&broker, "classic");
+    let described = broker.group(&["describe", "classic", "-o", "json"]).json();
+    let classic = described[0]["members"][0]["id"].as_str().expect("a member");
+    let events = broker.kill().into_iter().filter_map(|line| serde_json::from_str::<Value>(&line).ok());
+    let rebalances = events.filter(|event| event["message"] == "group rebalances");
+    assert_eq!(
+        rebalances.map(|event| json!([event["group"], event["epoch"], event["cause"]])).collect::<Vec<_>>(),
+        [
+            json!(["app", 2, "member first joined"]),
+            json!(["app", 3, "member second joined"]),
+            json!(["app", 4, "member first left"]),
+            json!(["classic", null, format!("member {classic} joined")]),
+        ]
+    );
 }
 
 #[test]

@@ -7,10 +7,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::{GroupId, OffsetCommitRequest, OffsetCommitResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use rdkafka::consumer::{BaseConsumer, Consumer};
 use tempfile::TempDir;
 use weir_protocol::client::{Address, Client, ClientConfig, CoordinatorKind};
 use weir_protocol::error_code::ErrorCode;
 use weir_tests::cluster::Cluster;
+use weir_tests::load::{self, Quiet};
 use weir_tests::paths;
 
 use crate::scrape::{self, Sample};
@@ -26,7 +28,7 @@ impl Harness {
     /// Starts the nodes and waits until all serve. Each coordinates some groups.
     pub(crate) fn start() -> Self {
         let dir = TempDir::new().expect("a directory");
-        let settings = ["offsets.topic.num.partitions=6".to_owned()];
+        let settings = ["offsets.topic.num.partitions=6", "group.initial.rebalance.delay.ms=0"].map(str::to_owned);
         let cluster = Cluster::start(dir.path(), NODES, &settings).expect("the cluster starts");
         Self { cluster: cluster.into(), _dir: dir }
     }
@@ -71,6 +73,15 @@ impl Harness {
             let answered = client.ask_coordinator(CoordinatorKind::Group, group, &request, code).await;
             assert_eq!(code(&answered.expect("an answer")), ErrorCode::None);
         });
+    }
+
+    /// A consumer of the topic that commits only when told. Its group has the name of its protocol.
+    pub(crate) fn member(&self, protocol: &str, topic: &str) -> BaseConsumer<Quiet> {
+        let mut config = load::client(&self.cluster.borrow().bootstrap());
+        config.set("group.id", protocol).set("group.protocol", protocol).set("enable.auto.commit", "false");
+        let member: BaseConsumer<Quiet> = config.create_with_context(Quiet).expect("a consumer");
+        member.subscribe(&[topic]).expect("it subscribes");
+        member
     }
 
     /// The samples of all nodes.

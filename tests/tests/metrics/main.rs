@@ -7,8 +7,10 @@ mod scrape;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use rdkafka::Offset;
+use rdkafka::consumer::{CommitMode, Consumer};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use weir_protocol::client::{Admin, ConfigChange, ConfigResource};
 
 use harness::Harness;
@@ -17,6 +19,7 @@ use scrape::Sample;
 
 /// Longest wait for figures that a scrape may still lack.
 const PATIENCE: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(20);
 const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 6;
 /// Records in each partition.
@@ -79,6 +82,31 @@ fn the_lag_of_each_group_is_told_once_and_right_wherever_its_partitions_are_led(
     let is_read = |lags: BTreeMap<String, f64>| lags.get("billing") == Some(&0.0);
     let samples = scrape_until(&cluster, |samples| is_read(lags(samples, "weir_group_lag_records")));
     assert!(is_read(lags(&samples, "weir_group_lag_seconds")));
+}
+
+#[test]
+fn the_lag_follows_the_commits_of_members_of_both_protocols() {
+    let cluster = busy_cluster();
+    let members = ["classic", "consumer"].map(|protocol| (protocol, cluster.member(protocol, TOPIC)));
+    for (group, member) in &members {
+        let deadline = Instant::now() + PATIENCE;
+        while member.assignment().unwrap().count() < PARTITIONS as usize {
+            let polled = member.poll(POLL).and_then(Result::err);
+            assert!(Instant::now() < deadline, "{group} gets no partitions: {polled:?}");
+        }
+        for (read, ages) in [(3, AGE..2.0 * AGE), (RECORDS, 0.0..1.0)] {
+            let mut offsets = member.assignment().unwrap();
+            offsets.set_all_offsets(Offset::Offset(read)).unwrap();
+            member.commit(&offsets, CommitMode::Sync).unwrap();
+            let lag = f64::from(PARTITIONS) * (RECORDS - read) as f64;
+            let samples = scrape_until(&cluster, |it| lags(it, "weir_group_lag_records").get(*group) == Some(&lag));
+            let age = lags(&samples, "weir_group_lag_seconds")[*group];
+            assert!(ages.contains(&age), "{group} is {age} s behind at offset {read}");
+        }
+        let described: Value =
+            serde_json::from_str(&cluster.weir(&format!("group describe {group} -o json"), "")).unwrap();
+        assert_eq!((&described[0]["type"], &described[0]["state"]), (&json!(group), &json!("Stable")));
+    }
 }
 
 #[test]
