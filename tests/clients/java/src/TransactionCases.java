@@ -196,7 +196,7 @@ final class TransactionCases {
     }
 
     /** Prints the end offsets and the records before them, at both isolation levels. */
-    private static void read(String name, String topic, int count) throws Exception {
+    static void read(String name, String topic, int count) throws Exception {
         List<TopicPartition> partitions = IntStream.range(0, count).mapToObj(index -> new TopicPartition(topic, index)).toList();
         for (String level : List.of("read_committed", "read_uncommitted")) {
             try (var consumer = Brokers.consumer("isolation.level", level, "fetch.max.wait.ms", "20")) {

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.TransactionState;
+import org.apache.kafka.clients.producer.ProducerRecord;
 
 /** `kafka-transactions.sh` at an open transaction, and the dump tool at the records which transactions leave. */
 final class TransactionTools extends ToolCalls {
@@ -32,6 +33,26 @@ final class TransactionTools extends ToolCalls {
         dump("kafka-dump-log.markers", NAME + "-0", "ABORT",
             line -> line.startsWith("|") || line.startsWith("baseOffset") ? line.replaceAll("(producerId|CreateTime|crc|coordinatorEpoch): [0-9]+", "$1: N") : null,
             "--print-data-log");
+        abort("txn-hanging");
+    }
+
+    /** A committed record and its marker have the offsets 0 and 1, so the open transaction begins at 2. */
+    private static void abort(String name) throws Exception {
+        Main main = org.apache.kafka.tools.TransactionsCommand::main;
+        try (Admin admin = Brokers.admin()) {
+            Brokers.create(admin, name, 1);
+        }
+        try (var producer = TransactionCases.producer(name); var plain = Brokers.producer()) {
+            TransactionCases.begin(producer, name, "committed", 0);
+            producer.commitTransaction();
+            TransactionCases.begin(producer, name, "hanging", 0);
+            plain.send(new ProducerRecord<>(name, 0, null, Brokers.bytes("behind"))).get();
+            tool("kafka-transactions.abort-wrong-offset", main, with("abort", "--topic", name, "--partition", "0", "--start-offset", "0"));
+            TransactionCases.read("kafka-transactions.before-abort", name, 1);
+            tool("kafka-transactions.abort", main, with("abort", "--topic", name, "--partition", "0", "--start-offset", "2"));
+            TransactionCases.read("kafka-transactions.after-abort", name, 1);
+            producer.abortTransaction();
+        }
     }
 
     private static void describe() {
