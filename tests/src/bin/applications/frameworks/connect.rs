@@ -17,6 +17,7 @@ use super::{OUTPUT, nodes};
 use crate::connect::numbers_in;
 use crate::worker::{FILE_SINK, FILE_SOURCE, Worker};
 
+const EXACTLY_ONCE: &str = "exactly.once.source.support=enabled\n";
 const SOURCE: &str = "source";
 /// The group protocols, which also name the sinks.
 const PROTOCOLS: [&str; 2] = ["classic", "consumer"];
@@ -28,7 +29,7 @@ const LIST_GROUPS: i16 = 5;
 pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let mut cluster = nodes::start(dir, &[OUTPUT])?;
     let bootstrap = cluster.bootstrap();
-    let start = |name: &str| Worker::start(&bootstrap, &dir.join(name), "exactly.once.source.support=enabled\n");
+    let start = |name: &str| Worker::start(&bootstrap, &dir.join(name), EXACTLY_ONCE);
     let mut workers = [start("first")?, start("second")?];
     workers.iter().try_for_each(|worker| worker.wait_until_at_work(&[]))?;
     let mut output = Output::follow(&bootstrap, OUTPUT, Sender::to_file(&dir.join(SOURCE))?)?;
@@ -43,8 +44,27 @@ pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyE
     output.catch_up("the kill of the other worker")?;
 
     let sent = output.check_exactly_once(verdict)?.len() as u64;
+    check_sinks(&workers[0], &bootstrap, dir, sent, verdict)?;
+    workers.iter().try_for_each(|worker| worker.wait_until_at_work(&CONNECTORS))?;
+    nodes::check_logs(&cluster, verdict)
+}
+
+/// One worker, and no fault.
+pub(super) fn small(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let cluster = nodes::start(dir, &[OUTPUT])?;
+    let bootstrap = cluster.bootstrap();
+    let worker = Worker::start(&bootstrap, &dir.join("worker"), EXACTLY_ONCE)?;
+    let mut output = Output::follow(&bootstrap, OUTPUT, Sender::to_file(&dir.join(SOURCE))?)?;
+    create_connectors(&worker, dir)?;
+    output.catch_up("the start")?;
+    let sent = output.check_each_number(verdict)?.len() as u64;
+    check_sinks(&worker, &bootstrap, dir, sent, verdict)?;
+    nodes::check_logs(&cluster, verdict)
+}
+
+fn check_sinks(worker: &Worker, bootstrap: &str, dir: &Path, sent: u64, verdict: &mut Verdict) -> Result<(), AnyError> {
     for protocol in PROTOCOLS {
-        let copied = workers[0].until(|| {
+        let copied = worker.until(|| {
             let numbers: BTreeSet<u64> = numbers_in(&dir.join(protocol))?.into_iter().collect();
             match numbers.iter().copied().eq(0..sent) {
                 true => Ok(()),
@@ -52,11 +72,10 @@ pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyE
             }
         });
         verdict.check("a sink writes every number", copied.err().map(|error| error.to_string()).as_slice());
-        let found = type_of_group(&bootstrap, &format!("connect-{protocol}"))?;
+        let found = type_of_group(bootstrap, &format!("connect-{protocol}"))?;
         verdict.holds("a sink's group has the protocol that it asks for", found == protocol, || found.clone());
     }
-    workers.iter().try_for_each(|worker| worker.wait_until_at_work(&CONNECTORS))?;
-    nodes::check_logs(&cluster, verdict)
+    Ok(())
 }
 
 fn create_connectors(worker: &Worker, dir: &Path) -> Result<(), AnyError> {

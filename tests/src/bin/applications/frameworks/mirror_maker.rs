@@ -58,37 +58,61 @@ target.plugin.discovery=service_load
 /// MirrorMaker is killed, and then each node of both clusters.
 pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let (mut source, mut target) = (nodes::start(&dir.join("source"), &[])?, nodes::start(&dir.join("target"), &[])?);
-    nodes::create_topic(&source, INPUT, &[RETENTION])?;
-    let sender = Sender::to_topic(&source.bootstrap())?;
-    let mut mirror_maker = start(dir, &source, &target)?;
-    target.watch().wait_until_whole(MIRRORED, PATIENCE)?;
-    let mut output = Output::follow(&target.bootstrap(), MIRRORED, sender)?;
-    output.catch_up("the start")?;
-
+    let (mut mirror_maker, mut output) = begin(dir, &source, &target)?;
     output.kill_in_transaction(&mut mirror_maker, "MirrorMaker")?;
     nodes::kill_each(&mut source, |fault| output.catch_up(&format!("{fault} of the source")))?;
     nodes::kill_each(&mut target, |fault| output.catch_up(&format!("{fault} of the target")))?;
 
     let copies = output.check_exactly_once(verdict)?;
+    check_copy(&source, &mut target, &copies, verdict)?;
+    Ok(mirror_maker.check_runs()?)
+}
+
+/// No fault.
+pub(super) fn small(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let (source, mut target) = (nodes::start(&dir.join("source"), &[])?, nodes::start(&dir.join("target"), &[])?);
+    let (mut mirror_maker, mut output) = begin(dir, &source, &target)?;
+    let copies = output.check_each_number(verdict)?;
+    check_copy(&source, &mut target, &copies, verdict)?;
+    Ok(mirror_maker.check_runs()?)
+}
+
+/// Starts the input and MirrorMaker, and waits until the copy has caught up.
+fn begin(dir: &Path, source: &Cluster, target: &Cluster) -> Result<(Application, Output), AnyError> {
+    nodes::create_topic(source, INPUT, &[RETENTION])?;
+    let sender = Sender::to_topic(&source.bootstrap())?;
+    let mirror_maker = start(dir, source, target)?;
+    target.watch().wait_until_whole(MIRRORED, PATIENCE)?;
+    let mut output = Output::follow(&target.bootstrap(), MIRRORED, sender)?;
+    output.catch_up("the start")?;
+    Ok((mirror_maker, output))
+}
+
+/// Compares records, offsets of groups and settings in both clusters, and checks the nodes' logs.
+fn check_copy(
+    source: &Cluster,
+    target: &mut Cluster,
+    copies: &[Record],
+    verdict: &mut Verdict,
+) -> Result<(), AnyError> {
     let originals = Reader::committed(&source.bootstrap(), INPUT)?.read_all()?;
     for partition in 0..PARTITIONS {
         let contents = |records: &[Record]| -> Vec<(u64, Option<i64>)> {
             of_partition(records, partition).map(|record| (record.number, record.timestamp_ms)).collect()
         };
-        let is_same = contents(&originals) == contents(&copies);
+        let is_same = contents(&originals) == contents(copies);
         verdict.holds("records keep partition, order and timestamp", is_same, || format!("partition {partition}"));
     }
     for (group, behind) in GROUPS {
         let offsets = offsets_behind(&originals, behind)?;
         GroupOffsets::new(&source.bootstrap(), group, INPUT)?.commit(&offsets)?;
         let translated = GroupOffsets::new(&target.bootstrap(), group, MIRRORED)?;
-        check_translation(&unread(&originals, &offsets), &translated, &copies, verdict)?;
+        check_translation(&unread(&originals, &offsets), &translated, copies, verdict)?;
     }
-    let retention = retention_of_copy(&mut target)?;
+    let retention = retention_of_copy(target)?;
     verdict.holds("the topic keeps its settings", retention == RETENTION.1, || retention.clone());
-    mirror_maker.check_runs()?;
-    nodes::check_logs(&source, verdict)?;
-    nodes::check_logs(&target, verdict)
+    nodes::check_logs(source, verdict)?;
+    nodes::check_logs(target, verdict)
 }
 
 fn start(dir: &Path, source: &Cluster, target: &Cluster) -> Result<Application, AnyError> {

@@ -4,6 +4,8 @@
 //! Each framework carries the numbers 0, 1, 2 and so on to a topic. Its process is killed, in the middle of a
 //! transaction if it has any, and then each node is. The framework must catch up after each fault, and at the end a
 //! reader of committed records must find every number exactly once.
+//!
+//! The scenarios named `small` have no faults and take seconds: they run with the `clients` suite.
 
 mod connect;
 mod flink;
@@ -39,7 +41,7 @@ const SMALL_JVM: [&str; 3] = ["-Xss1m", "-XX:+UseSerialGC", "-XX:TieredStopAtLev
 type Scenario = fn(&Path, &mut Verdict) -> Result<(), AnyError>;
 
 /// The scenarios: name of the framework, description, function.
-const SCENARIOS: [(&str, &str, Scenario); 7] = [
+const SCENARIOS: [(&str, &str, Scenario); 9] = [
     ("streams", "Kafka Streams, group.protocol=classic", streams::exactly_once),
     ("streams", "Kafka Streams, group.protocol=streams", streams::refused_protocol),
     ("connect", "Kafka Connect", connect::exactly_once),
@@ -47,6 +49,8 @@ const SCENARIOS: [(&str, &str, Scenario); 7] = [
     ("flink", "Flink, group.protocol=classic, a new transactional id for each checkpoint", flink::with_defaults),
     ("flink", "Flink, group.protocol=consumer, a pool of transactional ids", flink::with_pooled_ids),
     ("spark", "Spark Structured Streaming", spark::exactly_once),
+    ("small", "Kafka Connect, one worker, without faults", connect::small),
+    ("small", "MirrorMaker 2, without faults", mirror_maker::small),
 ];
 
 /// Runs the scenarios of the named frameworks, or all without a name.

@@ -104,17 +104,24 @@ impl Output {
         Ok(sent)
     }
 
-    /// Finishes, checks that the topic has each number once, and returns its committed records.
+    /// The same as [`Self::check_each_number`] after kills, which must have left aborted records.
     pub(super) fn check_exactly_once(&mut self, verdict: &mut Verdict) -> Result<Vec<Record>, AnyError> {
+        let records = self.check_each_number(verdict)?;
+        let aborted = Reader::uncommitted(&self.bootstrap, self.topic)?.read_all()?.len().saturating_sub(records.len());
+        println!("frameworks:   {aborted} aborted records");
+        verdict.holds("the kills left records to abort", aborted > 0, || "no record was aborted".to_owned());
+        Ok(records)
+    }
+
+    /// Finishes, checks that the topic has each number once, and returns its committed records.
+    pub(super) fn check_each_number(&mut self, verdict: &mut Verdict) -> Result<Vec<Record>, AnyError> {
         let sent = self.finish()?;
         let records = Reader::committed(&self.bootstrap, self.topic)?.read_all()?;
-        let aborted = Reader::uncommitted(&self.bootstrap, self.topic)?.read_all()?.len().saturating_sub(records.len());
-        println!("frameworks:   {sent} numbers, {} committed records, {aborted} aborted ones", records.len());
+        println!("frameworks:   {sent} numbers, {} committed records", records.len());
         let numbers = records.iter().map(|record| record.number);
         verdict.check("every number is committed exactly once", &not_once(numbers, sent));
         verdict.check("a reader that follows the topic sees it once", &not_once(self.seen.iter().copied(), sent));
         verdict.check("the numbers of a key keep their order", &out_of_order(&records));
-        verdict.holds("the kills left records to abort", aborted > 0, || "no record was aborted".to_owned());
         Ok(records)
     }
 }
