@@ -254,29 +254,32 @@ pub(crate) fn put_compact_array<T>(
     elements.for_each(|element| put(out, element));
 }
 
-/// The tagged fields at the end of a flexible structure. They are added in the order of their tags.
-#[derive(Default)]
-pub(crate) struct Tags {
-    count: u32,
-    bytes: BytesMut,
+/// Begins the tagged fields at the end of a flexible structure. There are none until some are added.
+pub(crate) fn put_tags(out: &mut BytesMut) -> Tags<'_> {
+    out.put_u8(0);
+    Tags { count_at: out.len() - 1, out }
 }
 
-impl Tags {
-    /// Adds a field, unless it has its default value: then `value` is `None`.
-    pub(crate) fn with<T>(mut self, tag: u32, value: Option<T>, put: impl FnOnce(&mut BytesMut, T)) -> Self {
-        if let Some(value) = value {
-            let mut field = BytesMut::new();
-            put(&mut field, value);
-            put_unsigned_varint(&mut self.bytes, tag);
-            put_unsigned_varint(&mut self.bytes, field.len() as u32);
-            self.bytes.put_slice(&field);
-            self.count += 1;
-        }
-        self
-    }
+/// Writes tagged fields in place. They are added in the order of their tags.
+pub(crate) struct Tags<'a> {
+    out: &'a mut BytesMut,
+    /// Position of their number, which takes one byte: no structure has 128 fields.
+    count_at: usize,
+}
 
-    pub(crate) fn put(self, out: &mut BytesMut) {
-        put_unsigned_varint(out, self.count);
-        out.put_slice(&self.bytes);
+impl Tags<'_> {
+    /// Adds a field, unless it has its default value: then `value` is `None`.
+    pub(crate) fn with<T>(self, tag: u32, value: Option<T>, put: impl FnOnce(&mut BytesMut, T)) -> Self {
+        let Some(value) = value else { return self };
+        self.out[self.count_at] += 1;
+        put_unsigned_varint(self.out, tag);
+        let start = self.out.len();
+        put(self.out, value);
+        // The length is known only now, and moves in front of the field.
+        let length = self.out.len() - start;
+        put_unsigned_varint(self.out, length as u32);
+        let written = &mut self.out[start..];
+        written.rotate_right(written.len() - length);
+        self
     }
 }

@@ -3,12 +3,13 @@
 //! Each record holds the whole state of one transactional id. Weir adds two tagged fields, which Kafka's tools skip.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_protocol::ids::{PartitionIndex, ProducerEpoch, ProducerId};
 use weir_protocol::messages::StrBytes;
 
-use crate::coordinator::fields::{Reader, RecordError, Tags, put_compact_array, put_compact_string, put_string};
+use crate::coordinator::fields::{Reader, RecordError, put_compact_array, put_compact_string, put_string, put_tags};
 use crate::coordinator::{LogRecord, Producer};
 
 const KEY_TYPE: i16 = 0;
@@ -99,42 +100,50 @@ impl TransactionVersion {
     }
 }
 
-/// A set of partitions, by the names of their topics.
+/// A set of partitions, by the names of their topics. Clones share it until one of them changes.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Partitions(BTreeMap<StrBytes, BTreeSet<i32>>);
+pub struct Partitions(Option<Arc<Topics>>);
+
+type Topics = BTreeMap<StrBytes, BTreeSet<i32>>;
 
 impl Partitions {
     /// Adds a partition. The name is copied, so that it keeps no request alive.
     pub fn insert(&mut self, topic: &str, index: PartitionIndex) {
-        match self.0.get_mut(topic.as_bytes()) {
+        let topics = Arc::make_mut(self.0.get_or_insert_default());
+        match topics.get_mut(topic.as_bytes()) {
             Some(indexes) => drop(indexes.insert(index.get())),
-            None => drop(self.0.insert(StrBytes::from_string(topic.to_owned()), BTreeSet::from([index.get()]))),
+            None => drop(topics.insert(StrBytes::from_string(topic.to_owned()), BTreeSet::from([index.get()]))),
         }
     }
 
     /// Whether the partition is in the set.
     pub fn contains(&self, topic: &str, index: PartitionIndex) -> bool {
-        self.0.get(topic.as_bytes()).is_some_and(|indexes| indexes.contains(&index.get()))
+        self.by_topic().get(topic.as_bytes()).is_some_and(|indexes| indexes.contains(&index.get()))
     }
 
     /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.0.is_none()
     }
 
     /// Each topic with its partitions.
     pub fn topics(&self) -> impl ExactSizeIterator<Item = (&StrBytes, &BTreeSet<i32>)> {
-        self.0.iter()
+        self.by_topic().iter()
     }
 
     /// Each partition.
     pub fn iter(&self) -> impl Iterator<Item = (&str, PartitionIndex)> {
-        self.0.iter().flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.as_str(), PartitionIndex(*index))))
+        self.topics().flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.as_str(), PartitionIndex(*index))))
     }
 
     /// The partitions that are not in `other`.
     pub fn without(&self, other: &Partitions) -> Partitions {
         self.iter().filter(|(topic, index)| !other.contains(topic, *index)).collect()
+    }
+
+    fn by_topic(&self) -> &Topics {
+        static NONE: Topics = Topics::new();
+        self.0.as_deref().unwrap_or(&NONE)
     }
 }
 
@@ -250,18 +259,17 @@ impl Transaction {
             put_compact_array(out, self.partitions.topics(), |out, (name, indexes)| {
                 put_compact_string(out, name);
                 put_compact_array(out, indexes, |out, index| out.put_i32(*index));
-                Tags::default().put(out);
+                put_tags(out);
             });
         }
         out.put_i64(self.updated_ms);
         out.put_i64(self.started_ms);
-        Tags::default()
+        put_tags(out)
             .with(PREVIOUS_ID_TAG, self.previous_id, |out, id| out.put_i64(id.get()))
             .with(NEXT_ID_TAG, self.next_id, |out, id| out.put_i64(id.get()))
             .with(VERSION_TAG, (self.version == TransactionVersion::Two).then_some(2), BytesMut::put_i16)
             .with(LAST_EPOCH_TAG, self.last_epoch, |out, epoch| out.put_i16(epoch.get()))
-            .with(CLIENT_TAG, self.client.as_deref(), put_compact_string)
-            .put(out);
+            .with(CLIENT_TAG, self.client.as_deref(), put_compact_string);
     }
 
     fn read(value: &mut Reader) -> Result<Self, RecordError> {

@@ -48,25 +48,25 @@ pub(super) fn encode<R: LogRecord>(
     timestamp_ms: i64,
 ) -> Result<Vec<RecordBatch>, EncodeError> {
     let mut batches = Vec::with_capacity(1);
-    let mut builder = builder(producer);
+    let mut open: Option<BatchBuilder> = None;
     for record in records {
         let key = record.encode_key().ok_or(EncodeError::UnknownType)?;
         let value = record.encode_value();
         let size_bytes = key.len() + value.as_ref().map_or(0, |value| value.len()) + RECORD_OVERHEAD_BYTES;
-        if !builder.is_empty() && builder.uncompressed_size_bytes() + size_bytes > max_batch_bytes {
-            batches.push(close(std::mem::replace(&mut builder, self::builder(producer)), max_batch_bytes)?);
+        if let Some(full) = open.take_if(|it| it.uncompressed_size_bytes() + size_bytes > max_batch_bytes) {
+            batches.push(close(full, max_batch_bytes)?);
         }
+        let builder = open.get_or_insert_with(|| builder(producer, size_bytes));
         builder.append(timestamp_ms, Some(&key), value.as_deref(), &[])?;
     }
-    if !builder.is_empty() {
-        batches.push(close(builder, max_batch_bytes)?);
-    }
+    batches.extend(open.map(|last| close(last, max_batch_bytes)).transpose()?);
     Ok(batches)
 }
 
-fn builder(producer: Option<Producer>) -> BatchBuilder {
+fn builder(producer: Option<Producer>, record_bytes: usize) -> BatchBuilder {
     let Producer { id, epoch } = producer.unwrap_or(Producer::NONE);
-    BatchBuilder::new(Codec::None).producer(id.get(), epoch.get(), BASE_SEQUENCE).transactional(producer.is_some())
+    let builder = BatchBuilder::with_capacity(Codec::None, record_bytes);
+    builder.producer(id.get(), epoch.get(), BASE_SEQUENCE).transactional(producer.is_some())
 }
 
 fn close(builder: BatchBuilder, max_batch_bytes: usize) -> Result<RecordBatch, EncodeError> {

@@ -12,7 +12,7 @@ use bytes::{BufMut, BytesMut};
 use uuid::Uuid;
 
 use super::Value;
-use crate::coordinator::fields::{self, Reader, RecordError, Tags};
+use crate::coordinator::fields::{self, Reader, RecordError};
 
 const TAG_ASSIGNMENT_EPOCHS: u32 = 0;
 
@@ -94,9 +94,9 @@ impl Value for Partitions {
         fields::put_compact_array(out, TopicIdPartition::by_topic(self.iter().copied()), |out, (topic, indexes)| {
             out.put_slice(topic.as_bytes());
             fields::put_compact_array(out, indexes, BytesMut::put_i32);
-            Tags::default().put(out);
+            fields::put_tags(out);
         });
-        Tags::default().put(out);
+        fields::put_tags(out);
     }
 
     fn read(reader: &mut Reader) -> Result<Self, RecordError> {
@@ -114,7 +114,7 @@ impl Value for CurrentAssignment {
         out.put_i8(self.state as i8);
         put_held(out, &self.assigned);
         put_held(out, &self.revoking);
-        Tags::default().put(out);
+        fields::put_tags(out);
     }
 
     fn read(reader: &mut Reader) -> Result<Self, RecordError> {
@@ -136,7 +136,7 @@ fn put_held(out: &mut BytesMut, held: &HeldPartitions) {
         fields::put_compact_array(out, indexes.iter().copied(), BytesMut::put_i32);
         let epochs = indexes.into_iter().map(|index| held[&TopicIdPartition { topic, index }]);
         let put_epochs = |out: &mut BytesMut, epochs| fields::put_compact_array(out, epochs, BytesMut::put_i32);
-        Tags::default().with(TAG_ASSIGNMENT_EPOCHS, Some(epochs), put_epochs).put(out);
+        fields::put_tags(out).with(TAG_ASSIGNMENT_EPOCHS, Some(epochs), put_epochs);
     });
 }
 

@@ -12,7 +12,7 @@ use bytes::{BufMut, BytesMut};
 use weir_protocol::messages::StrBytes;
 
 use super::{Value, put_names, read_names};
-use crate::coordinator::fields::{self, Reader, RecordError, Tags};
+use crate::coordinator::fields::{self, Reader, RecordError};
 
 /// The epoch of a group without records. Members cannot have a lower one: 0 stands for a member that joins.
 const FIRST_EPOCH: i32 = 1;
@@ -69,10 +69,9 @@ impl Value for GroupEpoch {
 
     fn put(&self, out: &mut BytesMut) {
         out.put_i32(self.epoch);
-        Tags::default()
+        fields::put_tags(out)
             .with(TAG_METADATA_HASH, Some(self.metadata_hash).filter(|hash| *hash != 0), BytesMut::put_i64)
-            .with(TAG_CAUSE, self.cause.as_deref(), fields::put_compact_string)
-            .put(out);
+            .with(TAG_CAUSE, self.cause.as_deref(), fields::put_compact_string);
     }
 
     fn read(reader: &mut Reader) -> Result<Self, RecordError> {
@@ -94,7 +93,7 @@ impl Value for TargetEpoch {
 
     fn put(&self, out: &mut BytesMut) {
         out.put_i32(self.epoch);
-        Tags::default().with(TAG_TIMESTAMP, Some(self.timestamp_ms).filter(|at| *at != 0), BytesMut::put_i64).put(out);
+        fields::put_tags(out).with(TAG_TIMESTAMP, Some(self.timestamp_ms).filter(|at| *at != 0), BytesMut::put_i64);
     }
 
     fn read(reader: &mut Reader) -> Result<Self, RecordError> {
@@ -116,7 +115,7 @@ impl Value for ResolvedPattern {
         put_names(out, &self.topics);
         out.put_i64(self.version);
         out.put_i64(self.timestamp_ms);
-        Tags::default().put(out);
+        fields::put_tags(out);
     }
 
     fn read(reader: &mut Reader) -> Result<Self, RecordError> {

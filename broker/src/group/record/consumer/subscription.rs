@@ -12,7 +12,7 @@ use bytes::{BufMut, BytesMut};
 use weir_protocol::messages::StrBytes;
 
 use super::{Value, put_names, read_names};
-use crate::coordinator::fields::{self, Reader, RecordError, Tags};
+use crate::coordinator::fields::{self, Reader, RecordError};
 use crate::group::classic::Protocol;
 use crate::group::ids::InstanceId;
 
@@ -72,7 +72,7 @@ impl Value for MemberSubscription {
         fields::put_compact_string(out, self.pattern.as_deref().unwrap_or_default());
         out.put_i32(self.rebalance_timeout_ms);
         fields::put_compact_nullable_string(out, self.assignor.as_deref());
-        Tags::default().with(TAG_CLASSIC, Some(self.classic.as_ref()), put_classic).put(out);
+        fields::put_tags(out).with(TAG_CLASSIC, Some(self.classic.as_ref()), put_classic);
     }
 
     fn read(reader: &mut Reader) -> Result<Self, RecordError> {
@@ -104,9 +104,9 @@ fn put_classic(out: &mut BytesMut, classic: Option<&ClassicMembership>) {
     fields::put_compact_array(out, &classic.protocols, |out, protocol| {
         fields::put_compact_string(out, &protocol.name);
         fields::put_compact_bytes(out, &protocol.metadata);
-        Tags::default().put(out);
+        fields::put_tags(out);
     });
-    Tags::default().put(out);
+    fields::put_tags(out);
 }
 
 fn read_classic(reader: &mut Reader) -> Result<ClassicMembership, RecordError> {
