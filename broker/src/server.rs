@@ -62,7 +62,7 @@ use crate::serverless::{Scaling, Sensor};
 use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::survey::{Leaders, Surveyor, Surveys};
 use crate::tls_settings::Certificates;
-use crate::transaction::{DiskThreads, Peers, finish_transactions};
+use crate::transaction::{DiskThreads, Peers, abort_hanging_transactions, finish_transactions};
 use crate::usage::UsageWriter;
 
 use controller::RunningController;
@@ -91,6 +91,8 @@ pub struct Server {
     timers: RuntimeThread,
     /// Writes and sends the markers of transactions.
     markers: RuntimeThread,
+    /// Searches for transactions that no coordinator knows.
+    hanging: RuntimeThread,
     /// Looks at disks and asks other brokers, for metrics.
     survey: RuntimeThread,
     /// Writes audit events to their topic, if they have one.
@@ -248,6 +250,8 @@ impl Server {
         let markers = RuntimeThread::spawn("weir-markers").map_err(StartError::Thread)?;
         let disks = DiskThreads::spawn(&broker.logs).map_err(StartError::Thread)?;
         markers.handle().spawn(finish_transactions(broker.clone(), disks, decisions));
+        let hanging = RuntimeThread::spawn("weir-hanging").map_err(StartError::Thread)?;
+        hanging.handle().spawn(abort_hanging_transactions(broker.clone()));
         let audit = start_audit_topic(&broker, audit_peers, audit_events).map_err(StartError::Thread)?;
         let usage = UsageWriter::start(&broker, usage_peers, &config.log_dirs).map_err(StartError::Thread)?;
         let files = spawn_files_thread(broker.clone(), tasks)?;
@@ -274,6 +278,7 @@ impl Server {
             side,
             timers,
             markers,
+            hanging,
             survey,
             audit,
             usage,
@@ -320,7 +325,7 @@ impl Server {
         self.side.stop();
         self.timers.stop();
         // Its tasks hold the broker. They append, so they end before the logs are closed.
-        drop(self.markers);
+        drop((self.markers, self.hanging));
         self.survey.abandon();
         // An active controller hands over before it stops, and must stay reachable for that.
         self.broker.controller().shutdown();

@@ -27,6 +27,10 @@ pub const REBALANCE_CAUSE_TAG: i32 = 10_000;
 /// has it too, with the client id and the host of its producer in UTF-8.
 pub const TRANSACTION_CLIENT_TAG: i32 = 10_000;
 
+/// A tagged field of ListTransactions that only Weir knows: a partition's leader asks which of its open transactions the
+/// coordinators will end. The answer has the same field, and lists nothing.
+pub const OPEN_TRANSACTIONS_TAG: i32 = 10_000;
+
 /// An empty tagged field of a marker in WriteTxnMarkers v1 that only Weir knows: the marker's epoch is above that of its
 /// transaction's batches. It stands for `TransactionVersion` 2 of v2, which the codec lacks.
 pub const RAISING_MARKER_TAG: i32 = 10_000;

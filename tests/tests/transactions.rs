@@ -2,22 +2,26 @@
 //! see, and what zombies and late requests are told.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, FindCoordinatorRequest, GroupId, OffsetFetchRequest, ProduceRequest, TopicName,
-    TxnOffsetCommitRequest,
+    AddOffsetsToTxnRequest, CreateTopicsRequest, FindCoordinatorRequest, GroupId, OffsetFetchRequest, ProduceRequest,
+    TopicName, TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use tempfile::TempDir;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::{RecordIter, batch};
+use weir_tests::cluster::Cluster;
 use weir_tests::paths;
 use weir_tests::transactional::{Protocol, Transactional};
 use weir_tests::weir::{Weir, WeirOptions};
@@ -57,30 +61,22 @@ impl World {
         World::with(self.weir.kill().expect("killed"), self.dir)
     }
 
+    fn log_ends(&self, topics: &[&str]) -> LogEnds {
+        LogEnds::now(&[self.weir.options().data_dir()], topics)
+    }
+
+    fn cut_power(self, kept: &LogEnds) -> World {
+        let options = self.weir.kill().expect("killed");
+        kept.restore();
+        World::with(options, self.dir)
+    }
+
     fn producer(&self, id: &str, protocol: Protocol, timeout: Duration) -> Transactional {
         Transactional::start(&self.weir.bootstrap(), id, TOPIC, protocol, timeout).expect("a producer")
     }
 
-    /// The values that a reader of committed records gets, and whether nothing else is in the log.
     fn committed(&mut self, partition: i32) -> (Vec<String>, bool) {
-        let request = wire::fetch_request(TOPIC, partition, 0, 1 << 20).with_isolation_level(1);
-        let answer = self.wire.call(&request, 12).expect("fetched").responses.remove(0).partitions.remove(0);
-        let aborted = answer.aborted_transactions.unwrap_or_default();
-        let (records, mut values) = (answer.records.unwrap_or_default(), Vec::new());
-        let mut is_aborted = BTreeMap::new();
-        for found in batch::batches(&records) {
-            let (header, bytes) = found.expect("a batch");
-            let begins_abort = aborted
-                .iter()
-                .any(|it| (it.producer_id.0, it.first_offset) == (header.producer_id, header.base_offset));
-            let is_aborted = is_aborted.entry(header.producer_id).or_insert(false);
-            *is_aborted = !header.is_control() && (*is_aborted || begins_abort);
-            if !header.is_control() && !*is_aborted {
-                let read = RecordIter::new(records.slice_ref(bytes), 1 << 20).expect("records");
-                values.extend(read.map(|it| String::from_utf8_lossy(&it.unwrap().value.unwrap()).into_owned()));
-            }
-        }
-        (values, answer.error_code == 0 && answer.last_stable_offset == answer.high_watermark)
+        committed(&mut self.wire, partition)
     }
 
     /// The committed values, once no transaction is open in the partition.
@@ -112,6 +108,48 @@ impl World {
         command.arg("transaction").args(arguments).args(["--bootstrap", &self.weir.bootstrap()]);
         let output = command.output().expect("it runs");
         (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    }
+}
+
+/// The values that a reader of committed records gets, and whether nothing else is in the log.
+fn committed(wire: &mut Wire, partition: i32) -> (Vec<String>, bool) {
+    let request = wire::fetch_request(TOPIC, partition, 0, 1 << 20).with_isolation_level(1);
+    let answer = wire.call(&request, 12).expect("fetched").responses.remove(0).partitions.remove(0);
+    let aborted = answer.aborted_transactions.unwrap_or_default();
+    let (records, mut values) = (answer.records.unwrap_or_default(), Vec::new());
+    let mut is_aborted = BTreeMap::new();
+    for found in batch::batches(&records) {
+        let (header, bytes) = found.expect("a batch");
+        let begins_abort =
+            aborted.iter().any(|it| (it.producer_id.0, it.first_offset) == (header.producer_id, header.base_offset));
+        let is_aborted = is_aborted.entry(header.producer_id).or_insert(false);
+        *is_aborted = !header.is_control() && (*is_aborted || begins_abort);
+        if !header.is_control() && !*is_aborted {
+            let read = RecordIter::new(records.slice_ref(bytes), 1 << 20).expect("records");
+            values.extend(read.map(|it| String::from_utf8_lossy(&it.unwrap().value.unwrap()).into_owned()));
+        }
+    }
+    (values, answer.error_code == 0 && answer.last_stable_offset == answer.high_watermark)
+}
+
+/// The ends of some logs at one moment.
+struct LogEnds(Vec<(PathBuf, u64)>);
+
+impl LogEnds {
+    /// Those of all replicas of `topics`.
+    fn now(data_dirs: &[PathBuf], topics: &[&str]) -> Self {
+        let is_wanted = |log: &Path| topics.iter().any(|it| log.file_name().unwrap().to_string_lossy().starts_with(it));
+        let logs = data_dirs.iter().flat_map(|dir| fs::read_dir(dir).unwrap()).map(|entry| entry.unwrap().path());
+        let segments = logs.filter(|log| is_wanted(log)).map(|log| log.join("00000000000000000000.log"));
+        LogEnds(segments.filter_map(|path| Some((path.metadata().ok()?.len(), path))).map(|it| (it.1, it.0)).collect())
+    }
+
+    /// Removes what was written since, as a power cut may.
+    fn restore(&self) {
+        assert!(!self.0.is_empty());
+        for (path, length) in &self.0 {
+            fs::File::options().write(true).open(path).unwrap().set_len(*length).unwrap();
+        }
     }
 }
 
@@ -273,4 +311,87 @@ fn an_operator_sees_who_holds_a_partition_and_aborts_the_transaction() {
     }
     assert!(world.command(&["abort", "stuck", "--yes"]).0);
     assert_eq!((world.committed(1), producer.end(true).unwrap()), ((Vec::new(), true), ErrorCode::ProducerFenced));
+}
+
+#[test]
+fn a_transaction_whose_markers_are_lost_holds_neither_records_nor_offsets_back() {
+    let mut world = World::start();
+    assert_eq!(world.offset(), Ok(-1));
+    let mut producer = world.producer("app", Protocol::TWO, LONG);
+    producer.write(&[0], b"aborted").unwrap();
+    assert_eq!(commit_offset(&mut producer, Protocol::TWO, 1), OK);
+    let kept = world.log_ends(&[TOPIC, "__consumer_offsets"]);
+    assert_eq!(producer.end(false).unwrap(), OK);
+    // It begins only after the markers of the last one.
+    producer.write(&[1], b"open").unwrap();
+    let mut world = world.cut_power(&kept);
+    assert_eq!((world.settled(0), eventually(|| world.offset().ok())), (Vec::new(), -1));
+    producer.wire = Wire::connect(&world.weir.bootstrap()).unwrap();
+    producer.write(&[0], b"more").unwrap();
+    assert_eq!(producer.end(true).unwrap(), OK);
+    assert_eq!([world.settled(0), world.settled(1)], [["more"], ["open"]]);
+}
+
+#[test]
+fn records_whose_marker_is_lost_do_not_count_for_the_next_transaction() {
+    for protocol in ALL {
+        let world = World::start();
+        world.producer("app", protocol, LONG).write(&[0], b"aborted").unwrap();
+        let kept = world.log_ends(&[TOPIC]);
+        world.producer("app", protocol, LONG);
+        let mut world = world.cut_power(&kept);
+        let mut producer = world.producer("app", protocol, LONG);
+        producer.write(&[0], b"next").unwrap();
+        assert_eq!(producer.end(true).unwrap(), OK);
+        assert_eq!(world.settled(0), ["next"], "{protocol:?}");
+    }
+}
+
+#[test]
+fn leaders_abort_a_transaction_that_its_coordinator_has_lost_and_no_other() {
+    let dir = TempDir::new().unwrap();
+    let settings = ["transaction.state.log.num.partitions=3", "default.replication.factor=3", "num.partitions=3"];
+    let mut cluster = Cluster::start(dir.path(), 3, &settings.map(str::to_owned)).unwrap();
+    let (watch, nodes) = (cluster.watch(), cluster.bootstrap());
+    let connect = |id: i32| Wire::connect(nodes.split(',').nth(usize::try_from(id - 1).ok()?)?).ok();
+    let leader = |partition| {
+        eventually(|| connect(watch.partitions(TOPIC).ok()?.iter().find(|it| it.partition == partition)?.leader))
+    };
+    let coordinator = |id: &'static str| {
+        let find = FindCoordinatorRequest::default().with_key_type(1).with_key(StrBytes::from_static_str(id));
+        eventually(|| connect(connect(1)?.call(&find, 1).ok()?.node_id.0))
+    };
+    let start = |id, timeout| {
+        let address = coordinator(id).stream().peer_addr().unwrap().to_string();
+        Transactional::start(&address, id, TOPIC, Protocol::TWO, timeout).unwrap()
+    };
+    let write_everywhere = |producer: &mut Transactional, value: &[u8]| {
+        for partition in 0..3 {
+            producer.wire = leader(partition);
+            producer.write(&[partition], value).unwrap();
+        }
+    };
+    let created = CreatableTopic::default().with_name(topic()).with_num_partitions(-1).with_replication_factor(-1);
+    let create = CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(30_000);
+    assert_eq!(connect(1).unwrap().call(&create, 5).unwrap().topics[0].error_code, 0);
+    let (mut known, mut lost) = (start("known", LONG), start("lost", LONG));
+    write_everywhere(&mut known, b"known");
+    watch.wait_until_all_whole(PATIENCE).unwrap();
+    let kept = LogEnds::now(&cluster.data_dirs(), &["__transaction_state"]);
+    write_everywhere(&mut lost, b"lost");
+    (0..3).for_each(|place| cluster.node(place).kill().unwrap());
+    kept.restore();
+    cluster.start_all().unwrap();
+    watch.wait_until_all_whole(PATIENCE).unwrap();
+    // Fences the old producer, which would otherwise have its timeout.
+    start("lost", LONG);
+    eventually(|| (cluster.complaints(&["that no coordinator knows is aborted"]).unwrap().len() >= 3).then_some(()));
+    eventually(|| {
+        known.wire = coordinator("known");
+        (known.end(true).unwrap() == OK).then_some(())
+    });
+    for partition in 0..3 {
+        let settled = eventually(|| Some(committed(&mut leader(partition), partition)).filter(|it| it.1));
+        assert_eq!(settled.0, ["known"]);
+    }
 }

@@ -7,7 +7,7 @@ use weir_protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ListTransactionsRequest, ListTransactionsResponse,
     ProducerId, StrBytes, TopicName, TransactionalId, list_transactions_response,
 };
-use weir_protocol::private_api::TRANSACTION_CLIENT_TAG;
+use weir_protocol::private_api::{OPEN_TRANSACTIONS_TAG, TRANSACTION_CLIENT_TAG};
 
 use super::call::Call;
 use crate::group::TopicPattern;
@@ -54,11 +54,30 @@ fn described(
 }
 
 pub(super) fn list(call: Call, request: ListTransactionsRequest) -> Dispatch {
+    if let Some(question) = request.unknown_tagged_fields.get(&OPEN_TRANSACTIONS_TAG) {
+        return claims(call, question);
+    }
     let unknown = request.state_filters.iter().filter(|name| !TransactionState::is_name(name));
     let response = ListTransactionsResponse::default();
     call.ready(&match listed(&call, &request) {
         Ok(states) => response.with_transaction_states(states).with_unknown_state_filters(unknown.cloned().collect()),
         Err(code) => response.with_error_code(code.code()),
+    })
+}
+
+/// Answers another broker that looks for hanging transactions.
+fn claims(call: Call, question: &[u8]) -> Dispatch {
+    let mut response = ListTransactionsResponse::default();
+    if !call.allows(Operation::ClusterAction, Resource::Cluster) {
+        return call.ready(&response.with_error_code(ErrorCode::ClusterAuthorizationFailed.code()));
+    }
+    let Ok(question) = serde_json::from_slice(question) else {
+        return call.ready(&response.with_error_code(ErrorCode::InvalidRequest.code()));
+    };
+    call.later(async move |call| {
+        let claims = serde_json::to_vec(&call.node.transactions.claims(&question).await);
+        response.unknown_tagged_fields.extend(claims.map(|claims| (OPEN_TRANSACTIONS_TAG, claims.into())));
+        response
     })
 }
 

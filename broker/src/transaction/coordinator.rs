@@ -12,7 +12,9 @@ use tokio::sync::{Notify, mpsc};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex, ProducerId};
 
-use super::shard::{Decision, Effects, End, Init, Now, Refusal, TransactionConfig, TransactionShard};
+use super::shard::{
+    Claims, Decision, Effects, End, Init, Now, Question, Refusal, Search, TransactionConfig, TransactionShard,
+};
 use super::{Partitions, Transaction, TransactionVersion};
 use crate::broker::Broker;
 use crate::clock::Clock;
@@ -173,6 +175,22 @@ impl TransactionCoordinator {
         }
         self.wait_queue(partition).notify_waiters();
         Ok(())
+    }
+
+    /// See [`TransactionShard::claims`]. Leaves out the shards that cannot answer.
+    pub(crate) async fn claims(&self, question: &Question) -> Claims {
+        let search = Search::new(question);
+        let ask = |partition: PartitionIndex| {
+            let done = self.runtime.run(partition, |shard, _, effects| shard.claims(&search, effects)).ok()?;
+            Some((partition, self.runtime.release(done.barrier, Some(done.value), |_, _| None)))
+        };
+        let mut claims = Claims::default();
+        for (partition, reply) in self.runtime.partitions().filter_map(ask).collect::<Vec<_>>() {
+            let Some(claimed) = reply.await else { break };
+            claims.shards.insert(partition.get());
+            claims.claimed.extend(claimed);
+        }
+        claims
     }
 
     fn wait_queue(&self, partition: PartitionIndex) -> &Notify {

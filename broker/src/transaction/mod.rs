@@ -10,6 +10,7 @@
 //! - `coordinator`: runs requests on the shards, and makes them wait for markers and for replicas.
 //! - `enlistment`: a partition's leader asks the coordinator before a transaction begins there.
 //! - `finisher`: brings the markers of each decided transaction to its partitions; `markers`: appends them.
+//! - `hanging`: a partition's leader aborts the transactions that no coordinator knows, after a log has lost its end.
 //! - `disk_threads`: keep a disk that does not answer from the finisher's thread; `peers`: connections to other brokers.
 //!
 //! Invariants:
@@ -22,6 +23,7 @@ mod coordinator;
 mod disk_threads;
 mod enlistment;
 mod finisher;
+mod hanging;
 mod markers;
 mod peers;
 mod record;
@@ -33,6 +35,7 @@ pub use coordinator::{Decided, ProducerIdSource, TransactionCoordinator};
 pub(crate) use disk_threads::DiskThreads;
 pub(crate) use enlistment::Enlistment;
 pub(crate) use finisher::finish_transactions;
+pub(crate) use hanging::abort_hanging_transactions;
 pub(crate) use markers::append_marker;
 pub(crate) use peers::Peers;
 pub use record::{Partitions, Transaction, TransactionRecord, TransactionState, TransactionVersion};

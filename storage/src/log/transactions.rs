@@ -11,7 +11,7 @@ use weir_protocol::records::batch::BatchHeader;
 use super::read::Wanted;
 use super::state::State;
 use super::{Log, LogRead, ReadError, ReadUpperBound, StorageError};
-use crate::producer_state::CompletedTransaction;
+use crate::producer_state::{CompletedTransaction, ProducerStateEntry};
 use crate::segment::{SealedSegment, SegmentFile};
 use crate::transaction_index::{AbortedTransaction, TransactionIndex, TransactionIndexError};
 
@@ -43,6 +43,19 @@ pub struct ProducerSnapshotView {
     pub coordinator_epoch: i32,
     /// First offset of its ongoing transaction, -1 if none.
     pub current_transaction_first_offset: Offset,
+}
+
+impl ProducerSnapshotView {
+    fn of(entry: &ProducerStateEntry) -> Self {
+        Self {
+            producer_id: entry.producer_id(),
+            producer_epoch: entry.producer_epoch(),
+            last_sequence: entry.last_sequence(),
+            last_timestamp: entry.last_timestamp(),
+            coordinator_epoch: entry.coordinator_epoch(),
+            current_transaction_first_offset: entry.current_transaction_first_offset().unwrap_or(Offset::NONE),
+        }
+    }
 }
 
 /// Traces of the known producers in the log. Compaction keeps them, so that a replay of the log finds each producer as it
@@ -77,16 +90,19 @@ pub(super) fn io_error(error: TransactionIndexError) -> io::Error {
 impl Log {
     /// The known producers, in no order. Fails while the disk does not answer.
     pub fn active_producers(&self) -> Result<Vec<ProducerSnapshotView>, ReadError> {
+        Ok(self.lock_to_read()?.producers.producers().map(ProducerSnapshotView::of).collect())
+    }
+
+    /// Those of [`Self::active_producers`] whose transaction has no marker yet.
+    pub fn open_transactions(&self) -> Result<Vec<ProducerSnapshotView>, ReadError> {
+        Ok(self.lock_to_read()?.producers.in_transaction().map(ProducerSnapshotView::of).collect())
+    }
+
+    /// One producer of [`Self::open_transactions`].
+    pub fn open_transaction(&self, producer: ProducerId) -> Result<Option<ProducerSnapshotView>, ReadError> {
         let state = self.lock_to_read()?;
-        let view = |entry: &crate::producer_state::ProducerStateEntry| ProducerSnapshotView {
-            producer_id: entry.producer_id(),
-            producer_epoch: entry.producer_epoch(),
-            last_sequence: entry.last_sequence(),
-            last_timestamp: entry.last_timestamp(),
-            coordinator_epoch: entry.coordinator_epoch(),
-            current_transaction_first_offset: entry.current_transaction_first_offset().unwrap_or(Offset::NONE),
-        };
-        Ok(state.producers.producers().map(view).collect())
+        let open = state.producers.entry(producer).filter(|entry| entry.current_transaction_first_offset().is_some());
+        Ok(open.map(ProducerSnapshotView::of))
     }
 
     /// The traces that the known producers have left in the log. Fails while the disk does not answer.

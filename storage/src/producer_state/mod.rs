@@ -141,6 +141,11 @@ impl ProducerState {
         table.unreplicated.insert(completed.first_offset, decided);
     }
 
+    /// The producers that have an undecided transaction.
+    pub(crate) fn in_transaction(&self) -> impl Iterator<Item = &ProducerStateEntry> {
+        self.table.iter().flat_map(|table| table.ongoing.values()).filter_map(|ongoing| self.entry(ongoing.producer_id))
+    }
+
     /// The first offset of the earliest transaction that is undecided, or decided but not replicated. Readers of
     /// committed data stop here.
     pub fn first_unstable_offset(&self) -> Option<Offset> {

@@ -10,6 +10,7 @@
 //! and holds the answer back, so there is no pending state as in Kafka.
 
 mod add;
+mod claim;
 mod end;
 mod init;
 #[cfg(test)]
@@ -23,6 +24,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::messages::StrBytes;
 
+pub(crate) use claim::{Claims, OpenTransaction, Question, Search};
 pub use end::End;
 pub use init::Init;
 

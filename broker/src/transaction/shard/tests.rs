@@ -1,6 +1,7 @@
 //! Each transition of the state machine. Every record goes through its bytes, and a shard can be loaded again from them.
 
 mod add;
+mod claim;
 mod end;
 mod init;
 mod records;

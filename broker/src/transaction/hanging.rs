@@ -1,0 +1,172 @@
+//! Aborts transactions that are open in a partition although no coordinator will end them (KIP-664 calls them hanging).
+//!
+//! They appear only when all replicas of a log lose its end, as in a power cut or an unclean election: the partition
+//! has lost the marker, or `__transaction_state` the transaction. The outcome is lost with it, so the records are not shown.
+//!
+//! A transaction that a coordinator knows must never be aborted here. Its coordinator names the partition from before the
+//! first batch until the marker is replicated. So a transaction hangs if all of this holds:
+//! - It was open before the coordinators were asked, and is unchanged after their answers, under the same leader.
+//! - Every shard has answered, and none has claimed it.
+//! - Each shard has replicated a record since it was read. One that has been replaced cannot do that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use ahash::AHashMap;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
+use weir_protocol::messages::ListTransactionsRequest;
+use weir_protocol::private_api::OPEN_TRANSACTIONS_TAG;
+use weir_storage::log::ProducerSnapshotView;
+
+use super::coordinator::REPLICATION_TIMEOUT;
+use super::shard::{Claims, OpenTransaction, Question};
+use super::{Partitions, append_marker};
+use crate::broker::Broker;
+use crate::coordinator::{Marker, Producer, Reply, TRANSACTION_STATE};
+use crate::partition::{Partition, PartitionKey};
+
+/// Time between two searches. The coordinators are asked about a transaction from the second search on that finds it.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(3);
+/// The most transactions in one question. The oldest come first.
+const MAX_ASKED: usize = 10_000;
+
+/// A transaction that is open in a partition of this leader.
+struct Found {
+    partition: Arc<Partition>,
+    leader_epoch: LeaderEpoch,
+    producer: ProducerSnapshotView,
+    /// Time of the first search that found it. The timestamps of its records are the client's word.
+    since: Instant,
+}
+
+/// Searches the partitions that this broker leads. Runs until it is dropped, and may wait for any disk.
+pub(crate) async fn abort_hanging_transactions(broker: Arc<Broker>) {
+    let mut first_seen = AHashMap::new();
+    loop {
+        tokio::time::sleep(SEARCH_INTERVAL).await;
+        if broker.image().topic_by_name(TRANSACTION_STATE.name).is_none() {
+            continue;
+        }
+        let now = Instant::now();
+        let mut found = search(&broker, &first_seen, now);
+        first_seen = found.iter().map(|it| (it.key(), it.since)).collect();
+        found.retain(|it| it.since < now);
+        found.sort_by_key(|it| it.since);
+        found.truncate(MAX_ASKED);
+        // The first question writes nothing, and nearly always leaves nothing.
+        let suspects = unclaimed(&broker, found, false).await;
+        for hanging in unclaimed(&broker, suspects, true).await.iter().filter(|it| it.is_unchanged()) {
+            // If it fails, the next search finds the transaction again.
+            let _ = abort(&broker, &hanging.partition, &hanging.producer);
+        }
+    }
+}
+
+/// Aborts the transactions of earlier epochs that `producer` has left open, so that their records do not count for the
+/// next one. Its coordinator must have confirmed the next one, which it does only after all earlier markers.
+pub(super) fn abort_earlier(
+    broker: &Arc<Broker>,
+    producer: Producer,
+    partitions: &Partitions,
+) -> Result<(), ErrorCode> {
+    let image = broker.image();
+    for (topic, index) in partitions.iter() {
+        let Some(partition) = image.topic_id(topic).and_then(|id| broker.partitions.get(id, index)) else { continue };
+        let open = partition.opened_log().and_then(|log| log.open_transaction(producer.id).ok().flatten());
+        if let Some(earlier) = open.filter(|it| it.producer_epoch < producer.epoch) {
+            abort(broker, &partition, &earlier)?;
+        }
+    }
+    Ok(())
+}
+
+fn search(broker: &Broker, first_seen: &AHashMap<(PartitionKey, Offset), Instant>, now: Instant) -> Vec<Found> {
+    let mut found = Vec::new();
+    for partition in broker.partitions.all() {
+        let Some(log) = partition.opened_log().filter(|log| log.last_stable_offset() < log.high_watermark()) else {
+            continue;
+        };
+        let Ok(leader_epoch) = partition.check_leadership(LeaderEpoch::NONE) else { continue };
+        for producer in log.open_transactions().unwrap_or_default() {
+            let mut open = Found { partition: partition.clone(), leader_epoch, producer, since: now };
+            open.since = first_seen.get(&open.key()).copied().unwrap_or(now);
+            found.push(open);
+        }
+    }
+    found
+}
+
+/// The transactions that no coordinator claims; none unless every shard answers.
+async fn unclaimed(broker: &Broker, found: Vec<Found>, is_final: bool) -> Vec<Found> {
+    if found.is_empty() {
+        return found;
+    }
+    let question = Question { transactions: found.iter().map(Found::as_asked).collect(), is_final };
+    let Some(claimed) = ask_all(broker, &question).await else { return Vec::new() };
+    found.into_iter().enumerate().filter(|(place, _)| !claimed.contains(place)).map(|(_, it)| it).collect()
+}
+
+async fn ask_all(broker: &Broker, question: &Question) -> Option<BTreeSet<usize>> {
+    let image = broker.image();
+    let topic = image.topic_by_name(TRANSACTION_STATE.name)?;
+    let mut unanswered: BTreeSet<_> = (0..topic.partition_count() as i32).collect();
+    let with_leader = |index: &i32| Some((topic.partition(PartitionIndex(*index))?.leader, PartitionIndex(*index)));
+    let leaders = unanswered.iter().map(with_leader).collect::<Option<BTreeMap<_, _>>>()?;
+    let mut request = ListTransactionsRequest::default();
+    request.unknown_tagged_fields.insert(OPEN_TRANSACTIONS_TAG, serde_json::to_vec(question).ok()?.into());
+    let mut claimed = BTreeSet::new();
+    for (leader, shard) in leaders {
+        let claims: Claims = if leader == broker.id() {
+            broker.transactions.claims(question).await
+        } else {
+            let asked = (leader, (TRANSACTION_STATE.name, shard));
+            let response = broker.transaction_peers.ask(broker, asked, &request, 2 * REPLICATION_TIMEOUT).await.ok()?;
+            serde_json::from_slice(response.unknown_tagged_fields.get(&OPEN_TRANSACTIONS_TAG)?).ok()?
+        };
+        unanswered.retain(|index| !claims.shards.contains(index));
+        claimed.extend(claims.claimed);
+    }
+    unanswered.is_empty().then_some(claimed)
+}
+
+/// Appends the marker. It raises the epoch, so that a producer that is still in the transaction cannot go on with it.
+fn abort(broker: &Arc<Broker>, partition: &Partition, open: &ProducerSnapshotView) -> Result<(), ErrorCode> {
+    let producer = Producer::new(open.producer_id.get(), open.producer_epoch.get().saturating_add(1));
+    let coordinator_epoch = open.coordinator_epoch.max(0);
+    let marker = Marker { producer, committed: false, coordinator_epoch, raises_epoch: true };
+    match append_marker(broker, marker, &partition.topic().name, partition.index()) {
+        Reply::Ready(code) if code != ErrorCode::None => Err(code),
+        _ => {
+            tracing::warn!(
+                partition = %partition.topic_partition(),
+                producer_id = producer.id.get(),
+                first_offset = open.current_transaction_first_offset.get(),
+                "a transaction that no coordinator knows is aborted; this log or __transaction_state has lost records"
+            );
+            Ok(())
+        }
+    }
+}
+
+impl Found {
+    fn key(&self) -> (PartitionKey, Offset) {
+        (self.partition.key(), self.producer.current_transaction_first_offset)
+    }
+
+    fn as_asked(&self) -> OpenTransaction {
+        OpenTransaction {
+            producer_id: self.producer.producer_id.get(),
+            epoch: self.producer.producer_epoch.get(),
+            topic: self.partition.topic().name.to_string(),
+            partition: self.partition.index().get(),
+            open_ms: self.since.elapsed().as_millis() as i64,
+        }
+    }
+
+    fn is_unchanged(&self) -> bool {
+        let now = self.partition.opened_log().and_then(|log| log.open_transaction(self.producer.producer_id).ok());
+        now == Some(Some(self.producer)) && self.partition.check_leadership(self.leader_epoch).is_ok()
+    }
+}

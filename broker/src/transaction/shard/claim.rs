@@ -1,0 +1,80 @@
+//! Tells a partition's leader which of its open transactions a coordinator will end.
+//!
+//! Question and answer travel as JSON, in a tagged field of ListTransactions.
+
+use std::collections::BTreeSet;
+
+use ahash::AHashMap;
+use serde::{Deserialize, Serialize};
+use weir_protocol::ids::PartitionIndex;
+use weir_protocol::messages::StrBytes;
+
+use super::{Effects, TransactionShard};
+use crate::transaction::{Transaction, TransactionRecord};
+
+/// The question of a partitions' leader.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct Question {
+    pub(crate) transactions: Vec<OpenTransaction>,
+    /// Whether the leader will act on the answer. Each shard must then prove that it has not been replaced.
+    pub(crate) is_final: bool,
+}
+
+/// A transaction as one of its partitions knows it.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct OpenTransaction {
+    pub(crate) producer_id: i64,
+    pub(crate) epoch: i16,
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    /// A lower bound of its age.
+    pub(crate) open_ms: i64,
+}
+
+/// The answer of one broker.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Claims {
+    /// The partitions of `__transaction_state` that were searched.
+    pub(crate) shards: BTreeSet<i32>,
+    /// The places in the question of the transactions that must be left alone.
+    pub(crate) claimed: Vec<usize>,
+}
+
+/// A [`Question`], arranged for a search of all transactional ids.
+pub(crate) struct Search<'a> {
+    question: &'a Question,
+    places_by_producer: AHashMap<i64, Vec<usize>>,
+}
+
+impl<'a> Search<'a> {
+    pub(crate) fn new(question: &'a Question) -> Self {
+        let mut places_by_producer = AHashMap::<_, Vec<_>>::new();
+        for (place, open) in question.transactions.iter().enumerate() {
+            places_by_producer.entry(open.producer_id).or_default().push(place);
+        }
+        Self { question, places_by_producer }
+    }
+}
+
+impl TransactionShard {
+    /// The places of the transactions that this shard claims.
+    pub(crate) fn claims(&self, search: &Search<'_>, effects: &mut Effects) -> Vec<usize> {
+        if search.question.is_final {
+            // It changes nothing, because no producer has the empty id. Only the present leader can replicate it.
+            effects.records.push(TransactionRecord::State(StrBytes::default(), None));
+        }
+        let claimed = self.transactions().flat_map(|(_, known)| {
+            let places = search.places_by_producer.get(&known.producer.id.get()).into_iter().flatten();
+            places.copied().filter(|place| claims(known, &search.question.transactions[*place]))
+        });
+        claimed.collect()
+    }
+}
+
+fn claims(known: &Transaction, open: &OpenTransaction) -> bool {
+    let gets_marker =
+        known.state.is_unfinished() && known.partitions.contains(&open.topic, PartitionIndex(open.partition));
+    // A producer that is not fenced may still be at work in it.
+    let has_time = known.producer.epoch.get() <= open.epoch && open.open_ms < i64::from(known.timeout_ms);
+    gets_marker || has_time
+}
