@@ -217,6 +217,40 @@ fn a_handshake_that_never_ends_is_ended() {
     assert!(is_closed(&mut server.connect()));
 }
 
+/// A server that takes two unfinished handshakes, and never times them out.
+fn with_two_handshakes(authority: &Authority, tls_handshake_grace: Duration) -> Server {
+    let config = NetworkConfig { max_pending_logins: 2, tls_handshake_grace, ..NetworkConfig::default() };
+    let config = NetworkConfig { tls_handshake_timeout: Duration::from_secs(3600), ..config };
+    Server::start_secured(config, ListenerSecurity::Tls(authority.tls(ClientAuth::None)))
+}
+
+fn echo(client: &mut TlsStream) {
+    client.write_all(&request("echo in")).unwrap();
+    assert_eq!(read_frame(client), b"in");
+}
+
+#[test]
+fn the_oldest_of_too_many_unfinished_handshakes_makes_room_after_its_time() {
+    let authority = Authority::new();
+    let server = with_two_handshakes(&authority, Duration::from_millis(20));
+    let mut established = authority.connect(&server, &TLS13, false);
+    echo(&mut established);
+    let [mut oldest, mut older, mut newest] = [(); 3].map(|()| authority.connect(&server, &TLS13, false));
+    echo(&mut newest);
+    assert!(is_closed(&mut oldest.sock));
+    echo(&mut older);
+    echo(&mut established);
+}
+
+#[test]
+fn a_rush_of_handshakes_waits_for_room_and_none_is_cut_off() {
+    let authority = Authority::new();
+    let server = with_two_handshakes(&authority, Duration::from_secs(3600));
+    let mut clients = [(); 8].map(|()| authority.connect(&server, &TLS13, false));
+    server.connections(2);
+    clients.iter_mut().for_each(echo);
+}
+
 #[test]
 fn a_tls_connection_stops_as_a_plaintext_one_does() {
     let authority = Authority::new();

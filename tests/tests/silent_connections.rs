@@ -182,3 +182,19 @@ fn at_max_connections_the_next_waits_for_one_to_leave() {
     drop(first);
     waiting.join().expect("no panic").expect("served once there is room");
 }
+
+#[test]
+fn a_listener_has_its_own_limit_which_changes_while_it_runs() {
+    const OWN: &str = "listener.name.plaintext.max.connections";
+    let dir = TempDir::new().expect("a directory");
+    let weir = start(&dir, &[&format!("{OWN}=1")]);
+    let mut first = Wire::connect(&weir.bootstrap()).expect("connected");
+    first.api_versions().expect("served");
+    let mut second = Wire::connect_within(&weir.bootstrap(), Duration::from_millis(200)).expect("in the backlog");
+    second.api_versions().expect_err("it waits");
+    let refused = set(&mut first, "1", OWN, "0").expect_err("no client could connect");
+    assert!(refused.starts_with("42: ") && refused.contains("at least 1"), "{refused}");
+    set(&mut first, "", OWN, "2").expect("a limit for that listener of all brokers");
+    second.stream().set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    second.read_answer().expect("served once there is room");
+}

@@ -9,7 +9,7 @@ use weir_protocol::ids::BrokerId;
 use super::broker_keys::{STORE_KEYS, broker_key};
 use super::cleaner::cleaner_config;
 use super::client_metrics_keys::{self, client_metrics_key};
-use super::connection_limits::{MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
+use super::connection_limits::{LISTENER_LIMIT_KEYS, MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
 use super::definition::{ConfigError, Definition, Effect, Update};
 use super::effective::Layers;
 use super::group_keys::{self, group_key};
@@ -180,6 +180,11 @@ fn validate_broker(
             Update::PerBroker | Update::ClusterWide => {}
         }
         definition.check(value).map_err(invalid_request)?;
+        if is_of_listener && LISTENER_LIMIT_KEYS.contains(&definition.name) && value.trim().parse() == Ok(0) {
+            return Err(invalid_request(format!(
+                "No client could connect to that listener: {name} must be at least 1"
+            )));
+        }
         if definition.name == OVERRIDES_KEY {
             overrides(value).map_err(invalid_request)?;
         }

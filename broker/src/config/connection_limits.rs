@@ -1,10 +1,21 @@
 //! Limits of connections, from the settings that may change while connections run (`max.connections` and the like).
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use super::definition::{ConfigError, list};
 use super::effective::Layers;
-use crate::net::ConnectionLimits;
+use crate::net::{ConnectionLimits, ListenerLimits};
+
+/// The key that limits the open connections.
+const MAX_KEY: &str = "max.connections";
+
+/// The key that limits the new connections of a second.
+const RATE_KEY: &str = "max.connection.creation.rate";
+
+/// The limits that a listener can have of its own.
+pub const LISTENER_LIMIT_KEYS: [&str; 2] = [MAX_KEY, RATE_KEY];
 
 /// The key that limits the connections of one address.
 pub const MAX_PER_IP_KEY: &str = "max.connections.per.ip";
@@ -32,11 +43,30 @@ pub fn connection_limits(
         .into_iter()
         .flat_map(|(host, count)| addresses(host).into_iter().map(move |address| (address.to_canonical(), count)));
     Ok(ConnectionLimits {
-        max: number("max.connections") as usize,
+        max: number(MAX_KEY) as usize,
         max_per_ip,
         overrides: overrides.collect(),
-        creation_rate: number("max.connection.creation.rate"),
+        creation_rate: number(RATE_KEY),
+        ..listener_limits(layers)
     })
+}
+
+/// Only the limits with the prefix of a listener.
+pub fn listener_limits(layers: Layers<'_>) -> ConnectionLimits {
+    let names = layers.keys().filter_map(|key| key.strip_prefix("listener.name.")?.split_once('.'));
+    let names: BTreeSet<_> = names.filter(|(_, key)| LISTENER_LIMIT_KEYS.contains(key)).map(|(name, _)| name).collect();
+    let of_listener = |name: &str| {
+        let own = |key| layers.text_with_prefix_of(name, key).and_then(|it| it.parse().ok()).unwrap_or(i32::MAX as u32);
+        (name.to_owned(), ListenerLimits { max: own(MAX_KEY) as usize, creation_rate: own(RATE_KEY) })
+    };
+    // Kafka measures a rate over all samples but one at least.
+    let number = |key| layers.settings.number(key) as u64;
+    let burst_seconds = (number("quota.window.num") - 1).max(1) * number("quota.window.size.seconds");
+    ConnectionLimits {
+        creation_burst: Duration::from_secs(burst_seconds),
+        listeners: names.into_iter().map(of_listener).collect(),
+        ..ConnectionLimits::default()
+    }
 }
 
 /// A host for which [`OVERRIDES_KEY`] sets a limit.
@@ -89,6 +119,21 @@ mod tests {
         assert_eq!((found.max, found.max_per_ip, found.creation_rate), (7, i32::MAX as usize, i32::MAX as u32));
         assert_eq!(found.overrides[&IpAddr::from([10, 0, 0, 1])], 3);
         assert_eq!(found.overrides.len(), 2);
+    }
+
+    #[test]
+    fn a_listener_has_only_the_limits_with_its_prefix() {
+        let none = ResourceConfigs::new();
+        let broker = [("listener.name.a.max.connections".into(), "7".into())].into_iter().collect();
+        let file = ["listener.name.a.max.connections=5", "listener.name.b.max.connection.creation.rate=3"];
+        let file = [file[0], file[1], "max.connections=9", "quota.window.size.seconds=2"].map(str::to_owned);
+        let (settings, warnings) = Settings::load(None, std::iter::empty(), &file).unwrap();
+        assert_eq!(warnings, []);
+        let layers = Layers { broker: &broker, cluster: &none, settings: &settings };
+        let found = connection_limits(layers, |_| Vec::new()).unwrap();
+        let own = |name: &str, max, creation_rate| (name.to_owned(), ListenerLimits { max, creation_rate });
+        assert_eq!(found.listeners, [own("a", 7, i32::MAX as u32), own("b", i32::MAX as usize, 3)]);
+        assert_eq!((found.max, found.creation_burst), (9, Duration::from_secs(20)));
     }
 
     #[test]

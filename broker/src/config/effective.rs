@@ -151,11 +151,15 @@ impl Layers<'_> {
         Effective::of(name, definition, value, synonyms)
     }
 
+    /// The keys that are set, once for each layer that sets them.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.broker.keys().chain(self.cluster.keys()).map(|name| &**name).chain(self.settings.keys())
+    }
+
     /// The values of every broker key, and of the unlisted keys that are set, such as those of single listeners.
     pub fn broker_values(&self) -> Vec<Effective> {
         let mut values: Vec<_> = BROKER_KEYS.iter().map(|definition| self.broker_value(definition)).collect();
-        let set = self.broker.keys().chain(self.cluster.keys()).map(|name| &**name).chain(self.settings.keys());
-        let mut names: Vec<&str> = set.collect();
+        let mut names: Vec<&str> = self.keys().collect();
         names.sort_unstable();
         names.dedup();
         values.extend(names.into_iter().filter_map(|name| match unlisted_key(name) {

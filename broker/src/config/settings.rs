@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::broker_keys::{BROKER_KEYS, broker_key, is_inapplicable};
+use super::connection_limits::LISTENER_LIMIT_KEYS;
 use super::consumer_intervals;
 use super::definition::{ConfigError, Definition, Effect, Kind, list};
 use super::kafka_images::{self, FormerDataDir, ImageSettings};
@@ -339,6 +340,7 @@ pub fn listener_key(key: &str) -> Option<&'static Definition> {
         ["sasl.mechanism.", "sasl.scram.", "sasl.server.max."].iter().any(|it| definition.name.starts_with(it));
     (definition.name.starts_with("ssl.")
         || (is_of_sasl(definition) && !is_of_node)
+        || LISTENER_LIMIT_KEYS.contains(&definition.name)
         || definition.effect != Effect::Acts)
         .then_some(definition)
 }

@@ -104,7 +104,7 @@ impl Acceptor {
             return close_later(stream, wait);
         }
         // At a limit the connection waits here, accepted but not served, as in Kafka; later ones wait in the backlog.
-        let slot = match self.quota.enter(peer_address.ip(), listener.is_protected).await {
+        let slot = match self.quota.enter(&listener.name, peer_address.ip(), listener.is_protected).await {
             Ok(slot) => slot,
             Err(error) => {
                 listener.metrics.refused.fetch_add(1, Ordering::Relaxed);
@@ -118,6 +118,10 @@ impl Acceptor {
             connections: thread.metrics.connections.load(Ordering::Relaxed),
         };
         let id = NEXT_CONNECTION_ID.fetch_add(1, Ordering::Relaxed);
+        let handshake = match &listener.pending_handshakes {
+            Some(pending) => Some(pending.admit_handshake(id, slot.usage()).await),
+            None => None,
+        };
         let is_rush = self.arrivals.note(Instant::now().into_std());
         loop {
             let threads = self.threads.load_full();
@@ -129,7 +133,7 @@ impl Acceptor {
                 Ok(Ok(place)) => {
                     thread.metrics.connections.fetch_add(1, Ordering::Relaxed);
                     let socket = thread.sockets.enter(&stream);
-                    return place.send(Accepted { id, socket, stream, peer_address, listener, slot });
+                    return place.send(Accepted { id, socket, stream, peer_address, listener, slot, handshake });
                 }
             }
         }

@@ -28,8 +28,8 @@ pub struct ListenerConfig {
     pub security: ListenerSecurity,
     /// Whether its clients log in with SASL.
     pub uses_sasl: bool,
-    /// Whether its connections are exempt from `max.connections` and `max.connection.creation.rate`: true for the
-    /// listener that brokers use among themselves, if clients have another.
+    /// Whether its connections are exempt from the node's `max.connections` and `max.connection.creation.rate`: true
+    /// for the listener that brokers use among themselves, if clients have another.
     pub is_protected: bool,
 }
 
@@ -64,8 +64,10 @@ pub struct NetworkConfig {
     pub login_timeout: Duration,
     /// `sasl.server.max.receive.size`: the largest frame before that.
     pub login_max_bytes: usize,
-    /// The most connections of one listener that have not logged in.
+    /// The most connections of one listener that have not logged in or, without SASL, not ended their TLS handshake.
     pub max_pending_logins: usize,
+    /// Time for which such a handshake does not have to make room for a new connection.
+    pub tls_handshake_grace: Duration,
 }
 
 impl NetworkConfig {
@@ -90,6 +92,7 @@ impl Default for NetworkConfig {
             login_timeout: Duration::from_secs(30),
             login_max_bytes: 524_288,
             max_pending_logins: 10_000,
+            tls_handshake_grace: Duration::from_secs(3),
         }
     }
 }

@@ -1,10 +1,13 @@
-//! Limits the number of connections, in all and from one address, and their rate (Kafka's `ConnectionQuotas`).
+//! Limits the number and the rate of connections: in all, of a listener, and from an address (Kafka's `ConnectionQuotas`).
 //!
 //! At `max.connections` or `max.connection.creation.rate` the acceptors wait, as in Kafka; beyond
 //! `max.connections.per.ip` a connection is closed at once. The listener for traffic between brokers waits for neither,
 //! if clients have another listener. If it exceeds `max.connections`, the least recently used connections of the other
 //! listeners are closed. The limits may change while connections run; those that exceed a lowered limit are closed in
 //! the same way.
+//!
+//! A listener's own limits (KIP-402, KIP-612) hold in addition, also for the listener of brokers. They only make its
+//! acceptor wait, and close no connection.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -31,12 +34,37 @@ pub struct ConnectionLimits {
     pub overrides: HashMap<IpAddr, usize>,
     /// `max.connection.creation.rate`, per second.
     pub creation_rate: u32,
+    /// The time whose connections may arrive at once, at each rate.
+    pub creation_burst: Duration,
+    /// The listeners that have limits of their own, by their names in any case.
+    pub listeners: Vec<(String, ListenerLimits)>,
+}
+
+/// The limits with the prefix of one listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ListenerLimits {
+    /// `max.connections`.
+    pub max: usize,
+    /// `max.connection.creation.rate`, per second.
+    pub creation_rate: u32,
+}
+
+impl ListenerLimits {
+    const NONE: Self = Self { max: i32::MAX as usize, creation_rate: i32::MAX as u32 };
 }
 
 impl Default for ConnectionLimits {
     fn default() -> Self {
-        let max = i32::MAX as usize;
-        Self { max, max_per_ip: max, overrides: HashMap::new(), creation_rate: i32::MAX as u32 }
+        let ListenerLimits { max, creation_rate } = ListenerLimits::NONE;
+        let creation_burst = Duration::from_secs(10);
+        Self { max, max_per_ip: max, overrides: HashMap::new(), creation_rate, creation_burst, listeners: Vec::new() }
+    }
+}
+
+impl ConnectionLimits {
+    fn of_listener(&self, listener: &str) -> ListenerLimits {
+        let own = self.listeners.iter().find(|(name, _)| name.eq_ignore_ascii_case(listener));
+        own.map_or(ListenerLimits::NONE, |(_, limits)| *limits)
     }
 }
 
@@ -54,19 +82,27 @@ pub struct ConnectionQuota {
 #[derive(Debug, Default)]
 struct Open {
     limits: ConnectionLimits,
-    total: usize,
+    all: Count,
+    by_listener: HashMap<Arc<str>, Count>,
     by_ip: HashMap<IpAddr, usize>,
-    created: CreationRate,
     /// Connections that may have to make way for others.
     unprotected: Slab<Arc<ConnectionUse>>,
     /// Number of them that were told to end and have not ended yet.
     making_way: usize,
 }
 
+/// The connections of all listeners, or of one.
+#[derive(Debug, Default)]
+struct Count {
+    open: usize,
+    created: CreationRate,
+}
+
 /// One connection's share of the quota, given back when dropped.
 #[derive(Debug)]
 pub(super) struct ConnectionSlot {
     quota: Arc<ConnectionQuota>,
+    listener: Arc<str>,
     ip: IpAddr,
     usage: Arc<ConnectionUse>,
     /// The connection's key in `unprotected`, if it may have to make way.
@@ -89,16 +125,19 @@ pub(super) struct TooManyFromAddress {
 }
 
 impl Open {
-    fn room(&self, now: Instant) -> Next {
-        match self.total < self.limits.max {
-            true => self.created.next(self.limits.creation_rate, now),
+    fn room(&self, listener: &str, is_protected: bool, now: Instant) -> Next {
+        let next = |count: &Count, max, rate| match count.open < max {
+            true => count.created.next(rate, self.limits.creation_burst, now),
             false => Next::Never,
-        }
+        };
+        let own = self.limits.of_listener(listener);
+        let by_own = next(self.by_listener.get(listener).unwrap_or(&Count::default()), own.max, own.creation_rate);
+        if is_protected { by_own } else { by_own.max(next(&self.all, self.limits.max, self.limits.creation_rate)) }
     }
 
     /// Ends the least recently used connections, as many as exceed the limit.
     fn close_excess(&mut self) {
-        let excess = self.total.saturating_sub(self.making_way).saturating_sub(self.limits.max);
+        let excess = self.all.open.saturating_sub(self.making_way).saturating_sub(self.limits.max);
         if excess == 0 {
             return;
         }
@@ -137,10 +176,11 @@ impl ConnectionQuota {
         self.freed.notify_waiters();
     }
 
-    /// Counts a new connection, once the limits allow one more. A protected connection does not wait: others make way
-    /// for it.
+    /// Counts a new connection, once the limits allow one more. A protected connection waits only for the limits of its
+    /// listener: others make way for it.
     pub(super) async fn enter(
         self: &Arc<Self>,
+        listener: &Arc<str>,
         ip: IpAddr,
         is_protected: bool,
     ) -> Result<ConnectionSlot, TooManyFromAddress> {
@@ -148,10 +188,10 @@ impl ConnectionQuota {
             let freed = self.freed.notified();
             let until = {
                 let mut open = self.open.lock();
-                match open.room(Instant::now()) {
-                    Next::At(at) if !is_protected => Some(at),
-                    Next::Never if !is_protected => None,
-                    _ => return self.count(&mut open, ip.to_canonical(), is_protected),
+                match open.room(listener, is_protected, Instant::now()) {
+                    Next::At(at) => Some(at),
+                    Next::Never => None,
+                    Next::Now => return self.count(&mut open, listener, ip.to_canonical(), is_protected),
                 }
             };
             match until {
@@ -167,13 +207,16 @@ impl ConnectionQuota {
     fn count(
         self: &Arc<Self>,
         open: &mut Open,
+        listener: &Arc<str>,
         ip: IpAddr,
         is_protected: bool,
     ) -> Result<ConnectionSlot, TooManyFromAddress> {
         let now = Instant::now();
-        let Open { limits, total, by_ip, created, unprotected, .. } = open;
+        let Open { limits, all, by_listener, by_ip, unprotected, .. } = open;
+        let of_listener = by_listener.entry(Arc::clone(listener)).or_default();
+        of_listener.created.count(limits.of_listener(listener).creation_rate, now);
         if !is_protected {
-            created.count(limits.creation_rate, now);
+            all.created.count(limits.creation_rate, now);
         }
         let limit = limits.overrides.get(&ip).copied().unwrap_or(limits.max_per_ip);
         let from_address = by_ip.entry(ip).or_default();
@@ -184,19 +227,25 @@ impl ConnectionQuota {
             return Err(TooManyFromAddress { ip, limit });
         }
         *from_address += 1;
-        *total += 1;
+        all.open += 1;
+        of_listener.open += 1;
         let usage = Arc::new(ConnectionUse::new(self.epoch, now));
         let unprotected = (!is_protected).then(|| unprotected.insert(Arc::clone(&usage)));
         open.close_excess();
-        Ok(ConnectionSlot { quota: Arc::clone(self), ip, usage, unprotected })
+        Ok(ConnectionSlot { quota: Arc::clone(self), listener: Arc::clone(listener), ip, usage, unprotected })
     }
 }
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut open = self.quota.open.lock();
-        let exhausted = open.total >= open.limits.max;
-        open.total -= 1;
+        let mut exhausted = open.all.open >= open.limits.max;
+        open.all.open -= 1;
+        let own_max = open.limits.of_listener(&self.listener).max;
+        if let Some(of_listener) = open.by_listener.get_mut(&self.listener) {
+            exhausted |= of_listener.open >= own_max;
+            of_listener.open -= 1;
+        }
         if let Some(from_address) = open.by_ip.get_mut(&self.ip) {
             *from_address -= 1;
             if *from_address == 0 {
@@ -224,7 +273,7 @@ mod tests {
     }
 
     async fn enter(quota: &Arc<ConnectionQuota>, last: u8) -> Result<ConnectionSlot, TooManyFromAddress> {
-        quota.enter(ip(last), false).await
+        quota.enter(&"CLIENTS".into(), ip(last), false).await
     }
 
     fn limited(max: usize) -> ConnectionLimits {
@@ -245,6 +294,32 @@ mod tests {
         drop(slots);
         assert!(enter(&quota, 1).await.is_ok());
         assert!(quota.open.lock().by_ip.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_listener_waits_for_its_own_limits_even_if_it_is_protected() {
+        let own = |max, creation_rate| vec![("clients".to_owned(), ListenerLimits { max, creation_rate })];
+        let quota = Arc::new(ConnectionQuota::new(ConnectionLimits { listeners: own(1, 1000), ..limited(9) }));
+        let room = |listener, is_protected| quota.open.lock().room(listener, is_protected, Instant::now());
+        let first = enter(&quota, 1).await.unwrap();
+        assert_eq!([room("CLIENTS", false), room("CLIENTS", true)], [Next::Never; 2]);
+        assert_eq!(room("OTHER", false), Next::Now);
+        let waiting = tokio::spawn({
+            let quota = Arc::clone(&quota);
+            async move { drop(enter(&quota, 2).await.unwrap()) }
+        });
+        tokio::task::yield_now().await;
+        drop(first);
+        waiting.await.unwrap();
+
+        quota.set_limits(ConnectionLimits { listeners: own(9, 1), ..limited(9) });
+        let began = Instant::now();
+        for _ in 0..10 {
+            enter(&quota, 1).await.unwrap();
+        }
+        let room = |listener, is_protected| quota.open.lock().room(listener, is_protected, began);
+        assert!(matches!([room("CLIENTS", false), room("CLIENTS", true)], [Next::At(_), Next::At(_)]));
+        assert_eq!(room("OTHER", true), Next::Now);
     }
 
     #[tokio::test]
@@ -286,7 +361,7 @@ mod tests {
         clients[0].usage().note(later);
         clients[2].usage().note(later);
         let made_way = |clients: &[ConnectionSlot]| clients.iter().map(|it| it.usage().makes_way()).collect::<Vec<_>>();
-        let broker = quota.enter(ip(9), true).await.unwrap();
+        let broker = quota.enter(&"BROKERS".into(), ip(9), true).await.unwrap();
         assert_eq!(made_way(&clients).iter().filter(|it| **it).count(), 1);
         assert!(!clients[0].usage().makes_way() && !clients[2].usage().makes_way());
         quota.set_limits(limited(3));
@@ -297,6 +372,6 @@ mod tests {
         assert!(!broker.usage().makes_way());
         drop((clients, broker));
         let open = quota.open.lock();
-        assert_eq!((open.total, open.making_way, open.unprotected.len()), (0, 0, 0));
+        assert_eq!((open.all.open, open.making_way, open.unprotected.len()), (0, 0, 0));
     }
 }

@@ -47,7 +47,7 @@ impl ConnectionUse {
     pub(super) fn begins(&self, waker: Waker) {
         // A connection has only one task, so the waker is not set yet.
         let _ = self.waker.set(waker);
-        // Pairs with the fence in `make_way`: either the task sees the flag, or the quota sees the waker.
+        // Pairs with the fences in `make_way` and `displace`: either the task sees the flag, or they see the waker.
         fence(Ordering::SeqCst);
     }
 
@@ -68,9 +68,10 @@ impl ConnectionUse {
         self.is_displaced.load(Ordering::Acquire)
     }
 
-    /// Ends the connection for that reason. Its task has begun.
+    /// Ends the connection for that reason.
     pub(super) fn displace(&self) {
         self.is_displaced.store(true, Ordering::Release);
+        fence(Ordering::SeqCst);
         self.wake();
     }
 

@@ -66,6 +66,8 @@ pub(super) struct Listener {
     pub(super) security: ListenerSecurity,
     /// `None` without SASL.
     pub(super) pending_logins: Option<Arc<PendingLogins>>,
+    /// `None` without TLS, and with SASL, where a handshake is part of the login.
+    pub(super) pending_handshakes: Option<Arc<PendingLogins>>,
     pub(super) is_protected: bool,
     pub(super) socket: TcpListener,
     pub(super) metrics: Arc<ListenerMetrics>,
@@ -90,8 +92,19 @@ impl Listener {
         })?;
         let local_address = socket.local_addr().unwrap_or(address);
         let metrics = Arc::new(ListenerMetrics::new(Arc::clone(&name)));
-        let pending_logins = uses_sasl.then(PendingLogins::new);
-        Ok(Listener { name, local_address, security, pending_logins, is_protected, socket, metrics })
+        let pending_logins = uses_sasl.then(|| PendingLogins::new(config));
+        let has_tls_alone = matches!(security, ListenerSecurity::Tls(_)) && !uses_sasl;
+        let pending_handshakes = has_tls_alone.then(|| PendingLogins::new(config));
+        Ok(Listener {
+            name,
+            local_address,
+            security,
+            pending_logins,
+            pending_handshakes,
+            is_protected,
+            socket,
+            metrics,
+        })
     }
 
     pub(super) fn security_protocol(&self) -> SecurityProtocol {

@@ -50,7 +50,7 @@ mod transport;
 
 pub use address_rate::AddressRate;
 pub use config::{ListenerConfig, ListenerSecurity, NetworkConfig};
-pub use connection_quota::{ConnectionLimits, ConnectionQuota};
+pub use connection_quota::{ConnectionLimits, ConnectionQuota, ListenerLimits};
 pub use context::{ClientSoftware, ConnectionContext, SecurityProtocol};
 pub use frame::{Frame, FrameShared};
 pub use handler::{Dispatch, Handler, WaitingResponse};

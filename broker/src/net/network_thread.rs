@@ -30,6 +30,7 @@ use super::listener::Listener;
 use super::memory_budget::{MemoryBudget, Reservation};
 use super::metrics::NetworkThreadMetrics;
 use super::open_sockets::OpenSocket;
+use super::pending_login::PendingLogin;
 use super::thread_load::ThreadLoad;
 use super::transport::{HandshakeError, PlaintextTransport, TlsTransport, Transport};
 use crate::security::Session;
@@ -51,6 +52,8 @@ pub(super) struct Accepted {
     pub(super) peer_address: SocketAddr,
     pub(super) listener: Arc<Listener>,
     pub(super) slot: ConnectionSlot,
+    /// Counts the connection until its TLS handshake ends, on a listener without SASL.
+    pub(super) handshake: Option<PendingLogin>,
 }
 
 /// State that the connections of a thread share. Never leaves the thread.
@@ -186,11 +189,11 @@ async fn serve<H: Handler>(mut setup: ThreadSetup<H>) {
 }
 
 async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared>, handler: Arc<H>) {
-    let Accepted { id, socket, stream, peer_address, listener, slot } = accepted;
+    let Accepted { id, socket, stream, peer_address, listener, slot, handshake } = accepted;
     let usage = Arc::clone(slot.usage());
     usage.begins(poll_fn(|context| Poll::Ready(context.waker().clone())).await);
     let _membership = Membership::enter(Rc::clone(&thread), Arc::clone(&listener), Arc::clone(&usage));
-    let login = listener.pending_logins.as_ref().map(|pending| pending.admit(id, &usage, &thread.config));
+    let login = listener.pending_logins.as_ref().map(|pending| pending.admit(id, &usage));
     let mut reader = match &login {
         Some(login) => login.reader(&thread.config),
         None => FrameReader::new(thread.config.socket_request_max_bytes, thread.reservation()),
@@ -206,6 +209,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         }
         Err(error) => Err(error.into()),
     };
+    drop(handshake);
     let (transport, certificate_name) = match transport {
         Ok(established) => established,
         Err(error) if error.is_broken_off() => {

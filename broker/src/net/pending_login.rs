@@ -3,12 +3,17 @@
 //! Their frames are small, and take their memory from a budget of their own, so that they cannot starve the clients that
 //! are known. Their time is bounded, and so is their number: the oldest makes room for a new one, so that silent
 //! connections keep no client out.
+//!
+//! On a listener with TLS alone, the handshake is the login, and only the number is bounded here. A new connection waits
+//! until the oldest handshake has had its time, so that a rush of clients is slowed down and not cut off.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
 
 use super::config::NetworkConfig;
 use super::connection_use::ConnectionUse;
@@ -21,8 +26,13 @@ const MAX_FRAME_MEMORY_BYTES: u64 = 32 << 20;
 /// The connections of one listener that have not logged in.
 #[derive(Debug)]
 pub(super) struct PendingLogins {
-    /// By the connections' ids, which ascend.
-    connections: Mutex<BTreeMap<u64, Arc<ConnectionUse>>>,
+    /// Each with the time of its admission, by the connections' ids, which ascend.
+    connections: Mutex<BTreeMap<u64, (Instant, Arc<ConnectionUse>)>>,
+    /// Notified when there is room after there was none.
+    freed: Notify,
+    max: usize,
+    timeout: Duration,
+    handshake_grace: Duration,
     memory: Arc<MemoryBudget>,
 }
 
@@ -36,20 +46,43 @@ pub(super) struct PendingLogin {
 }
 
 impl PendingLogins {
-    pub(super) fn new() -> Arc<Self> {
-        Arc::new(Self { connections: Mutex::default(), memory: Arc::new(MemoryBudget::new(MAX_FRAME_MEMORY_BYTES)) })
+    pub(super) fn new(config: &NetworkConfig) -> Arc<Self> {
+        Arc::new(Self {
+            connections: Mutex::default(),
+            freed: Notify::new(),
+            max: config.max_pending_logins,
+            timeout: config.login_timeout,
+            handshake_grace: config.tls_handshake_grace,
+            memory: Arc::new(MemoryBudget::new(MAX_FRAME_MEMORY_BYTES)),
+        })
     }
 
     /// Counts a new connection, and ends the oldest if there are too many.
-    pub(super) fn admit(self: &Arc<Self>, id: u64, usage: &Arc<ConnectionUse>, config: &NetworkConfig) -> PendingLogin {
+    pub(super) fn admit(self: &Arc<Self>, id: u64, usage: &Arc<ConnectionUse>) -> PendingLogin {
+        let now = Instant::now();
         let mut connections = self.connections.lock();
-        if connections.len() >= config.max_pending_logins
-            && let Some((_, oldest)) = connections.pop_first()
+        if connections.len() >= self.max
+            && let Some((_, (_, oldest))) = connections.pop_first()
         {
             oldest.displace();
         }
-        connections.insert(id, usage.clone());
-        PendingLogin { all: self.clone(), id, deadline: Instant::now() + config.login_timeout }
+        connections.insert(id, (now, usage.clone()));
+        PendingLogin { all: self.clone(), id, deadline: now + self.timeout }
+    }
+
+    /// The same, once there is room or the oldest has had its time. Only the listener's acceptor calls this.
+    pub(super) async fn admit_handshake(self: &Arc<Self>, id: u64, usage: &Arc<ConnectionUse>) -> PendingLogin {
+        while let Some(until) = self.full_until() {
+            // The loop checks again after a notification and after a timeout.
+            let _ = timeout_at(until, self.freed.notified()).await;
+        }
+        self.admit(id, usage)
+    }
+
+    fn full_until(&self) -> Option<Instant> {
+        let connections = self.connections.lock();
+        let (_, (admitted, _)) = connections.first_key_value().filter(|_| connections.len() >= self.max)?;
+        Some(*admitted + self.handshake_grace).filter(|until| Instant::now() < *until)
     }
 }
 
@@ -63,6 +96,12 @@ impl PendingLogin {
 
 impl Drop for PendingLogin {
     fn drop(&mut self) {
-        self.all.connections.lock().remove(&self.id);
+        let mut connections = self.all.connections.lock();
+        let was_full = connections.len() >= self.all.max;
+        connections.remove(&self.id);
+        drop(connections);
+        if was_full {
+            self.all.freed.notify_one();
+        }
     }
 }

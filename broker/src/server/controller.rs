@@ -21,6 +21,8 @@ use weir_storage::manager::{LogManager, MetadataLogRecord};
 
 use super::{login_max_bytes, net_listeners};
 use crate::config::catalog::Catalog;
+use crate::config::connection_limits::listener_limits;
+use crate::config::effective::Layers;
 use crate::config::{BrokerConfig, QuorumConfig, Settings};
 use crate::controller_client::ControllerClient;
 use crate::coordinator::{CONSUMER_OFFSETS, INTERNAL_TOPICS};
@@ -64,7 +66,10 @@ pub(super) fn bind(
     let network = NetworkConfig {
         thread_name: "weir-peers",
         network_threads: 1,
-        connection_limits: ConnectionLimits { max: MAX_CONNECTIONS, ..ConnectionLimits::default() },
+        connection_limits: ConnectionLimits {
+            max: MAX_CONNECTIONS,
+            ..listener_limits(Layers::of_settings(&config.settings))
+        },
         socket_send_buffer_bytes: None,
         socket_receive_buffer_bytes: None,
         socket_request_max_bytes: MAX_PEER_RPC_BYTES.max(MAX_FORWARDED_BYTES) + HEADER_BYTES,

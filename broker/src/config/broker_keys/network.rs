@@ -52,10 +52,11 @@ pub(super) static KEYS: &[Definition] = &[
     key("listeners", List, Some("PLAINTEXT://127.0.0.1:9092"), ReadOnly,
         "Addresses on which this node listens, as NAME://host:port."),
     key("max.connection.creation.rate", Int(0, MAX_INT), Some("2147483647"), ClusterWide,
-        "Maximum number of new connections per second."),
+        "Maximum number of new connections per second, after a burst as quota.window.num allows. With the prefix listener.name.NAME., a \
+         further limit for that listener."),
     key("max.connections", Int(0, MAX_INT), Some("2147483647"), ClusterWide,
         "Maximum number of open connections. At the limit, the least recently used ones are closed for other brokers, if these have a \
-         listener of their own."),
+         listener of their own. With the prefix listener.name.NAME., a further limit for that listener."),
     key("max.connections.per.ip", Int(0, MAX_INT), Some("2147483647"), ClusterWide,
         "Maximum number of open connections from one address."),
     key("max.connections.per.ip.overrides", String, Some(""), ClusterWide,

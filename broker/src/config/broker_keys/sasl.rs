@@ -91,7 +91,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("sasl.oauthbearer.clock.skew.seconds", ANY_INT, Some("30"), ReadOnly,
         "Maximum difference between the clocks of broker and token provider, in seconds."),
     key("sasl.oauthbearer.expected.audience", List, Some(""), ReadOnly,
-        "Accepted audiences; a token must name one of them."),
+        "Accepted audiences; a token must name one of them. If there are none, a token must name no audience."),
     key("sasl.oauthbearer.expected.issuer", String, None, ReadOnly,
         "Issuer that a token must name."),
     key("sasl.oauthbearer.jwks.endpoint.refresh.ms", ANY_LONG, Some("3600000"), ReadOnly,
