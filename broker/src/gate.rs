@@ -2,7 +2,7 @@
 //!
 //! | state | ApiVersions | SaslHandshake | SaslAuthenticate | any other request |
 //! |---|---|---|---|---|
-//! | no handshake yet | passes | begins the exchange | closes | closes |
+//! | no handshake yet | passes a few times, then closes | begins the exchange | closes | closes |
 //! | exchanging | fails the login | fails the login | next message | fails the login |
 //! | logged in | passes | begins again if the session is limited; else passes | passes | passes; closes once the session has expired |
 //!
@@ -34,6 +34,9 @@ use crate::security::audit::{Event, Kind};
 use crate::security::sasl::{Attempt, Exchange, Identity, ListenerLogins, Refusal, Step};
 use crate::security::{Expiry, Principal, Progress, Security};
 
+/// The most ApiVersions requests before a login. Kafka answers one, after any number that it refuses; this leaves a client
+/// room to try each version.
+const MAX_API_VERSIONS: u8 = 8;
 /// The least time between two renewals of a session, as in Kafka.
 const MIN_RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest time from a handshake to its last message. A credential is looked up once, at the first.
@@ -68,7 +71,9 @@ impl<H: Gated> Handler for Gate<H> {
         let key = frame.as_slice().first_chunk().map(|key| i16::from_be_bytes(*key));
         let is = |api: ApiKey| key == Some(api as i16);
         match progress.replace(Progress::Stopped) {
-            Progress::AwaitsHandshake if is(ApiKey::SaslHandshake) => self.handshake(connection, &mut frame, None),
+            Progress::AwaitsHandshake { .. } if is(ApiKey::SaslHandshake) => {
+                self.handshake(connection, &mut frame, None)
+            }
             Progress::LoggedIn(Some(expiry))
                 if is(ApiKey::SaslHandshake) && expiry.renewable_from <= Instant::now() =>
             {
@@ -77,10 +82,17 @@ impl<H: Gated> Handler for Gate<H> {
             Progress::LoggedIn(Some(expiry)) if expiry.at <= Instant::now() => {
                 close(connection, "its session has expired, and the client did not log in again")
             }
-            Progress::AwaitsHandshake if !is(ApiKey::ApiVersions) => {
+            Progress::AwaitsHandshake { .. } if !is(ApiKey::ApiVersions) => {
                 close(connection, "a client without SASL on a listener that needs it")
             }
-            passes @ (Progress::AwaitsHandshake | Progress::LoggedIn(_)) => {
+            Progress::AwaitsHandshake { api_versions: MAX_API_VERSIONS.. } => {
+                close(connection, "the client repeats ApiVersions and does not log in")
+            }
+            Progress::AwaitsHandshake { api_versions } => {
+                progress.replace(Progress::AwaitsHandshake { api_versions: api_versions + 1 });
+                self.inner.dispatch(connection, frame)
+            }
+            passes @ Progress::LoggedIn(_) => {
                 progress.replace(passes);
                 self.inner.dispatch(connection, frame)
             }

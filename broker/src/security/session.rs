@@ -33,7 +33,10 @@ pub(crate) struct Session {
 #[derive(Debug)]
 pub(crate) enum Progress {
     /// The client has not chosen a mechanism.
-    AwaitsHandshake,
+    AwaitsHandshake {
+        /// Number of its ApiVersions requests.
+        api_versions: u8,
+    },
     /// The client's next message belongs to this exchange.
     Exchanging {
         exchange: Box<Exchange>,
@@ -62,7 +65,7 @@ pub(crate) struct Expiry {
 impl Session {
     /// The session of a connection that must log in with SASL.
     pub(crate) fn awaiting_login() -> Self {
-        Self::new(OnceCell::new(), Progress::AwaitsHandshake)
+        Self::new(OnceCell::new(), Progress::AwaitsHandshake { api_versions: 0 })
     }
 
     /// The session of a connection without SASL, with the name in its client's certificate if there is one.

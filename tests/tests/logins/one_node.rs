@@ -70,6 +70,20 @@ fn no_request_is_answered_before_a_login_has_succeeded() {
 }
 
 #[test]
+fn api_versions_is_answered_a_few_times_before_a_login_and_always_after_it() {
+    let node = Node::start(&["connections.max.reauth.ms=600000"]);
+    let answered = |wire: &mut Wire, times| (0..times).take_while(|_| wire.api_versions().is_ok()).count();
+    assert_eq!(answered(&mut node.connect(), 20), 8);
+    let mut wire = node.connect();
+    assert_eq!(answered(&mut wire, 8), 8);
+    // The second login renews the session.
+    for _ in 0..2 {
+        assert_eq!(log_in(&mut wire, "alice").unwrap().error_code, 0);
+        assert_eq!(answered(&mut wire, 20), 20);
+    }
+}
+
+#[test]
 fn another_request_in_the_middle_of_a_login_fails_it_with_illegal_sasl_state() {
     fn out_of_turn<R: Request>(node: &Node, request: &R, version: i16) -> Option<R::Response> {
         let mut wire = node.connect();
