@@ -48,7 +48,11 @@ pub(super) fn replace(call: Call<Administration>, request: AlterConfigsRequest) 
         for ResourceConfigValues { resource, configs } in &mut work.items {
             configs.iter_mut().for_each(|(key, value)| seal(&call, resource, key, value));
         }
-        let outcomes = work.submit(&call, |resources| DecideReplace { resources, validate_only }.into()).await;
+        let outcomes = work
+            .submit(&call, (!validate_only).then_some(replacement_detail), |resources| {
+                DecideReplace { resources, validate_only }.into()
+            })
+            .await;
         let responses = outcomes.into_iter().map(|((kind, name), outcome)| {
             let (code, message) = error_fields(&outcome);
             AlterConfigsResourceResponse::default()
@@ -79,7 +83,11 @@ pub(super) fn change(call: Call<Administration>, request: IncrementalAlterConfig
             let sets = operations.iter_mut().filter(|it| it.operation == ConfigOperationType::Set);
             sets.for_each(|set| seal(&call, resource, &set.key, &mut set.value));
         }
-        let outcomes = work.submit(&call, |resources| DecideChange { resources, validate_only }.into()).await;
+        let outcomes = work
+            .submit(&call, (!validate_only).then_some(change_detail), |resources| {
+                DecideChange { resources, validate_only }.into()
+            })
+            .await;
         let responses = outcomes.into_iter().map(|((kind, name), outcome)| {
             let (code, message) = error_fields(&outcome);
             IncrementalResponse::default()
@@ -96,6 +104,34 @@ fn seal(call: &Call<Administration>, resource: &ConfigResource, key: &str, value
     if let Some(value) = value {
         sealed_settings::seal(call.node.security.logins.sealing_key.as_ref(), &call.image(), (resource, key), value);
     }
+}
+
+fn replacement_detail(asked: &ResourceConfigValues) -> String {
+    audit_detail("replaced", &asked.resource, asked.configs.iter().map(|(key, _)| format!("set {key}")).collect())
+}
+
+fn change_detail(asked: &ResourceConfigOperations) -> String {
+    let keys = asked.operations.iter().map(|ConfigOperation { key, operation, .. }| match operation {
+        ConfigOperationType::Set => format!("set {key}"),
+        ConfigOperationType::Delete => format!("deleted {key}"),
+        ConfigOperationType::Append => format!("appended to {key}"),
+        ConfigOperationType::Subtract => format!("subtracted from {key}"),
+    });
+    audit_detail("changed", &asked.resource, keys.collect())
+}
+
+/// Names the resource and the keys, and no value: it may be a password.
+fn audit_detail(verb: &str, resource: &ConfigResource, keys: Vec<String>) -> String {
+    let name = &resource.name;
+    let resource = match resource.resource_type {
+        ConfigResourceType::Broker if name.is_empty() => "all brokers".to_owned(),
+        ConfigResourceType::Broker | ConfigResourceType::BrokerLogger => format!("broker {name}"),
+        ConfigResourceType::Topic => format!("topic {name}"),
+        ConfigResourceType::Group => format!("group {name}"),
+        ConfigResourceType::ClientMetrics => format!("client metrics subscription {name}"),
+    };
+    let keys = if keys.is_empty() { "no key".to_owned() } else { keys.join(", ") };
+    format!("{verb} the settings of {resource}: {keys}")
 }
 
 /// The settings that a broker would have after the change, if any of the changed ones is for the broker itself to check.
@@ -196,12 +232,15 @@ impl<T> Work<T> {
         }
     }
 
+    /// Submits the items. The audit log gets the `detail` of each change that is made.
     async fn submit(
         self,
         call: &Call<Administration>,
+        detail: Option<fn(&T) -> String>,
         request: impl FnOnce(Vec<T>) -> ControllerRequest,
     ) -> Vec<Outcome> {
-        let mut decided = Vec::new();
+        let details: Vec<String> = detail.into_iter().flat_map(|detail| self.items.iter().map(detail)).collect();
+        let mut decided: Vec<Result<(), ApiError>> = Vec::new();
         let mut failure = ErrorCode::UnknownServerError;
         if !self.items.is_empty() {
             match call.node.submit(request(self.items)).await {
@@ -212,6 +251,9 @@ impl<T> Work<T> {
                 Ok(_) => {}
                 Err(code) => failure = code,
             }
+        }
+        for (detail, _) in details.into_iter().zip(&decided).filter(|(_, outcome)| outcome.is_ok()) {
+            call.access().note_change(|| detail);
         }
         let mut decided = decided.into_iter();
         let outcomes = self.outcomes.into_iter().map(|(named, known)| {

@@ -116,12 +116,31 @@ pub(super) fn alter(call: Call<Administration>, request: AlterClientQuotasReques
         let error = ApiError::new(ErrorCode::InvalidRequest, format!("Quota {key} needs serverless mode."));
         return call.ready(&answer(alterations.iter().map(|it| (it.entity.clone(), Err(error.clone())))));
     }
+    let made = alterations.iter().filter(|_| !request.validate_only);
+    let mut details: BTreeMap<_, _> = made.map(|it| (it.entity.clone(), audit_detail(it))).collect();
     let decide = Decide { alterations, validate_only: request.validate_only };
     call.later(async move |call| match call.node.submit(decide).await {
-        Ok(ControllerResponse::AlterClientQuotas(results)) => answer(results),
+        Ok(ControllerResponse::AlterClientQuotas(results)) => {
+            let changed = results.iter().filter(|(_, outcome)| outcome.is_ok());
+            for detail in changed.filter_map(|(entity, _)| details.remove(entity)) {
+                call.access().note_change(|| detail);
+            }
+            answer(results)
+        }
         Ok(_) => all_refused(ErrorCode::UnknownServerError),
         Err(code) => all_refused(code),
     })
+}
+
+/// The entity and the keys of a change, without their values.
+fn audit_detail(QuotaAlteration { entity, changes }: &QuotaAlteration) -> String {
+    let part = |(kind, name): (&str, Option<&str>)| match name {
+        Some(name) => format!("{kind} {name}"),
+        None => format!("the default {kind}"),
+    };
+    let keys = changes.iter().map(|(key, value)| format!("{} {key}", if value.is_some() { "set" } else { "deleted" }));
+    let (parts, keys): (Vec<_>, Vec<_>) = (entity.parts().map(part).collect(), keys.collect());
+    format!("changed the quotas of {}: {}", parts.join(" and "), keys.join(", "))
 }
 
 fn alteration(entry: &asked::EntryData) -> QuotaAlteration {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
+use weir_controller::decide::ControllerResponse;
 use weir_controller::image::{MetadataImage, PartitionRegistration, Topic};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
@@ -54,10 +55,16 @@ pub(super) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
     if missing.is_empty() && !is_repeated && outdated_until(&call, &image, asked.as_deref()).is_none() {
         return call.ready(&answer(&call, &image, &request, asked));
     }
+    let creation = (!missing.is_empty()).then(|| call.metered(call.node.automatic_creation(missing), true));
     call.later(async move |call| {
-        if !missing.is_empty() {
+        if let Some(creation) = creation {
             // A topic that the client's quota refuses stays unknown, and the client asks again.
-            let (outcome, _) = call.submit_metered(call.metered(call.node.automatic_creation(missing), true)).await;
+            let (outcome, _) = call.submit_metered(creation).await;
+            if let Ok(ControllerResponse::CreateTopics(response)) = &outcome {
+                for topic in response.topics.iter().filter(|topic| topic.outcome.is_ok()) {
+                    call.access().note_change(|| format!("created the topic {}", topic.name));
+                }
+            }
             call.node.note_automatic_creation(outcome);
         }
         if is_repeated {

@@ -1,5 +1,6 @@
 //! Logins, rights and the audit log at real nodes: the course of a login on one, and all that must hold on three.
 
+mod audit;
 mod one_node;
 mod three_nodes;
 mod tokens;
