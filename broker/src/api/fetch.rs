@@ -8,6 +8,7 @@
 mod answer;
 mod read_partitions;
 
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ use crate::fetch_session::{FetchPartition, FetchPlan, SessionRequest};
 use crate::net::{Dispatch, Response};
 use crate::partition::{Isolation, PartitionKey, Reader};
 use crate::purgatory::{Wake, Watch};
+use crate::quota::ClientAccounts;
 use crate::replication::NO_RECORDS;
 use crate::security::{Operation, Resource};
 use answer::{answer, refuse};
@@ -51,6 +53,8 @@ struct FetchParams {
     min_bytes: usize,
     max_bytes: usize,
     by_id: bool,
+    /// The accounts of this request's client id. A later request of the connection may name another.
+    accounts: Option<Rc<ClientAccounts>>,
 }
 
 impl FetchParams {
@@ -81,6 +85,7 @@ impl FetchParams {
             min_bytes: (request.min_bytes.max(0) as usize).min(max_bytes),
             max_bytes,
             by_id: version >= FIRST_VERSION_WITH_TOPIC_IDS,
+            accounts: call.connection.accounts.keep(),
         }
     }
 
@@ -219,7 +224,14 @@ mod tests {
     #[test]
     fn only_a_follower_that_says_so_takes_no_records() {
         let takes_records = |requester, max_bytes| {
-            let params = FetchParams { requester, reader: Reader::Follower, min_bytes: 1, max_bytes: 1, by_id: true };
+            let params = FetchParams {
+                requester,
+                reader: Reader::Follower,
+                min_bytes: 1,
+                max_bytes: 1,
+                by_id: true,
+                accounts: None,
+            };
             params.takes_records(&FetchPartition {
                 topic: "".into(),
                 topic_id: TopicId::nil(),

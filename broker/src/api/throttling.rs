@@ -113,18 +113,20 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// Makes the answer to a consumer's fetch from its throttle time: with `records`, or `empty` while its quota of bytes
     /// is in debt. An answer with records is sent whatever its size, so that no batch is too large for a quota.
-    /// `limited` tells what the limits of serverless mode have made of the read.
+    /// `accounts` are those that the request had when it arrived, and `limited` tells what the limits of serverless mode
+    /// have made of the read.
     pub(super) fn throttled_fetch(
         &self,
+        accounts: Option<&ClientAccounts>,
         limited: LimitedRead,
         records: impl FnOnce(i32) -> Response,
         empty: impl FnOnce(i32) -> Response,
     ) -> Response {
-        let Some(accounts) = self.connection.accounts.get() else { return records(0) };
+        let Some(accounts) = accounts else { return records(0) };
         let (quotas, key, now) = (self.quotas(), QuotaKey::ConsumerByteRate, Instant::now());
         let is_in_debt = accounts.throttle_time_ms(quotas, key, now) > 0;
         let is_withheld = self.withholds(limited, now);
-        let time_ms = self.wait_ms(&accounts, is_in_debt.then_some(key), now);
+        let time_ms = self.wait_ms(accounts, is_in_debt.then_some(key), now);
         if is_in_debt || is_withheld {
             return muting(empty(time_ms), time_ms);
         }

@@ -1,6 +1,8 @@
-//! The accounts that one connection uses. They are those of its last request's user and client id.
+//! The accounts that one connection uses. They are those of its last request's user and client id; a fetch that waits
+//! keeps its own.
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
+use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -23,7 +25,7 @@ const KEYS: [QuotaKey; 4] = [
 pub(crate) struct ConnectionAccounts {
     /// The generation of the quotas by which `client` was found.
     generation: Cell<u64>,
-    client: RefCell<Option<Box<ClientAccounts>>>,
+    client: RefCell<Option<Rc<ClientAccounts>>>,
     /// Set by a client's first request in serverless mode.
     pub(crate) tenancy: OnceCell<Box<Tenancy>>,
 }
@@ -60,7 +62,7 @@ impl ConnectionAccounts {
         let is_turn_timed = Cell::new(self.get().is_some_and(|it| it.is_turn_timed.get()));
         let (user, client_id) = (user.into(), client_id.into());
         let client = ClientAccounts { user, client_id, accounts, is_timed: Cell::new(false), is_turn_timed };
-        self.client.replace((self.generation.get() != NO_QUOTAS).then(|| Box::new(client)));
+        self.client.replace((self.generation.get() != NO_QUOTAS).then(|| Rc::new(client)));
     }
 
     /// Leaves the connection without accounts until its next request.
@@ -71,6 +73,11 @@ impl ConnectionAccounts {
     /// The accounts; `None` in a cluster without quotas.
     pub(crate) fn get(&self) -> Option<Ref<'_, ClientAccounts>> {
         Ref::filter_map(self.client.borrow(), Option::as_deref).ok()
+    }
+
+    /// The same, for a request that is charged after later ones have begun.
+    pub(crate) fn keep(&self) -> Option<Rc<ClientAccounts>> {
+        self.client.borrow().clone()
     }
 }
 

@@ -1,5 +1,6 @@
 //! Quotas, as a client meets them: throttle times, muted connections and refusals.
 
+use std::io::Write;
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,7 @@ use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
     AlterClientQuotasRequest, ApiVersionsRequest, BrokerId, CreateTopicsRequest, DescribeClientQuotasRequest,
-    FetchResponse, MetadataRequest, TopicName,
+    FetchRequest, FetchResponse, MetadataRequest, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use tempfile::TempDir;
@@ -18,7 +19,7 @@ use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 use weir_tests::cluster::Cluster;
 use weir_tests::weir::{Weir, WeirOptions};
-use weir_tests::wire::{FETCH, NewTopic, PRODUCE, Wire, fetch_request, produce_request};
+use weir_tests::wire::{FETCH, NewTopic, PRODUCE, Wire, decode, encode, fetch_request, produce_request};
 
 use super::{PATIENCE, wait_until};
 
@@ -150,6 +151,22 @@ fn a_throttled_fetch_is_empty_and_its_session_goes_on() {
     assert_eq!((next.error_code, next.session_id, record_bytes(&next) / BATCH_BYTES), (0, session, 3));
     assert_eq!(weir.metric("weir_fetch_sessions").unwrap(), 1.0);
     assert!(weir.metric("weir_quota_account_throttle_seconds_total").unwrap() > 0.0);
+}
+
+#[test]
+fn a_fetch_that_waits_is_charged_to_its_own_client_id() {
+    let (weir, mut wire, _dir) = broker();
+    set(&mut wire, THIS_CLIENT, "consumer_byte_rate", Some(100.0));
+    let fetch = fetch_request(TOPIC, 0, 0, 1 << 20).with_min_bytes(1).with_max_wait_ms(60_000);
+    wire.send(&fetch, FETCH).unwrap();
+    // The client id follows the length, the API, its version, the correlation id and its own length.
+    let mut of_another = encode(&produce_request(TOPIC, 0, batch(BATCH_BYTES)), PRODUCE, 0).unwrap();
+    of_another[14..19].copy_from_slice(b"other");
+    wire.stream().write_all(&of_another).unwrap();
+    let (_, waited) = decode::<FetchRequest>(wire.read_answer().unwrap(), FETCH).unwrap();
+    assert!(record_bytes(&waited) > BATCH_BYTES);
+    let next = Wire::connect(&weir.bootstrap()).unwrap().call(&fetch, FETCH).unwrap();
+    assert_eq!((record_bytes(&next), next.throttle_time_ms > 0), (0, true));
 }
 
 #[test]
