@@ -14,7 +14,7 @@ use weir_protocol::messages::ApiKey;
 use crate::acl_words::{operation_word, resource_option};
 use crate::output::quoted;
 
-/// Longest wait for the broker to name the principal.
+/// Longest wait for the broker to answer a question about the refusal.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// The settings with which this process has reached its cluster.
@@ -34,6 +34,14 @@ pub(crate) fn of_producer(error: &ClientError, topic: &str) -> ClientError {
     error
 }
 
+/// The error of a commit that `group` has refused. By itself it names only a partition.
+pub(crate) fn of_group(mut error: ClientError, group: &str) -> ClientError {
+    if let ClientError::Refused { subject, .. } = &mut error {
+        *subject = format!("group {group}");
+    }
+    error
+}
+
 /// Whether `code` is the authoriser's.
 pub(crate) fn is_denial(code: ErrorCode) -> bool {
     Need::of(code, ApiKey::Metadata, "").is_some()
@@ -43,18 +51,44 @@ pub(crate) fn is_denial(code: ErrorCode) -> bool {
 pub(crate) fn hint(code: ErrorCode, api: ApiKey, subject: &str) -> Option<String> {
     static PRINCIPAL: OnceLock<Option<String>> = OnceLock::new();
     let need = Need::of(code, api, subject)?;
-    Some(need.explain(PRINCIPAL.get_or_init(principal).as_deref()))
+    let principal = PRINCIPAL.get_or_init(principal).as_deref();
+    let Some(topic) = need.changed_topic().filter(|topic| is_guarded(topic)) else {
+        return Some(need.explain(principal));
+    };
+    let of_nodes = Need {
+        operation: Operation::ClusterAction,
+        resource_type: ResourceType::Cluster,
+        name: None,
+        is_lookup: false,
+    };
+    Some(format!(
+        "topic {topic} belongs to the brokers: to change it, a client needs the right of nodes, which opens the whole cluster\n  {}",
+        of_nodes.explain(principal)
+    ))
+}
+
+/// Whether no right on `topic` lets this client change it: it is that of the audit log, or of usage.
+fn is_guarded(topic: &str) -> bool {
+    static ANSWER: OnceLock<Option<AccountsResponse>> = OnceLock::new();
+    let answer = ANSWER.get_or_init(|| ask(&AccountsRequest::GuardedTopics));
+    matches!(answer, Some(AccountsResponse::GuardedTopics(names)) if names.iter().any(|name| name == topic))
 }
 
 fn principal() -> Option<String> {
+    if let Some(AccountsResponse::Principal(principal)) = ask(&AccountsRequest::Principal) {
+        return Some(principal);
+    }
     let config = CONFIG.get()?;
-    let ask = async {
-        let client = Client::connect(config.clone()).await.ok()?;
-        match client.ask_accounts(&AccountsRequest::Principal).await.ok()? {
-            AccountsResponse::Principal(principal) => Some(principal),
-            _ => None,
-        }
-    };
+    match &config.login {
+        Some(login) => login.user().map(|user| format!("User:{user}")),
+        None => config.tls.is_none().then(|| ANONYMOUS.to_owned()),
+    }
+}
+
+/// Asks over a new connection. `None` if the broker does not know the question, or does not answer in time.
+fn ask(request: &AccountsRequest) -> Option<AccountsResponse> {
+    let config = CONFIG.get()?;
+    let ask = async { Client::connect(config.clone()).await.ok()?.ask_accounts(request).await.ok() };
     let wait = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         let told = runtime.block_on(async { tokio::time::timeout(PATIENCE, ask).await });
@@ -62,11 +96,7 @@ fn principal() -> Option<String> {
         told.ok().flatten()
     };
     // The caller's thread may be in a runtime already.
-    let told = std::thread::scope(|scope| scope.spawn(wait).join().ok().flatten());
-    told.or_else(|| match &config.login {
-        Some(login) => login.user().map(|user| format!("User:{user}")),
-        None => config.tls.is_none().then(|| ANONYMOUS.to_owned()),
-    })
+    std::thread::scope(|scope| scope.spawn(wait).join().ok().flatten())
 }
 
 /// A right that a request needs.
@@ -95,6 +125,12 @@ impl<'a> Need<'a> {
         };
         let is_lookup = matches!(api, ApiKey::Metadata | ApiKey::FindCoordinator);
         Some(Self { operation: operation(api, resource_type), resource_type, name, is_lookup })
+    }
+
+    /// The topic, if the request would change one.
+    fn changed_topic(&self) -> Option<&'a str> {
+        let reads = matches!(self.operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
+        self.name.filter(|_| self.resource_type == ResourceType::Topic && !reads)
     }
 
     fn explain(&self, principal: Option<&str>) -> String {
@@ -159,9 +195,9 @@ fn topic_in(api: ApiKey, subject: &str) -> Option<&str> {
 
 fn group_in(api: ApiKey, subject: &str) -> Option<&str> {
     match api {
-        ApiKey::JoinGroup | ApiKey::DescribeConfigs | ApiKey::IncrementalAlterConfigs => subject.strip_prefix("group "),
-        // The subject is a partition.
-        ApiKey::OffsetCommit => None,
+        ApiKey::JoinGroup | ApiKey::OffsetCommit | ApiKey::DescribeConfigs | ApiKey::IncrementalAlterConfigs => {
+            subject.strip_prefix("group ")
+        }
         _ => Some(subject),
     }
 }

@@ -14,6 +14,8 @@ pub const VERSION: i16 = 0;
 pub enum AccountsRequest {
     /// Asks for the principal of this connection. Needs no right.
     Principal,
+    /// Asks for the brokers' own topics that this client may describe, but not change without ClusterAction.
+    GuardedTopics,
     /// Issues an access key for `AWS_MSK_IAM`. Needs Alter on the cluster.
     CreateAccessKey {
         /// The user that the key logs in as, without `User:`.
@@ -33,6 +35,8 @@ pub enum AccountsRequest {
 pub enum AccountsResponse {
     /// The principal, as ACLs name it.
     Principal(String),
+    /// The names of those topics.
+    GuardedTopics(Vec<String>),
     /// The new key. Its secret is ASCII, and is told only this once.
     Created(AccessKeyListing, Secret),
     /// The key is gone.

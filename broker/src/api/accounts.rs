@@ -1,4 +1,4 @@
-//! Weir's own API about users, for `weir`: the principal of a connection, and access keys.
+//! Weir's own API about users, for `weir`: the principal of a connection, the topics that are closed to it, and access keys.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsRespons
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::sasl::{Secret, random_bytes};
+use weir_protocol::usage::USAGE_TOPIC;
 
 use super::dispatch::refuse_private;
 use crate::access::Access;
@@ -49,6 +50,12 @@ async fn answer(
     let authorise = |operation| access().authorise(|| Some(node.image()), operation, Resource::Cluster);
     match request {
         AccountsRequest::Principal => Ok(AccountsResponse::Principal(connection.session.principal().to_string())),
+        AccountsRequest::GuardedTopics => {
+            let allows = |operation, name| access().allows(|| Some(node.image()), operation, Resource::Topic(name));
+            let own = node.security.audit.topic().into_iter().chain([USAGE_TOPIC]);
+            let guarded = own.filter(|name| allows(Operation::Describe, *name) && !allows(Operation::Write, *name));
+            Ok(AccountsResponse::GuardedTopics(guarded.map(str::to_owned).collect()))
+        }
         AccountsRequest::ListAccessKeys => {
             authorise(Operation::Describe)?;
             Ok(AccountsResponse::AccessKeys(node.image().accounts().access_keys().map(|key| listing(key)).collect()))

@@ -19,7 +19,7 @@ use crate::help::examples;
 use crate::log_position::LogPosition;
 use crate::nearest::did_you_mean;
 use crate::output::{self, Format, numbers, words};
-use crate::{quantity, timestamp, topic_lookup};
+use crate::{quantity, refusal, timestamp, topic_lookup};
 
 /// Let a group continue from other offsets: shows them, and with --execute commits them.
 #[derive(Debug, Args)]
@@ -152,9 +152,8 @@ pub(crate) async fn reset(
 
 /// Commits all offsets in one request, and says so if only a part of them was taken.
 async fn commit(admin: &Admin, name: &str, offsets: &CommittedOffsets) -> Result<(), CommandError> {
-    let answers = admin.commit_offsets(name, offsets).await;
-    let answers =
-        answers.map_err(|error| CommandError::client(format!("commit the new offsets of group {name}"), error))?;
+    let failed = |error| CommandError::client(format!("commit the new offsets of group {name}"), error);
+    let answers = admin.commit_offsets(name, offsets).await.map_err(failed)?;
     let mut failures = Vec::new();
     for (partition, answer) in answers {
         match answer {
@@ -162,6 +161,9 @@ async fn commit(admin: &Admin, name: &str, offsets: &CommittedOffsets) -> Result
             // A member has joined since the group was looked up.
             Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
                 return Err(lookup::in_use(admin, name).await);
+            }
+            Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => {
+                return Err(failed(refusal::of_group(error, name)));
             }
             Err(error) => failures.push(CommandError::client(format!("commit the new offset of {partition}"), error)),
         }

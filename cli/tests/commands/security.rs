@@ -27,6 +27,10 @@ fn weir_in(home: &Path, line: &str, variables: &[(&str, &str)]) -> CommandOutput
 
 impl Secured {
     fn start() -> Self {
+        Self::start_with(&[])
+    }
+
+    fn start_with(more: &[&str]) -> Self {
         let home = TempDir::new().unwrap();
         weir_in(home.path(), "security init --nodes 1 -o json", &[]).json();
         let file = fs::read_to_string(home.path().join("secured/node-1/server.properties")).unwrap();
@@ -35,6 +39,7 @@ impl Secured {
         };
         let mut settings: Vec<String> = file.lines().filter(is_kept).map(str::to_owned).collect();
         settings.extend(["listeners=SASL_SSL://127.0.0.1:0", "group.initial.rebalance.delay.ms=0"].map(str::to_owned));
+        settings.extend(more.iter().map(|setting| (*setting).to_owned()));
         let secured = Self { broker: Broker::start_with(&settings), home };
         secured.admin(&format!("context set secured --bootstrap {} -o json", secured.address())).json();
         secured.admin("context use secured -o json").json();
@@ -110,6 +115,21 @@ fn a_refusal_names_the_line_that_allows_the_command() {
     assert_eq!(told[1..], ["--group app --operation read", "--topic a-1 --operation read"]);
     let told = secured.allow_as_told("topic alter a-1 --set retention.ms=1d");
     assert_eq!(told.last().unwrap(), "--topic a-1 --operation alter-configs");
+    let told = secured.allow_as_told("group reset other --topic a-1 --to earliest --execute");
+    assert_eq!(told, ["--group other --operation describe", "--group other --operation read"]);
+}
+
+#[test]
+fn a_refused_write_to_the_audit_topic_names_the_right_of_nodes() {
+    let secured = Secured::start_with(&["audit.log.topic=audit"]).with_alice();
+    secured.admin("acl allow alice --producer --topic * -o json").json();
+    let deadline = Instant::now() + Duration::from_secs(60);
+    // The broker creates the topic for its first event.
+    while secured.admin("topic describe audit").code != Some(0) {
+        assert!(Instant::now() < deadline);
+    }
+    secured.alice("produce audit -v hello").failed(1, &["topic audit belongs to the brokers"]);
+    assert_eq!(secured.allow_as_told("produce audit -v hello"), ["--cluster --operation cluster-action"]);
 }
 
 #[test]
