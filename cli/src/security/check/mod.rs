@@ -148,7 +148,7 @@ mod tests {
             ("authorizer.class.name=", "ACLs are off: broker 2"),
             ("super.users=User:admin;User:ANONYMOUS", "User:ANONYMOUS is a super user: broker 2"),
             ("allow.everyone.if.no.acl.found=true", "resources without an ACL are open: broker 2"),
-            (keys, "tokens are checked loosely: A takes any audience (broker 2)"),
+            (keys, "tokens are checked loosely: A takes only tokens without an audience (broker 2)"),
             (
                 "listener.name.b.ssl.endpoint.identification.algorithm=",
                 "nodes do not check each other's host names: B (broker 2)",

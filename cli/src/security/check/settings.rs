@@ -123,7 +123,7 @@ pub(super) fn tokens(survey: &Survey) -> Outcome {
                 continue;
             }
             let wrong = [
-                (value("expected.audience").is_empty(), "takes any audience"),
+                (value("expected.audience").is_empty(), "takes only tokens without an audience"),
                 (value("expected.issuer").is_empty(), "takes any issuer"),
                 (url.starts_with("http:"), "reads its keys without TLS"),
             ];
