@@ -59,25 +59,29 @@ impl Provider {
 
     fn token(&self, user: &str, audience: &str) -> String {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-        let claims = json!({ "sub": user, "aud": audience, "iat": now, "exp": now + 600 });
+        let claims =
+            json!({ "sub": user, "upn": format!("{user}@example"), "aud": audience, "iat": now, "exp": now + 600 });
         let parts = [json!({ "alg": "EdDSA", "kid": "one" }), claims];
         let signed = parts.map(|part: Value| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         format!("{signed}.{}\n", BASE64_URL_SAFE_NO_PAD.encode(self.key.sign(signed.as_bytes()).unwrap()))
     }
 
     /// A node that finds this provider at `host`, and trusts `authority` for it.
-    fn node(&self, home: &Path, host: &str, authority: &Authority) -> Node {
+    fn node(&self, home: &Path, host: &str, authority: &Authority, more: &[&str]) -> Node {
         let trusted = home.join("ca.pem");
         fs::write(&trusted, authority.pem()).unwrap();
         let jaas = format!("M required ssl.truststore.location=\"{}\";", trusted.display());
-        Node::start(&[
+        let url = format!("sasl.oauthbearer.jwks.endpoint.url=https://{host}:{}/keys?a=b", self.port);
+        let jaas = format!("listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config={jaas}");
+        let settings = [
             "sasl.enabled.mechanisms=OAUTHBEARER",
-            &format!("sasl.oauthbearer.jwks.endpoint.url=https://{host}:{}/keys?a=b", self.port),
+            url.as_str(),
             "sasl.oauthbearer.expected.audience=weir",
-            &format!("listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config={jaas}"),
+            jaas.as_str(),
             AUTHORISER,
             "super.users=User:alice",
-        ])
+        ];
+        Node::start(&[&settings[..], more].concat())
     }
 }
 
@@ -97,7 +101,7 @@ fn assert_fails(outcome: Result<(), String>, words: &str) {
 fn a_token_file_logs_in_as_its_subject_by_keys_from_https() {
     let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
     let (home, provider) = (dir.path(), Provider::start(&authority));
-    let node = provider.node(home, "127.0.0.1", &authority);
+    let node = provider.node(home, "127.0.0.1", &authority, &[]);
     weir(home, &format!("context set own --bootstrap {} --token-file token", node.address)).unwrap();
     let create = |token: String| {
         fs::write(home.join("token"), token).unwrap();
@@ -111,6 +115,18 @@ fn a_token_file_logs_in_as_its_subject_by_keys_from_https() {
 }
 
 #[test]
+fn another_claim_can_name_the_user_and_a_token_without_it_is_refused() {
+    let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
+    let (home, provider) = (dir.path(), Provider::start(&authority));
+    fs::write(home.join("token"), provider.token("alice", "weir")).unwrap();
+    for (claim, refusal) in [("upn", "User:alice@example lacks the right Create"), ("email", "invalid_token")] {
+        let node = provider.node(home, "127.0.0.1", &authority, &[&format!("sasl.oauthbearer.sub.claim.name={claim}")]);
+        let line = format!("topic create orders --bootstrap {} --token-file token", node.address);
+        assert_fails(weir(home, &line), refusal);
+    }
+}
+
+#[test]
 fn keys_are_not_taken_from_a_server_with_an_unknown_authority_or_another_name() {
     let [authority, other] = ["authority", "other"].map(|name| Authority::new(name).unwrap());
     let (dir, provider) = (TempDir::new().unwrap(), Provider::start(&authority));
@@ -118,7 +134,7 @@ fn keys_are_not_taken_from_a_server_with_an_unknown_authority_or_another_name() 
     for (host, trusted, reason) in
         [("127.0.0.1", &other, "UnknownIssuer"), ("localhost", &authority, "not valid for name")]
     {
-        let mut node = provider.node(dir.path(), host, trusted);
+        let mut node = provider.node(dir.path(), host, trusted, &[]);
         let line = format!("topic list --bootstrap {} --token-file token", node.address);
         assert_fails(weir(dir.path(), &line), "login at");
         let log = node.weir.process().log_tail(20);
