@@ -25,6 +25,7 @@ pub mod readiness;
 pub mod scaling;
 pub mod services;
 pub mod tls_client;
+pub mod tls_traffic;
 pub mod transactional;
 pub mod transactions;
 pub mod usage;

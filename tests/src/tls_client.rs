@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::ApiVersionsRequest;
+use kafka_protocol::protocol::Request;
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore, StreamOwned, SupportedProtocolVersion};
@@ -69,6 +70,12 @@ impl TlsConnection {
     pub fn ask(&mut self) -> io::Result<()> {
         self.0.write_all(&wire::encode(&ApiVersionsRequest::default(), 0, 1)?)?;
         wire::read_frame(&mut self.0).map(drop)
+    }
+
+    /// Sends a request, and reads its answer.
+    pub fn call<R: Request>(&mut self, request: &R, version: i16) -> io::Result<R::Response> {
+        self.0.write_all(&wire::encode(request, version, 1)?)?;
+        wire::decode::<R>(wire::read_frame(&mut self.0)?, version).map(|(_, response)| response)
     }
 
     /// Whether the handshake resumed a session.

@@ -13,8 +13,9 @@ use tempfile::TempDir;
 use weir_tests::authority::{Authority, Issued};
 use weir_tests::cluster::{Node, NodeOptions, Roles};
 use weir_tests::tls_client::TlsClient;
+use weir_tests::tls_traffic::TlsTraffic;
 use weir_tests::weir::{Weir, WeirOptions};
-use weir_tests::wire::Wire;
+use weir_tests::wire::{NewTopic, Wire};
 use weir_tests::{paths, ports};
 
 /// How long a busy machine may take. A change takes effect within a second on an idle one.
@@ -94,7 +95,10 @@ fn stored(name: &str) -> PathBuf {
 fn a_swapped_volume_gives_new_connections_the_new_certificate_and_keeps_the_old_ones() {
     let broker = Broker::start(&[]);
     let client = broker.client(&broker.authority.issue("client").unwrap());
-    let mut old = client.connect(broker.port).unwrap();
+    let mut idle = client.connect(broker.port).unwrap();
+    let topic = NewTopic { name: "orders".to_owned(), partitions: 1, configs: &[] };
+    Wire::connect(&broker.weir.bootstrap()).unwrap().create_topics(&[topic]).unwrap();
+    let traffic = TlsTraffic::begin(&client, broker.port, "orders", 2).unwrap();
     let (dir, renewed) = (broker.dir.path(), broker.authority.issue("renewed").unwrap());
     fs::create_dir(dir.join("..2")).unwrap();
     fs::write(dir.join("..2/keystore"), &renewed.pem).unwrap();
@@ -105,7 +109,9 @@ fn a_swapped_volume_gives_new_connections_the_new_certificate_and_keeps_the_old_
     fs::rename(dir.join("..next"), dir.join("..data")).unwrap();
     fs::remove_dir_all(dir.join("..1")).unwrap();
     wait_until(|| client.connect(broker.port).unwrap().certificate() == Some(&renewed.der), || broker.log());
-    old.ask().unwrap();
+    idle.ask().unwrap();
+    let dropped = traffic.end();
+    assert!(dropped.is_empty(), "{dropped:?}");
 }
 
 #[test]

@@ -84,6 +84,8 @@ pub(crate) enum Scenario {
     Tls,
     /// Mutual TLS handshakes for each second of the broker's CPU.
     Handshakes,
+    /// The key store is replaced under load: time until new connections get the new certificate, and connections dropped.
+    Certificate,
     /// One topic of 1,000 partitions, and 1,000 topics: time until all have leaders, and until all have acknowledged a
     /// record.
     Topics,

@@ -80,6 +80,8 @@ pub(crate) static FIGURES: &[Figure] = &[
     more_is_better("handshakes.rsa.rate", "  the same", PER_CPU_SECOND),
     with_bar("handshakes.resumed.cpu", "mutual TLS handshake, resumed: CPU of each", "µs", Bar::AtMost(250.0)),
     more_is_better("handshakes.resumed.rate", "  the same", PER_CPU_SECOND),
+    with_bar("certificate.seconds", "certificate changed under load: until it is served", "s", Bar::AtMost(2.0)),
+    with_bar("certificate.dropped", "  connections dropped", "", Bar::AtMost(0.0)),
     with_bar("paced.cpu", "1,000 records/s one at a time, produced and consumed: CPU", OF_A_CORE, Bar::AtMost(8.0)),
     with_bar("paced.ack.p50", "  acknowledgement p50", "ms", Bar::TimesKafka(0.8)),
     with_bar("paced.ack.p99", "  acknowledgement p99", "ms", Bar::TimesKafka(0.5)),

@@ -2,6 +2,7 @@
 
 mod access;
 mod catch_up;
+mod certificate;
 mod cleaner;
 mod cluster;
 mod connections;
@@ -40,12 +41,13 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 32] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 33] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
     (Scenario::Tls, "produce and fetch over TLS", tls::measure, true),
     (Scenario::Handshakes, "mutual TLS handshakes", handshakes::measure, false),
+    (Scenario::Certificate, "a certificate changed under load", certificate::measure, false),
     (Scenario::Topics, "creating topics", topics::measure, true),
     (Scenario::Logins, "1,000 logins/s", access::logins::measure, false),
     (Scenario::Acls, "100,000 ACLs, and quotas", access::acls::measure, false),
