@@ -47,6 +47,14 @@ class Confluent:
         else:
             self.config |= {"sasl.mechanism": login.mechanism, "sasl.username": login.user, "sasl.password": login.password}
 
+    @classmethod
+    def of_file(cls, path):
+        """A client with the settings of a file, and no others."""
+        client = cls.__new__(cls)
+        client.errors = []
+        client.config = dict(row.split("=", 1) for row in path.read_text().splitlines()) | {"error_cb": client.errors.append}
+        return client
+
     def write(self, topic, value):
         producer, reports = confluent_kafka.Producer(self.config), []
         producer.produce(topic, value, on_delivery=lambda error, message: reports.append((error, message.offset())))

@@ -1,7 +1,10 @@
 """confluent-python, kafka-python and aiokafka at a secured broker: each mechanism on both listeners, and a certificate."""
 
+import os
+import pathlib
 from concurrent.futures import ThreadPoolExecutor
 
+from outcome import line
 from python_logins import CLIENTS, Confluent, Login, accepted, refused
 from secured import USERS, secret
 
@@ -26,3 +29,9 @@ def run(client):
 # The clients wait more than they work.
 with ThreadPoolExecutor() as pool:
     list(pool.map(run, CLIENTS))
+
+# Only the run at Weir has the node that `weir security init` has made.
+if folder := os.environ.get("INIT_CLIENTS"):
+    confluent = Confluent.of_file(pathlib.Path(folder, "librdkafka.properties"))
+    assert confluent.read("greetings", confluent.write("greetings", b"hello")) == b"hello"
+    line("file of init", "written and read")

@@ -1,3 +1,4 @@
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,6 +25,7 @@ public final class JavaLogins {
             mechanisms();
             certificates();
             renewals();
+            fileOfInit();
         } catch (Exception error) {
             error.printStackTrace();
             System.exit(1);
@@ -63,6 +65,19 @@ public final class JavaLogins {
             Login login = new Login("SSL").with("ssl.enabled.protocols", "TLSv1.2");
             Outcome.line("certificate." + name, (name.equals("none") ? login : login.certificate(name)).refusal("carol"));
         }
+    }
+
+    /** Only the run at Weir has the node that `weir security init` has made. */
+    private static void fileOfInit() throws Exception {
+        String folder = System.getenv("INIT_CLIENTS"), name = "file of init";
+        if (folder == null) {
+            return;
+        }
+        Login login = new Login(Path.of(folder, "client.properties"));
+        try (KafkaProducer<String, String> producer = login.producer()) {
+            login.readBack(name, "greetings", producer.send(new ProducerRecord<>("greetings", name)).get().offset());
+        }
+        Outcome.line(name, "written and read");
     }
 
     private static void renewals() throws Exception {

@@ -1,4 +1,5 @@
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.io.Writer;
 import java.nio.file.Files;
@@ -29,6 +30,13 @@ final class Login {
         String protocol = listener.equals("RENEWING") ? "SASL_PLAINTEXT" : listener.equals("IAM") ? "SASL_SSL" : listener;
         with("bootstrap.servers", System.getenv(listener + "_BOOTSTRAP")).with("security.protocol", protocol);
         with("ssl.truststore.type", "PEM").with("ssl.truststore.location", FILES.resolve("authority.pem").toString());
+    }
+
+    /** The settings of a file, and no others. */
+    Login(Path file) throws IOException {
+        try (InputStream bytes = Files.newInputStream(file)) {
+            properties.load(bytes);
+        }
     }
 
     Login with(String key, String value) {
@@ -101,6 +109,12 @@ final class Login {
             offset = producer.send(new ProducerRecord<>(topic, name)).get().offset();
             refusal = refusal(producer, FORBIDDEN);
         }
+        readBack(name, topic, offset);
+        Outcome.line(name, "written and read; " + refusal);
+    }
+
+    /** Throws unless the record at `offset` has the value `name`. */
+    void readBack(String name, String topic, long offset) throws Exception {
         List<String> values = new ArrayList<>();
         try (KafkaConsumer<String, String> consumer = consumerAt(topic, offset)) {
             Outcome.until("the record", () -> !values.isEmpty(), () -> consumer.poll(Duration.ofMillis(50)).forEach(record -> values.add(record.value())));
@@ -108,7 +122,6 @@ final class Login {
         if (!values.get(0).equals(name)) {
             throw new IllegalStateException(name + " read " + values);
         }
-        Outcome.line(name, "written and read; " + refusal);
     }
 
     /** The error with which a write to `topic` fails. */

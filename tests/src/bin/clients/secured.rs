@@ -2,14 +2,15 @@
 //!
 //! `tests/clients/secured/server.properties` has the settings and tells what each listener is for.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use weir_tests::apache_kafka::{ApacheKafka, ApacheKafkaOptions};
 use weir_tests::clients::{Driver, Endpoint, Outcomes, SECRET_SCAN, SECURED_USERS};
-use weir_tests::process::output_of;
-use weir_tests::weir::{Weir, WeirOptions};
+use weir_tests::process::{Process, output_of};
+use weir_tests::weir::{Weir, WeirOptions, serve};
 use weir_tests::{paths, ports};
 
 use super::brokers::{Running, SETTINGS};
@@ -36,6 +37,9 @@ const CLOUD: [(&str, &str); 7] = [
     ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
 ];
 
+/// How long the node of `weir security init` may take to start.
+const START_PATIENCE: Duration = Duration::from_secs(60);
+
 /// Makes the secrets of this run, starts both brokers, and runs `drivers` between the first and the last driver.
 pub(crate) fn run(drivers: &[Driver], work: &Path) -> Result<Run, AnyError> {
     let files = work.join("files");
@@ -44,6 +48,7 @@ pub(crate) fn run(drivers: &[Driver], work: &Path) -> Result<Run, AnyError> {
     let files = files.canonicalize()?;
     let (reference, reference_broker) = start_reference(&work.join("reference"), &files)?;
     let (mut weir, weir_broker) = start_weir(&work.join("weir"), &files)?;
+    let _initialised = start_initialised(&files.with_file_name("initialised"), &mut weir)?;
 
     let mut results = run_all(&[SECURED_USERS], &reference, &weir)?;
     // Without a key the first driver has failed, and the report says so.
@@ -89,6 +94,29 @@ fn start_weir(dir: &Path, files: &Path) -> Result<(Endpoint, Running), AnyError>
         ("METRICS".to_owned(), format!("127.0.0.1:{}", weir.options().http_port)),
     ]);
     Ok((endpoint, Running::Weir(weir)))
+}
+
+/// Starts the node that `weir security init` makes in `home`, with the topic `greetings`. The drivers at `weir` find its
+/// files for clients in the variable `INIT_CLIENTS`.
+fn start_initialised(home: &Path, weir: &mut Endpoint) -> Result<Process, AnyError> {
+    fs::create_dir_all(home)?;
+    let binary = fs::canonicalize(paths::weir_binary())?;
+    let run = |line: &str| {
+        output_of(Command::new(&binary).args(line.split(' ')).current_dir(home).env_clear().env("HOME", home))
+    };
+    run(&format!("security init --nodes 1 --first-port {}", ports::free_run(3)?))?;
+    let mut command = serve();
+    command.arg("--config").arg(home.join("secured/node-1/server.properties")).args(["-o", "http.listener="]);
+    let (node, began) = (Process::start(&mut command, &home.join("weir.log"))?, Instant::now());
+    while let Err(error) = run("topic list --context secured") {
+        if began.elapsed() > START_PATIENCE {
+            return Err(format!("{error}\n{}", node.log_tail(15)).into());
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+    run("topic create greetings --context secured")?;
+    weir.environment.push(("INIT_CLIENTS".to_owned(), home.join("secured/clients").display().to_string()));
+    Ok(node)
 }
 
 /// The `key=value` lines of a file.
