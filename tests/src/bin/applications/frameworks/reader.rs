@@ -104,12 +104,17 @@ impl OpenTransactions {
         Ok(open)
     }
 
-    /// The end of a partition for this client. It learns of a new leader only by a refusal, and does not ask again.
+    /// The end of a partition for this client. It does not ask again, and it keeps a leader that it has
+    /// dropped from its brokers until it is told to fetch the metadata.
     fn end(&self, consumer: &BaseConsumer<Quiet>, partition: i32) -> Result<i64, KafkaError> {
         let deadline = Instant::now() + PATIENCE;
         loop {
             match consumer.fetch_watermarks(self.topic, partition, ANSWER_PATIENCE) {
-                Err(_) if Instant::now() < deadline => thread::sleep(POLL),
+                Err(_) if Instant::now() < deadline => {
+                    // A failure shows in the next attempt.
+                    let _ = consumer.fetch_metadata(Some(self.topic), ANSWER_PATIENCE);
+                    thread::sleep(POLL);
+                }
                 outcome => return outcome.map(|(_, end)| end),
             }
         }
