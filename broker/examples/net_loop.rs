@@ -23,6 +23,7 @@ use weir_broker::net::{
     BoundNetwork, Chunk, ClientAuth, ConnectionContext, Dispatch, FileSlice, Frame, Handler, ListenerConfig,
     ListenerSecurity, NetworkConfig, TlsServerConfig,
 };
+use weir_protocol::client::Offer;
 
 /// An acknowledgement of 48 bytes, including its length field.
 const ACK: [u8; 48] = {
@@ -203,7 +204,8 @@ fn load(role: &str, address: SocketAddr, size: usize, count: u64, certificate: &
     }
     let mut roots = RootCertStore::empty();
     roots.add(rustls::pki_types::CertificateDer::from_pem_slice(certificate.as_bytes()).unwrap()).unwrap();
-    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let config = Offer::default().builder(ClientConfig::builder_with_provider).unwrap();
+    let config = config.with_root_certificates(roots).with_no_client_auth();
     let session = ClientConnection::new(Arc::new(config), ServerName::try_from("localhost").unwrap()).unwrap();
     drive(StreamOwned::new(session, stream), role, size, count);
 }

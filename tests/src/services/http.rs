@@ -12,6 +12,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::{Value, json};
+use weir_protocol::client::Offer;
 
 use crate::certificates::Certificates;
 
@@ -144,7 +145,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 fn tls(certificates: &Certificates) -> Result<Arc<ServerConfig>, crate::load::AnyError> {
     let pem = std::fs::read(certificates.keystore())?;
     let chain = CertificateDer::pem_slice_iter(&pem).collect::<Result<_, _>>()?;
-    let config = ServerConfig::builder().with_no_client_auth();
+    let config = Offer::default().builder(ServerConfig::builder_with_provider)?.with_no_client_auth();
     Ok(Arc::new(config.with_single_cert(chain, PrivateKeyDer::from_pem_slice(&pem)?)?))
 }
 

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::crypto::CryptoProvider;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ConfigBuilder, ConfigSide, SupportedCipherSuite, SupportedProtocolVersion, WantsVerifier, WantsVersions};
 
-use super::TlsConfigError;
+use super::{AesLibrary, TlsConfigError};
 
 /// Versions and cipher suites. The default is TLS 1.2 and 1.3 with every safe suite.
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub struct Offer {
 
 impl Default for Offer {
     fn default() -> Self {
-        Self { provider: Arc::new(aws_lc_rs::default_provider()), versions: vec![&TLS13, &TLS12] }
+        Self { provider: Arc::new(AesLibrary::fastest().provider()), versions: vec![&TLS13, &TLS12] }
     }
 }
 
@@ -32,7 +32,7 @@ impl Offer {
             let reason = "must name TLSv1.2 or TLSv1.3; older versions are not spoken";
             return Err(TlsConfigError::Setting { key: "ssl.enabled.protocols", reason });
         }
-        let mut provider = aws_lc_rs::default_provider();
+        let mut provider = AesLibrary::fastest().provider();
         let offered: Vec<String> = provider.cipher_suites.iter().map(standard_name).collect();
         if let Some(unknown) = cipher_suites.iter().find(|asked| !offered.iter().any(|offered| offered == *asked)) {
             return Err(TlsConfigError::UnknownCipherSuite((*unknown).to_owned(), offered.join(", ")));

@@ -1,7 +1,7 @@
-//! The records of an established TLS 1.3 session (RFC 8446, section 5), for connections that send much.
+//! The records of an established TLS 1.3 session (RFC 8446, section 5), for connections that send or receive much.
 //!
-//! rustls copies content twice to encrypt it. Here the cipher reads it where it is, and writes where the record leaves
-//! from. rustls hands the session over as it would to a kernel's TLS: it still derives every key, and decrypts.
+//! rustls copies content twice to encrypt it, and once after it has decrypted it. Here content is gathered into its records
+//! and encrypted there. rustls hands the session over as it would to a kernel's TLS: it still derives every key, and decrypts.
 //!
 //! ```text
 //! | 23 | 3 | 3 | length u16 | content, encrypted | its type, encrypted | tag, 16 bytes |
@@ -10,20 +10,24 @@
 //! Invariants: a key never encrypts twice with one sequence number, nor more records than its suite allows. After the
 //! handshake a client may send only data, alerts and KeyUpdate; anything else ends the session.
 
-use aws_lc_rs::aead::{self, Aad, LessSafeKey, UnboundKey};
-use rustls::crypto::cipher::{AeadKey, InboundOpaqueMessage, Iv, MessageDecrypter, Nonce, make_tls13_aad};
+mod sealer;
+
+use std::io::{self, IoSliceMut};
+
+use rustls::crypto::cipher::{AeadKey, InboundOpaqueMessage, Iv, MessageDecrypter, make_tls13_aad};
 use rustls::kernel::KernelConnection;
 use rustls::server::{ServerConnectionData, UnbufferedServerConnection};
 use rustls::{
     AlertDescription, ConnectionTrafficSecrets, ContentType, Error, InvalidMessage, PeerMisbehaved, ProtocolVersion,
     Tls13CipherSuite,
 };
+use weir_protocol::client::AesLibrary;
 
-use super::{Opened, RECORD_CONTENT_BYTES};
+use super::{Opened, RECORD_CONTENT_BYTES, RECORDS_AT_ONCE, Sealed};
+use sealer::Sealer;
 
 const HEADER_BYTES: usize = 5;
-/// The content's type and the tag.
-const TRAILER_BYTES: usize = 1 + 16;
+const TAG_BYTES: usize = 16;
 /// The most bytes after a record's header.
 const MAX_BODY_BYTES: usize = RECORD_CONTENT_BYTES + 256;
 /// KeyUpdate: its type, its length, and whether the receiver has to update its key too.
@@ -46,23 +50,15 @@ pub(super) struct BulkSession {
     key_update: Vec<u8>,
 }
 
-/// The key for sending.
-struct Sealer {
-    key: LessSafeKey,
-    iv: Iv,
-    /// The sequence number of the next record.
-    records: u64,
-}
-
 impl BulkSession {
     /// Takes over from `session`, which must hold no input and nothing to send.
     pub(super) fn new(session: UnbufferedServerConnection, suite: &'static Tls13CipherSuite) -> Result<Self, Error> {
         let (keys, secrets) = session.dangerous_into_kernel_connection()?;
-        let (opened_records, (_, key, iv)) = (keys.rx.0, parts(keys.rx.1)?);
+        let (opened_records, (key, iv)) = (keys.rx.0, parts(keys.rx.1)?);
         Ok(Self {
             secrets,
             suite,
-            sealer: Sealer::new(keys.tx)?,
+            sealer: Sealer::new(AesLibrary::fastest(), keys.tx)?,
             owes_key_update: false,
             opener: suite.aead_alg.decrypter(key, iv),
             opened_records,
@@ -70,19 +66,37 @@ impl BulkSession {
         })
     }
 
-    /// Writes the records for `plaintext` to `target`. Returns their length.
-    pub(super) fn encrypt(&mut self, plaintext: &[u8], target: &mut [u8]) -> Result<usize, Error> {
-        let mut filled = 0;
-        for content in plaintext.chunks(RECORD_CONTENT_BYTES) {
-            // A key's last record is the KeyUpdate or an alert.
-            if self.owes_key_update || self.sealer.records >= self.suite.common.confidentiality_limit - 1 {
-                filled += self.sealer.seal(ContentType::Handshake, &KEY_UPDATE, &mut target[filled..])?;
-                self.sealer = Sealer::new(self.secrets.update_tx_secret()?)?;
-                self.owes_key_update = false;
-            }
-            filled += self.sealer.seal(ContentType::ApplicationData, content, &mut target[filled..])?;
+    /// Has `gather` put content into the next records in `target`, and encrypts them.
+    pub(super) fn encrypt(
+        &mut self,
+        target: &mut [u8],
+        gather: impl FnOnce(&mut [IoSliceMut<'_>]) -> io::Result<usize>,
+    ) -> io::Result<Sealed> {
+        // A key's last record is the KeyUpdate or an alert.
+        let is_spent = self.sealer.records() + RECORDS_AT_ONCE as u64 >= self.suite.common.confidentiality_limit;
+        let update_bytes = if self.owes_key_update || is_spent { record_bytes(KEY_UPDATE.len()) } else { 0 };
+        let (update, records) = target.split_at_mut(update_bytes);
+        let (records, _) = records.as_chunks_mut::<{ record_bytes(RECORD_CONTENT_BYTES) }>();
+        let records = records.first_chunk_mut::<RECORDS_AT_ONCE>().ok_or(io::ErrorKind::StorageFull)?;
+        let mut rooms = records.each_mut().map(|it| IoSliceMut::new(&mut it[HEADER_BYTES..][..RECORD_CONTENT_BYTES]));
+        let mut sealed = Sealed { content_bytes: gather(&mut rooms)?, record_bytes: 0 };
+        if sealed.content_bytes > 0 && update_bytes > 0 {
+            sealed.record_bytes += self.update_key(update).map_err(io::Error::other)?;
         }
-        Ok(filled)
+        for (record, start) in records.iter_mut().zip((0..sealed.content_bytes).step_by(RECORD_CONTENT_BYTES)) {
+            let record = &mut record[..record_bytes(RECORD_CONTENT_BYTES.min(sealed.content_bytes - start))];
+            self.sealer.seal_in_place(ContentType::ApplicationData, record).map_err(io::Error::other)?;
+            sealed.record_bytes += record.len();
+        }
+        Ok(sealed)
+    }
+
+    /// Writes a KeyUpdate to `target`, and takes the next key. Returns the record's length.
+    fn update_key(&mut self, target: &mut [u8]) -> Result<usize, Error> {
+        let length = self.sealer.seal(ContentType::Handshake, &KEY_UPDATE, target)?;
+        self.sealer = Sealer::new(AesLibrary::fastest(), self.secrets.update_tx_secret()?)?;
+        self.owes_key_update = false;
+        Ok(length)
     }
 
     /// Writes the last record to `target`: the alert for `error`, or close_notify. Returns its length.
@@ -138,7 +152,7 @@ impl BulkSession {
         }
         if self.key_update.len() == KEY_UPDATE.len() {
             let (records, secrets) = self.secrets.update_rx_secret()?;
-            let (_, key, iv) = parts(secrets)?;
+            let (key, iv) = parts(secrets)?;
             (self.opener, self.opened_records) = (self.suite.aead_alg.decrypter(key, iv), records);
             self.owes_key_update |= is_requested;
             self.key_update.clear();
@@ -147,26 +161,9 @@ impl BulkSession {
     }
 }
 
-impl Sealer {
-    fn new((records, secrets): (u64, ConnectionTrafficSecrets)) -> Result<Self, Error> {
-        let (algorithm, key, iv) = parts(secrets)?;
-        let key = UnboundKey::new(algorithm, key.as_ref()).map_err(|_| Error::EncryptError)?;
-        Ok(Self { key: LessSafeKey::new(key), iv, records })
-    }
-
-    /// Writes one record to the front of `target`. Returns its length.
-    fn seal(&mut self, kind: ContentType, content: &[u8], target: &mut [u8]) -> Result<usize, Error> {
-        let length = HEADER_BYTES + content.len() + TRAILER_BYTES;
-        let (header, body) = target.get_mut(..length).ok_or(Error::EncryptError)?.split_at_mut(HEADER_BYTES);
-        header.copy_from_slice(&make_tls13_aad(body.len()));
-        let nonce = aead::Nonce::assume_unique_for_key(Nonce::new(&self.iv, self.records).0);
-        self.records += 1;
-        let (ciphertext, trailer) = body.split_at_mut(content.len());
-        self.key
-            .seal_out_of_place_scatter(nonce, Aad::from(header), content, ciphertext, &[kind.into()], trailer)
-            .map_err(|_| Error::EncryptError)?;
-        Ok(length)
-    }
+/// The length of the record with this much content.
+const fn record_bytes(content_bytes: usize) -> usize {
+    HEADER_BYTES + content_bytes + size_of::<u8>() + TAG_BYTES
 }
 
 /// The bytes after the header of the first record; `None` if they are not complete.
@@ -182,11 +179,10 @@ fn first_body(records: &mut [u8]) -> Result<Option<&mut [u8]>, Error> {
     Ok(rest.get_mut(..length))
 }
 
-fn parts(secrets: ConnectionTrafficSecrets) -> Result<(&'static aead::Algorithm, AeadKey, Iv), Error> {
+fn parts(secrets: ConnectionTrafficSecrets) -> Result<(AeadKey, Iv), Error> {
+    use ConnectionTrafficSecrets::{Aes128Gcm, Aes256Gcm, Chacha20Poly1305};
     match secrets {
-        ConnectionTrafficSecrets::Aes128Gcm { key, iv } => Ok((&aead::AES_128_GCM, key, iv)),
-        ConnectionTrafficSecrets::Aes256Gcm { key, iv } => Ok((&aead::AES_256_GCM, key, iv)),
-        ConnectionTrafficSecrets::Chacha20Poly1305 { key, iv } => Ok((&aead::CHACHA20_POLY1305, key, iv)),
+        Aes128Gcm { key, iv } | Aes256Gcm { key, iv } | Chacha20Poly1305 { key, iv } => Ok((key, iv)),
         _ => Err(Error::General("the session has an unknown cipher".to_owned())),
     }
 }

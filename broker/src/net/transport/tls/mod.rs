@@ -1,14 +1,13 @@
 //! TLS on a socket. The connection shares the thread's large buffers instead of owning small ones.
 //!
 //! Receiving: one `recv` fills the thread's buffer with many records. Each is decrypted and copied once into its frame;
-//! only an incomplete record stays with the connection. Sending: chunks and file contents are gathered in the thread's
-//! buffer and encrypted into a larger one, which is sent at once; only bytes that the socket did not accept stay with the
-//! connection.
+//! only an incomplete record stays with the connection. Sending: chunks and file contents are encrypted into another buffer
+//! of the thread, which is sent at once; only bytes that the socket did not accept stay with the connection.
 
 mod bulk;
 mod session;
 
-use std::io;
+use std::io::{self, IoSliceMut, Read};
 use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -28,12 +27,12 @@ use tokio::time::timeout;
 
 use super::{Received, SEND_TURN_BYTES};
 use crate::net::buffer_pool;
-use crate::net::cold_read::{Warmth, read_hot};
+use crate::net::cold_read::{Warmth, read_hot_vectored};
 use crate::net::frame_reader::FrameReader;
 use crate::net::open_sockets::OpenSocket;
 use crate::net::outbox::Outbox;
 use crate::net::response::Chunk;
-use crate::net::scratch::{self, MAX_TLS_SEND_BYTES};
+use crate::net::scratch::{self, MAX_TLS_SEND_BYTES, PLAINTEXT_OUT_BYTES};
 use crate::net::tls_config::Handshakes;
 use session::Session;
 
@@ -41,6 +40,8 @@ use session::Session;
 const SHARE_OF_SEND_BUFFER: usize = 3;
 /// Content of a full TLS record.
 const RECORD_CONTENT_BYTES: usize = 16 * 1024;
+/// Records that are filled and encrypted together. They are few enough to stay in the processor's cache meanwhile.
+const RECORDS_AT_ONCE: usize = PLAINTEXT_OUT_BYTES / RECORD_CONTENT_BYTES;
 /// Time for which input is discarded after the last record is sent, so that the peer can read that record.
 const LINGER: Duration = Duration::from_millis(500);
 /// The most bytes of key updates and tickets that a peer can make this side queue before it reads them.
@@ -57,7 +58,9 @@ pub(in crate::net) enum HandshakeError {
     PeerClosed,
     #[error("the broker stops")]
     BrokerStops,
-    #[error("it makes way for another broker's connection (max.connections)")]
+    #[error(
+        "it makes way for another connection: there are too many (max.connections), or too many unfinished handshakes"
+    )]
     MakesWay,
     #[error("it took too long")]
     TimedOut,
@@ -81,6 +84,15 @@ struct Opened {
     used: usize,
     /// Whether the peer has ended the session.
     is_closed: bool,
+}
+
+/// Result of encrypting.
+#[derive(Clone, Copy, Debug, Default)]
+struct Sealed {
+    /// Bytes of plaintext.
+    content_bytes: usize,
+    /// Bytes of their records.
+    record_bytes: usize,
 }
 
 /// A TLS connection's socket and session.
@@ -257,11 +269,11 @@ impl TlsTransport {
     /// there was read from disk instead.
     fn poll_encrypt(&mut self, context: &mut Context<'_>, outbox: &mut Outbox) -> Poll<io::Result<usize>> {
         let gathered = scratch::ciphertext_out(|ciphertext| {
-            let (gathered, filled) = scratch::plaintext_out(|plaintext| self.fill(outbox, plaintext, ciphertext))?;
-            if filled > 0 {
-                self.offer(&ciphertext[..filled])?;
+            let Sealed { content_bytes, record_bytes } = self.fill(outbox, ciphertext)?;
+            if record_bytes > 0 {
+                self.offer(&ciphertext[..record_bytes])?;
             }
-            io::Result::Ok(gathered)
+            io::Result::Ok(content_bytes)
         })?;
         if gathered == 0
             && let Some(Chunk::Records(slice)) = outbox.front()
@@ -271,24 +283,22 @@ impl TlsTransport {
         Poll::Ready(Ok(gathered))
     }
 
-    /// Fills `ciphertext` for one system call, through `plaintext`, which is small enough to stay in the processor's cache.
-    /// Returns the number of bytes that were taken from the outbox, and that of their records.
-    fn fill(&mut self, outbox: &mut Outbox, plaintext: &mut [u8], ciphertext: &mut [u8]) -> io::Result<(usize, usize)> {
-        let (mut gathered, mut filled, mut limit) = (0, 0, None);
+    /// Fills `ciphertext` from the outbox, for one system call.
+    fn fill(&mut self, outbox: &mut Outbox, ciphertext: &mut [u8]) -> io::Result<Sealed> {
+        let (mut all, mut limit) = (Sealed::default(), None);
         loop {
-            let taken = match gather(outbox, plaintext) {
-                Ok(taken) if taken > 0 => taken,
-                Err(error) if gathered == 0 => return Err(error),
-                // The next call meets the error again, when the records before it are sent.
-                _ => break,
-            };
-            filled += self.session.encrypt(&mut self.incoming, &plaintext[..taken], &mut ciphertext[filled..])?;
-            gathered += taken;
-            if taken < plaintext.len() || gathered + taken > *limit.get_or_insert_with(|| self.send_limit()) {
-                break;
+            let sealed = self.session.encrypt(&mut self.incoming, &mut ciphertext[all.record_bytes..], |rooms| {
+                // The next call meets an error again, when the records before it are sent.
+                gather(outbox, rooms).or_else(|error| if all.content_bytes == 0 { Err(error) } else { Ok(0) })
+            })?;
+            all.content_bytes += sealed.content_bytes;
+            all.record_bytes += sealed.record_bytes;
+            if sealed.content_bytes < PLAINTEXT_OUT_BYTES
+                || all.content_bytes + PLAINTEXT_OUT_BYTES > *limit.get_or_insert_with(|| self.send_limit())
+            {
+                return Ok(all);
             }
         }
-        Ok((gathered, filled))
     }
 
     /// The most plaintext for one system call. Large calls cost less for each byte, but the connection has to keep what the
@@ -342,22 +352,17 @@ impl TlsTransport {
     }
 }
 
-/// Moves chunks from the front of the outbox into `plaintext`, up to a cold slice. One record for many chunks costs
+/// Moves chunks from the front of the outbox into `rooms`, up to a cold slice. One record for many chunks costs
 /// less than one for each, and wears the key out later. An error is returned only if its chunk is the first, so that
 /// the chunks before it are sent.
-fn gather(outbox: &mut Outbox, plaintext: &mut [u8]) -> io::Result<usize> {
+fn gather(outbox: &mut Outbox, mut rooms: &mut [IoSliceMut<'_>]) -> io::Result<usize> {
     let mut gathered = 0;
-    while gathered < plaintext.len()
+    while !rooms.is_empty()
         && let Some(chunk) = outbox.front()
     {
-        let room = &mut plaintext[gathered..];
         let taken = match chunk {
-            Chunk::Bytes(bytes) => {
-                let taken = bytes.len().min(room.len());
-                room[..taken].copy_from_slice(&bytes[..taken]);
-                taken
-            }
-            Chunk::Records(slice) => match read_hot(slice, room) {
+            Chunk::Bytes(bytes) => Read::read_vectored(&mut &bytes[..], rooms)?,
+            Chunk::Records(slice) => match read_hot_vectored::<RECORDS_AT_ONCE>(slice, rooms) {
                 Ok(read) if read > 0 => read,
                 Err(Errno::AGAIN) => break,
                 _ if gathered > 0 => break,
@@ -369,6 +374,7 @@ fn gather(outbox: &mut Outbox, plaintext: &mut [u8]) -> io::Result<usize> {
             },
         };
         outbox.advance(taken);
+        IoSliceMut::advance_slices(&mut rooms, taken);
         gathered += taken;
     }
     Ok(gathered)

@@ -1,9 +1,9 @@
 //! A TLS session without its socket: rustls' unbuffered connection, until [`BulkSession`] takes over.
 //!
-//! That happens in TLS 1.3, once the connection has sent [`BULK_BYTES`] at once. So the handshake, and every connection
-//! that sends little, are rustls' alone.
+//! That happens in TLS 1.3, once the connection has sent [`BULK_BYTES`] at once or received [`BULK_RECEIVED_BYTES`] in all.
+//! So the handshake, and every connection with little traffic, are rustls' alone.
 
-use std::io;
+use std::io::{self, IoSliceMut};
 use std::sync::Arc;
 
 use bytes::{Buf, BytesMut};
@@ -12,11 +12,13 @@ use rustls::unbuffered::{ConnectionState, EncodeError, UnbufferedStatus};
 use rustls::{CommonState, ServerConfig, SupportedCipherSuite};
 
 use super::bulk::BulkSession;
-use super::{Opened, RECORD_CONTENT_BYTES};
-use crate::net::scratch::{MAX_RECORD_OVERHEAD_BYTES, PLAINTEXT_OUT_BYTES};
+use super::{Opened, RECORD_CONTENT_BYTES, Sealed};
+use crate::net::scratch::{self, MAX_RECORD_OVERHEAD_BYTES, PLAINTEXT_OUT_BYTES};
 
 /// Plaintext in one piece after which [`BulkSession`] takes over.
 pub(super) const BULK_BYTES: usize = PLAINTEXT_OUT_BYTES;
+/// Received plaintext after which it does too: with the default limits, more than a client can send before its login.
+pub(super) const BULK_RECEIVED_BYTES: u64 = 8 * 1024 * 1024;
 /// One in this many of a key's records is reserved for the answers under way when the connection begins to end.
 const RESERVED_SHARE: u64 = 16;
 
@@ -26,6 +28,8 @@ pub(super) struct Session {
     is_established: bool,
     /// Lower bound of the number of records that rustls has encrypted.
     encrypted_records: u64,
+    /// Plaintext that rustls has decrypted.
+    received_bytes: u64,
     may_hand_over: bool,
 }
 
@@ -40,7 +44,7 @@ impl Session {
     pub(super) fn new(config: Arc<ServerConfig>) -> Result<Self, rustls::Error> {
         let may_hand_over = config.enable_secret_extraction;
         let records = Records::Rustls(Box::new(UnbufferedServerConnection::new(config)?));
-        Ok(Self { records, is_established: false, encrypted_records: 0, may_hand_over })
+        Ok(Self { records, is_established: false, encrypted_records: 0, received_bytes: 0, may_hand_over })
     }
 
     /// Whether the handshake is complete.
@@ -48,7 +52,7 @@ impl Session {
         self.is_established
     }
 
-    /// The outcome of the handshake. It is known until the first large answer.
+    /// The outcome of the handshake. It is known until the hand-over.
     pub(super) fn handshake(&self) -> Option<&CommonState> {
         match &self.records {
             Records::Rustls(session) => Some(session),
@@ -71,10 +75,13 @@ impl Session {
         &mut self,
         records: &mut [u8],
         outgoing: &mut BytesMut,
-        feed: impl FnMut(&[u8]),
+        mut feed: impl FnMut(&[u8]),
     ) -> io::Result<Opened> {
         let opened = match &mut self.records {
-            Records::Rustls(session) => process(session, records, outgoing, &mut self.is_established, feed)?,
+            Records::Rustls(session) => process(session, records, outgoing, &mut self.is_established, |data| {
+                self.received_bytes += data.len() as u64;
+                feed(data);
+            })?,
             Records::Bulk(session) => session.decrypt(records, feed),
             Records::Ended => return Err(closed()),
         };
@@ -88,31 +95,40 @@ impl Session {
         })
     }
 
-    /// Encrypts `plaintext` into `target`, after the session's own records (a key update), and returns the length of all.
+    /// Encrypts up to [`PLAINTEXT_OUT_BYTES`] into `target`, after the session's own records (a key update). `gather` fills
+    /// the buffers that it is given in order, and returns the number of bytes.
+    ///
     /// `incoming` is the rest of the input. rustls remembers positions in it, so it must be passed unchanged.
     pub(super) fn encrypt(
         &mut self,
         incoming: &mut BytesMut,
-        plaintext: &[u8],
         target: &mut [u8],
-    ) -> io::Result<usize> {
+        gather: impl FnOnce(&mut [IoSliceMut<'_>]) -> io::Result<usize>,
+    ) -> io::Result<Sealed> {
         let session = match &mut self.records {
             Records::Rustls(session) => session,
-            Records::Bulk(session) => return session.encrypt(plaintext, target).map_err(io::Error::other),
+            Records::Bulk(session) => return session.encrypt(target, gather),
             Records::Ended => return Err(closed()),
         };
-        let filled = encrypt(session, incoming, plaintext, target)?;
-        self.encrypted_records += plaintext.len().div_ceil(RECORD_CONTENT_BYTES) as u64;
+        let sealed = scratch::plaintext_out(|plaintext| {
+            let content_bytes = gather(&mut [IoSliceMut::new(plaintext)])?;
+            let content = &plaintext[..content_bytes];
+            let record_bytes = if content.is_empty() { 0 } else { encrypt(session, incoming, content, target)? };
+            io::Result::Ok(Sealed { content_bytes, record_bytes })
+        })?;
+        self.encrypted_records += sealed.content_bytes.div_ceil(RECORD_CONTENT_BYTES) as u64;
+        let is_bulk = sealed.content_bytes >= BULK_BYTES || self.received_bytes >= BULK_RECEIVED_BYTES;
         // Only now has rustls no answer to a key update left, and only without input no part of a message.
         if self.may_hand_over
-            && plaintext.len() >= BULK_BYTES
+            && is_bulk
+            && sealed.record_bytes > 0
             && incoming.is_empty()
             && let Some(SupportedCipherSuite::Tls13(suite)) = session.negotiated_cipher_suite()
             && let Records::Rustls(session) = std::mem::replace(&mut self.records, Records::Ended)
         {
             self.records = Records::Bulk(Box::new(BulkSession::new(*session, suite).map_err(io::Error::other)?));
         }
-        Ok(filled)
+        Ok(sealed)
     }
 
     /// Ends the session, and adds close_notify to `outgoing` if it was established.

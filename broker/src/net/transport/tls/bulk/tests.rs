@@ -10,7 +10,7 @@ use rustls::crypto::{CipherSuiteCommon, CryptoProvider};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedCipherSuite};
 
-use super::super::session::{BULK_BYTES, Session};
+use super::super::session::{BULK_BYTES, BULK_RECEIVED_BYTES, Session};
 use super::*;
 
 struct Pair {
@@ -77,8 +77,9 @@ impl Pair {
 
     /// Returns the length of the records.
     fn answer(&mut self, data: &[u8]) -> usize {
-        let mut records = vec![0; data.len() + 4096];
-        let length = self.server.encrypt(&mut self.incoming, data, &mut records).unwrap();
+        let (mut records, mut rest) = (vec![0; BULK_BYTES + 4096], data);
+        let sealed = self.server.encrypt(&mut self.incoming, &mut records, |rooms| rest.read_vectored(rooms));
+        let length = sealed.unwrap().record_bytes;
         assert!(self.client_reads(&records[..length]).unwrap() == data);
         length
     }
@@ -108,15 +109,10 @@ const fn tls13(suite: &SupportedCipherSuite) -> &'static Tls13CipherSuite {
     }
 }
 
-/// The length of the record with this much content.
-fn record_bytes(content_bytes: usize) -> usize {
-    HEADER_BYTES + content_bytes + TRAILER_BYTES
-}
-
 /// Sends the server records with these contents, under the client's key. Returns whether they close the session.
 fn outcome(contents: &[(ContentType, &[u8])]) -> Result<bool, Error> {
     let Pair { client, mut server, .. } = Pair::handed_over(SUITES[0]);
-    let mut sealer = Sealer::new(client.dangerous_extract_secrets().unwrap().tx).unwrap();
+    let mut sealer = Sealer::new(AesLibrary::fastest(), client.dangerous_extract_secrets().unwrap().tx).unwrap();
     let (mut records, mut filled) = (vec![0; 1 << 16], 0);
     for (kind, content) in contents {
         filled += sealer.seal(*kind, content, &mut records[filled..]).unwrap();
@@ -135,6 +131,38 @@ fn data_of_any_size_passes_both_ways_with_every_suite() {
             pair.answer(&data);
         }
     }
+}
+
+#[test]
+fn both_libraries_write_the_records_that_rustls_reads() {
+    for (suite, library) in SUITES.into_iter().flat_map(|it| [(it, AesLibrary::AwsLc), (it, AesLibrary::Ring)]) {
+        let Pair { client, mut server, .. } = Pair::new(suite);
+        let mut sealer = Sealer::new(library, client.dangerous_extract_secrets().unwrap().tx).unwrap();
+        for size in [1, 127, 128, RECORD_CONTENT_BYTES] {
+            let (data, mut record, mut read) = (vec![7; size], vec![0; record_bytes(size)], Vec::new());
+            sealer.seal(ContentType::ApplicationData, &data, &mut record).unwrap();
+            server.decrypt(&mut record, &mut BytesMut::new(), |piece| read.extend_from_slice(piece)).unwrap();
+            assert!(read == data, "{suite:?} {library:?} {size}");
+        }
+    }
+}
+
+#[test]
+fn a_session_that_has_received_much_is_handed_over_with_its_next_answer() {
+    let mut pair = Pair::new(SUITES[1]);
+    for _ in 0..BULK_RECEIVED_BYTES / RECORD_CONTENT_BYTES as u64 {
+        pair.answer(b"a");
+        pair.ask(&[7; RECORD_CONTENT_BYTES]);
+    }
+    pair.client.refresh_traffic_keys().unwrap();
+    pair.ask(b"before");
+    // Without content rustls has not sent the answer to the key update.
+    pair.answer(b"");
+    assert!(!pair.is_handed_over());
+    pair.answer(b"a");
+    assert!(pair.is_handed_over());
+    pair.ask(b"after");
+    pair.answer(b"b");
 }
 
 #[test]
@@ -170,6 +198,7 @@ fn a_key_update_is_followed_and_answered_once_before_and_after_the_hand_over() {
         pair.client.refresh_traffic_keys().unwrap();
         pair.ask(b"after");
     }
+    assert_eq!(pair.answer(b""), 0);
     assert_eq!(pair.answer(b"a"), record_bytes(KEY_UPDATE.len()) + record_bytes(1));
     assert_eq!(pair.answer(b"b"), record_bytes(1));
 }
@@ -183,7 +212,7 @@ fn a_key_is_changed_before_it_has_encrypted_too_many_records() {
     let mut pair = Pair::handed_over(SupportedCipherSuite::Tls13(short_lived));
     let updates: Vec<_> = (0..100).filter(|_| pair.answer(b"a") > record_bytes(1)).collect();
     assert!(
-        updates[0] < 20 && updates.len() >= 5 && updates.windows(2).all(|two| two[1] - two[0] == 19),
+        updates[0] < 20 && updates.len() >= 5 && updates.windows(2).all(|two| two[1] - two[0] == 20 - RECORDS_AT_ONCE),
         "{updates:?}"
     );
 }
@@ -203,7 +232,7 @@ fn a_changed_or_repeated_record_ends_the_session_and_gives_no_data() {
         let mut alert = BytesMut::new();
         assert!(pair.server.decrypt(&mut records, &mut alert, |_| panic!("data of {changed:?}")).is_err());
         assert!(matches!(pair.client_reads(&alert), Err(Error::AlertReceived(_))), "{changed:?}");
-        assert!(pair.server.encrypt(&mut pair.incoming, b"more", &mut [0; 100]).is_err());
+        assert!(pair.server.encrypt(&mut pair.incoming, &mut [0; 2 * BULK_BYTES], |_| Ok(1)).is_err());
     }
 }
 
