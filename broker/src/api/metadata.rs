@@ -18,8 +18,10 @@ use super::call::Call;
 use super::operations::NO_OPERATIONS;
 use super::topics::{is_internal, is_valid_topic_name};
 use super::wire::broker_ids;
+use crate::coordinator::TRANSACTION_STATE;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
+use crate::transaction;
 
 /// First version in which a topic may be requested by its id (KIP-516).
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 12;
@@ -171,6 +173,8 @@ fn missing(image: &MetadataImage, asked: &[Asked]) -> Vec<String> {
     let mut names: Vec<String> = asked
         .iter()
         .filter_map(|topic| match topic {
+            // The topic would count as a sign that the cluster has had transactions.
+            Asked::Name(name) if name.as_str() == TRANSACTION_STATE.name && !transaction::is_offered(image) => None,
             Asked::Name(name) if image.topic_by_name(name).is_none() && is_valid_topic_name(name) => {
                 Some(name.to_string())
             }

@@ -74,6 +74,8 @@ pub(crate) fn commit_one(cluster: &mut Cluster, topic: &str) -> Result<(), AnyEr
 
 #[cfg(test)]
 mod tests {
+    use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+    use kafka_protocol::messages::{MetadataRequest, TopicName};
     use tempfile::TempDir;
 
     use super::*;
@@ -85,6 +87,9 @@ mod tests {
         let mut cluster = nodes::form_alone(dir.path(), Version::Current)?;
         TRANSACTION_VERSION.wait_for(&cluster, 2)?;
         TRANSACTION_VERSION.set(&mut cluster, 0)?;
+        let topic = MetadataRequestTopic::default().with_name(Some(TopicName(StrBytes::from_static_str(STATE_TOPIC))));
+        let creating = MetadataRequest::default().with_topics(Some(vec![topic])).with_allow_auto_topic_creation(true);
+        Wire::connect(&cluster.bootstrap())?.call(&creating, 4)?;
         assert_eq!(TRANSACTION_VERSION.signs_at(&cluster.bootstrap())?, Vec::<String>::new());
 
         TRANSACTION_VERSION.set(&mut cluster, 2)?;
