@@ -12,7 +12,7 @@ use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::sasl::{Secret, random_bytes};
 use weir_protocol::usage::USAGE_TOPIC;
 
-use super::dispatch::refuse_private;
+use super::call::refuse_private;
 use crate::access::Access;
 use crate::administration::Administration;
 use crate::clock::now_ms;

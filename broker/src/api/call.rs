@@ -154,3 +154,9 @@ impl<N: AsRef<Administration> + 'static> Call<N> {
         }
     }
 }
+
+/// Closes the connection of a private request that is malformed, or not for this listener.
+pub(super) fn refuse_private(connection: &ConnectionContext) -> Dispatch {
+    tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
+    Dispatch::Close
+}

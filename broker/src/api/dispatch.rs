@@ -11,7 +11,7 @@ use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::request::{self, RequestError, RequestHeader};
 use weir_protocol::{private_api, response};
 
-use super::call::Call;
+use super::call::{Call, refuse_private};
 use super::table::{self, ApiHandler, ListenerKind};
 use super::throttling::meter_without_call;
 use super::{accounts, autoscale};
@@ -114,12 +114,6 @@ impl Handler for ControllerApis {
         call.meter(&request, frame.len(), arrived);
         timed(&self.administration, api, arrived, answer(call, request, frame))
     }
-}
-
-/// Closes the connection of a private request that is malformed, or not for this listener.
-pub(super) fn refuse_private(connection: &ConnectionContext) -> Dispatch {
-    tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
-    Dispatch::Close
 }
 
 /// Notes the duration of a request that has run its ordered stage, and of its waiting stage once that has ended.
