@@ -13,7 +13,7 @@ use super::call::Call;
 use crate::group::TopicPattern;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
-use crate::transaction::{Transaction, TransactionState};
+use crate::transaction::{self, Transaction, TransactionState};
 
 pub(super) fn describe(call: Call, request: DescribeTransactionsRequest) -> Dispatch {
     let with_client = request.unknown_tagged_fields.contains_key(&TRANSACTION_CLIENT_TAG);
@@ -75,7 +75,7 @@ fn claims(call: Call, question: &[u8]) -> Dispatch {
         return call.ready(&response.with_error_code(ErrorCode::InvalidRequest.code()));
     };
     call.later(async move |call| {
-        let claims = serde_json::to_vec(&call.node.transactions.claims(&question).await);
+        let claims = serde_json::to_vec(&transaction::claims(&call.node, &question).await);
         response.unknown_tagged_fields.extend(claims.map(|claims| (OPEN_TRANSACTIONS_TAG, claims.into())));
         response
     })

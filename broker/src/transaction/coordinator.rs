@@ -18,7 +18,7 @@ use super::shard::{
 use super::{Partitions, Transaction, TransactionVersion};
 use crate::broker::Broker;
 use crate::clock::Clock;
-use crate::coordinator::{CoordinatorLog, CoordinatorRuntime, Producer};
+use crate::coordinator::{CoordinatorLog, CoordinatorRuntime, Producer, Reply};
 
 /// Time that an answer waits for its records to be replicated.
 pub(super) const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -138,7 +138,8 @@ impl TransactionCoordinator {
                 Ok(value) => Ok(value),
                 Err(Refusal::Code(code)) => Err(code),
                 Err(Refusal::NeedsProducerId) => {
-                    unused_id = Some(ids.unused_id().await?);
+                    // Rare and large: in a box, it does not enlarge the future of every request.
+                    unused_id = Some(Box::pin(ids.unused_id()).await?);
                     continue;
                 }
                 Err(Refusal::Ending) => {
@@ -150,7 +151,10 @@ impl TransactionCoordinator {
                     }
                 }
             };
-            return self.runtime.release(done.barrier, answer, |_, code| Err(code)).await;
+            return match self.runtime.release(done.barrier, answer, |_, code| Err(code)) {
+                Reply::Ready(answer) => answer,
+                Reply::Later(answer) => answer.await,
+            };
         }
     }
 

@@ -3,8 +3,6 @@
 //! With version 2 this adds the partition to the transaction. With version 1 the producer has added it, and this checks
 //! that it has.
 
-use std::sync::Arc;
-
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -14,7 +12,7 @@ use weir_protocol::messages::{
 use weir_storage::log::Admission;
 
 use super::coordinator::{MARKER_WAIT, REPLICATION_TIMEOUT};
-use super::hanging::abort_earlier;
+use super::hanging::has_earlier;
 use super::{Partitions, TransactionVersion};
 use crate::broker::Broker;
 use crate::coordinator::{Producer, TRANSACTION_STATE};
@@ -53,17 +51,15 @@ impl Enlistment {
     }
 
     /// Asks the coordinator. Returns the partitions that it refuses, and the reason: COORDINATOR_NOT_AVAILABLE if it
-    /// could not tell.
-    pub(crate) async fn confirm(self, broker: &Arc<Broker>) -> Result<(), (Partitions, ErrorCode)> {
+    /// could not tell, or if the producer has to wait for another reason.
+    pub(crate) async fn confirm(self, broker: &Broker) -> Result<(), (Partitions, ErrorCode)> {
         if !self.is_needed() {
             return Ok(());
         }
         let code = match self.ask(broker).await {
-            Ok(missing) => match abort_earlier(broker, self.producer, &self.partitions) {
-                Ok(()) if missing.is_empty() => return Ok(()),
-                Ok(()) => return Err((missing, ErrorCode::TransactionAbortable)),
-                Err(_) => ErrorCode::CoordinatorNotAvailable,
-            },
+            Ok(_) if has_earlier(broker, self.producer, &self.partitions) => ErrorCode::CoordinatorNotAvailable,
+            Ok(missing) if missing.is_empty() => return Ok(()),
+            Ok(missing) => return Err((missing, ErrorCode::TransactionAbortable)),
             // Only coordinators say PRODUCER_FENCED.
             Err(ErrorCode::ProducerFenced) => ErrorCode::InvalidProducerEpoch,
             Err(ErrorCode::ClusterAuthorizationFailed) => ErrorCode::InvalidTxnState,

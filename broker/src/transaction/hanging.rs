@@ -8,6 +8,7 @@
 //! - It was open before the coordinators were asked, and is unchanged after their answers, under the same leader.
 //! - Every shard has answered, and none has claimed it.
 //! - Each shard has replicated a record since it was read. One that has been replaced cannot do that.
+//! - No coordinator knows of another leader epoch of the partition. A leader that has been replaced lacks later markers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,28 +59,32 @@ pub(crate) async fn abort_hanging_transactions(broker: Arc<Broker>) {
         // The first question writes nothing, and nearly always leaves nothing.
         let suspects = unclaimed(&broker, found, false).await;
         for hanging in unclaimed(&broker, suspects, true).await.iter().filter(|it| it.is_unchanged()) {
-            // If it fails, the next search finds the transaction again.
-            let _ = abort(&broker, &hanging.partition, &hanging.producer);
+            abort(&broker, hanging);
         }
     }
 }
 
-/// Aborts the transactions of earlier epochs that `producer` has left open, so that their records do not count for the
-/// next one. Its coordinator must have confirmed the next one, which it does only after all earlier markers.
-pub(super) fn abort_earlier(
-    broker: &Arc<Broker>,
-    producer: Producer,
-    partitions: &Partitions,
-) -> Result<(), ErrorCode> {
+/// This broker's answer to a leader's question.
+pub(crate) async fn claims(broker: &Broker, question: &Question) -> Claims {
+    let mut claims = broker.transactions.claims(question).await;
     let image = broker.image();
-    for (topic, index) in partitions.iter() {
-        let Some(partition) = image.topic_id(topic).and_then(|id| broker.partitions.get(id, index)) else { continue };
-        let open = partition.opened_log().and_then(|log| log.open_transaction(producer.id).ok().flatten());
-        if let Some(earlier) = open.filter(|it| it.producer_epoch < producer.epoch) {
-            abort(broker, &partition, &earlier)?;
+    for (place, open) in question.transactions.iter().enumerate() {
+        let registered = image.partition_by_name(&open.topic, PartitionIndex(open.partition));
+        if registered.is_none_or(|it| it.leader_epoch.get() != open.leader_epoch) {
+            claims.claimed.push(place);
         }
     }
-    Ok(())
+    claims
+}
+
+/// Whether a transaction of an earlier epoch of `producer` is open in one of the partitions. Its records would count for
+/// the next transaction, which therefore has to wait for the abort.
+pub(super) fn has_earlier(broker: &Broker, producer: Producer, partitions: &Partitions) -> bool {
+    let image = broker.image();
+    let mut open = partitions.iter().filter_map(|(topic, index)| {
+        broker.partitions.get(image.topic_id(topic)?, index)?.opened_log()?.open_transaction(producer.id).ok()?
+    });
+    open.any(|open| open.producer_epoch < producer.epoch)
 }
 
 fn search(broker: &Broker, first_seen: &AHashMap<(PartitionKey, Offset), Instant>, now: Instant) -> Vec<Found> {
@@ -118,8 +123,8 @@ async fn ask_all(broker: &Broker, question: &Question) -> Option<BTreeSet<usize>
     request.unknown_tagged_fields.insert(OPEN_TRANSACTIONS_TAG, serde_json::to_vec(question).ok()?.into());
     let mut claimed = BTreeSet::new();
     for (leader, shard) in leaders {
-        let claims: Claims = if leader == broker.id() {
-            broker.transactions.claims(question).await
+        let claims = if leader == broker.id() {
+            claims(broker, question).await
         } else {
             let asked = (leader, (TRANSACTION_STATE.name, shard));
             let response = broker.transaction_peers.ask(broker, asked, &request, 2 * REPLICATION_TIMEOUT).await.ok()?;
@@ -131,22 +136,20 @@ async fn ask_all(broker: &Broker, question: &Question) -> Option<BTreeSet<usize>
     unanswered.is_empty().then_some(claimed)
 }
 
-/// Appends the marker. It raises the epoch, so that a producer that is still in the transaction cannot go on with it.
-fn abort(broker: &Arc<Broker>, partition: &Partition, open: &ProducerSnapshotView) -> Result<(), ErrorCode> {
+/// Appends the marker. It raises the epoch, so that a producer that is still in the transaction cannot go on with it. If
+/// the append fails, the next search finds the transaction again.
+fn abort(broker: &Arc<Broker>, Found { partition, producer: open, .. }: &Found) {
     let producer = Producer::new(open.producer_id.get(), open.producer_epoch.get().saturating_add(1));
     let coordinator_epoch = open.coordinator_epoch.max(0);
     let marker = Marker { producer, committed: false, coordinator_epoch, raises_epoch: true };
-    match append_marker(broker, marker, &partition.topic().name, partition.index()) {
-        Reply::Ready(code) if code != ErrorCode::None => Err(code),
-        _ => {
-            tracing::warn!(
-                partition = %partition.topic_partition(),
-                producer_id = producer.id.get(),
-                first_offset = open.current_transaction_first_offset.get(),
-                "a transaction that no coordinator knows is aborted; this log or __transaction_state has lost records"
-            );
-            Ok(())
-        }
+    let reply = append_marker(broker, marker, &partition.topic().name, partition.index());
+    if let Reply::Ready(ErrorCode::None) | Reply::Later(_) = reply {
+        tracing::warn!(
+            partition = %partition.topic_partition(),
+            producer_id = producer.id.get(),
+            first_offset = open.current_transaction_first_offset.get(),
+            "a transaction that no coordinator knows is aborted; this log or __transaction_state has lost records"
+        );
     }
 }
 
@@ -161,12 +164,15 @@ impl Found {
             epoch: self.producer.producer_epoch.get(),
             topic: self.partition.topic().name.to_string(),
             partition: self.partition.index().get(),
+            leader_epoch: self.leader_epoch.get(),
             open_ms: self.since.elapsed().as_millis() as i64,
         }
     }
 
     fn is_unchanged(&self) -> bool {
         let now = self.partition.opened_log().and_then(|log| log.open_transaction(self.producer.producer_id).ok());
-        now == Some(Some(self.producer)) && self.partition.check_leadership(self.leader_epoch).is_ok()
+        now == Some(Some(self.producer))
+            && self.partition.check_leadership(self.leader_epoch).is_ok()
+            && !self.partition.is_cut_off()
     }
 }

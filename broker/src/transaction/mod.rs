@@ -35,7 +35,7 @@ pub use coordinator::{Decided, ProducerIdSource, TransactionCoordinator};
 pub(crate) use disk_threads::DiskThreads;
 pub(crate) use enlistment::Enlistment;
 pub(crate) use finisher::finish_transactions;
-pub(crate) use hanging::abort_hanging_transactions;
+pub(crate) use hanging::{abort_hanging_transactions, claims};
 pub(crate) use markers::append_marker;
 pub(crate) use peers::Peers;
 pub use record::{Partitions, Transaction, TransactionRecord, TransactionState, TransactionVersion};

@@ -12,7 +12,7 @@ use weir_protocol::messages::StrBytes;
 use super::{Effects, TransactionShard};
 use crate::transaction::{Transaction, TransactionRecord};
 
-/// The question of a partitions' leader.
+/// The question of a leader of partitions.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Question {
     pub(crate) transactions: Vec<OpenTransaction>,
@@ -27,6 +27,7 @@ pub(crate) struct OpenTransaction {
     pub(crate) epoch: i16,
     pub(crate) topic: String,
     pub(crate) partition: i32,
+    pub(crate) leader_epoch: i32,
     /// A lower bound of its age.
     pub(crate) open_ms: i64,
 }
@@ -72,9 +73,10 @@ impl TransactionShard {
 }
 
 fn claims(known: &Transaction, open: &OpenTransaction) -> bool {
-    let gets_marker =
-        known.state.is_unfinished() && known.partitions.contains(&open.topic, PartitionIndex(open.partition));
+    let is_current = known.producer.epoch.get() <= open.epoch;
+    let gets_marker = known.partitions.contains(&open.topic, PartitionIndex(open.partition))
+        && (known.state.is_ending() || known.state.is_unfinished() && is_current);
     // A producer that is not fenced may still be at work in it.
-    let has_time = known.producer.epoch.get() <= open.epoch && open.open_ms < i64::from(known.timeout_ms);
+    let has_time = is_current && open.open_ms < i64::from(known.timeout_ms);
     gets_marker || has_time
 }

@@ -6,7 +6,7 @@ const LATE_MS: i64 = TIMEOUT_MS as i64;
 
 fn is_claimed(world: &mut World, producer: Producer, partition: i32, open_ms: i64) -> bool {
     let (producer_id, epoch) = (producer.id.get(), producer.epoch.get());
-    let open = OpenTransaction { producer_id, epoch, topic: "orders".to_owned(), partition, open_ms };
+    let open = OpenTransaction { producer_id, epoch, topic: "orders".to_owned(), partition, leader_epoch: 0, open_ms };
     let question = Question { transactions: vec![open], is_final: false };
     world.run(|shard, _, effects| shard.claims(&Search::new(&question), effects)) == [0]
 }
@@ -29,7 +29,7 @@ fn a_transaction_that_the_shard_has_lost_has_its_timeout_unless_its_producer_is_
     assert!(is_claimed(&mut world, producer, 1, LATE_MS - 1));
     assert!(!is_claimed(&mut world, producer, 1, LATE_MS));
     assert!(is_claimed(&mut world, Producer::new(1, 4), 1, 0));
-    assert!(!is_claimed(&mut world, Producer::new(1, 2), 1, 0));
+    assert!(!is_claimed(&mut world, Producer::new(1, 2), 0, 0), "the transaction of epoch 3 waits for its abort");
     assert!(!is_claimed(&mut world, Producer::new(2, 3), 0, 0));
 }
 
