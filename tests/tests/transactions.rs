@@ -136,7 +136,7 @@ fn committed(wire: &mut Wire, partition: i32) -> (Vec<String>, bool) {
 struct LogEnds(Vec<(PathBuf, u64)>);
 
 impl LogEnds {
-    /// Those of all replicas of `topics`.
+    /// Notes where the log of each replica of `topics` ends.
     fn now(data_dirs: &[PathBuf], topics: &[&str]) -> Self {
         let is_wanted = |log: &Path| topics.iter().any(|it| log.file_name().unwrap().to_string_lossy().starts_with(it));
         let logs = data_dirs.iter().flat_map(|dir| fs::read_dir(dir).unwrap()).map(|entry| entry.unwrap().path());

@@ -51,7 +51,7 @@ impl Enlistment {
     }
 
     /// Asks the coordinator. Returns the partitions that it refuses, and the reason: COORDINATOR_NOT_AVAILABLE if it
-    /// could not tell, or if the producer has to wait for another reason.
+    /// could not tell, or while a transaction of an earlier epoch is open in one of the partitions.
     pub(crate) async fn confirm(self, broker: &Broker) -> Result<(), (Partitions, ErrorCode)> {
         if !self.is_needed() {
             return Ok(());

@@ -93,12 +93,12 @@ impl Log {
         Ok(self.lock_to_read()?.producers.producers().map(ProducerSnapshotView::of).collect())
     }
 
-    /// Those of [`Self::active_producers`] whose transaction has no marker yet.
+    /// The producers whose transaction has no marker yet. Fails while the disk does not answer.
     pub fn open_transactions(&self) -> Result<Vec<ProducerSnapshotView>, ReadError> {
         Ok(self.lock_to_read()?.producers.in_transaction().map(ProducerSnapshotView::of).collect())
     }
 
-    /// One producer of [`Self::open_transactions`].
+    /// The state of `producer`, if its transaction has no marker yet. Fails while the disk does not answer.
     pub fn open_transaction(&self, producer: ProducerId) -> Result<Option<ProducerSnapshotView>, ReadError> {
         let state = self.lock_to_read()?;
         let open = state.producers.entry(producer).filter(|entry| entry.current_transaction_first_offset().is_some());

@@ -17,7 +17,8 @@ use crate::net::scratch::{self, MAX_RECORD_OVERHEAD_BYTES, PLAINTEXT_OUT_BYTES};
 
 /// Plaintext in one piece after which [`BulkSession`] takes over.
 pub(super) const BULK_BYTES: usize = PLAINTEXT_OUT_BYTES;
-/// Received plaintext after which it does too: with the default limits, more than a client can send before its login.
+/// Received plaintext after which [`BulkSession`] takes over. With the default limits, a client cannot send that much
+/// before its login.
 pub(super) const BULK_RECEIVED_BYTES: u64 = 8 * 1024 * 1024;
 /// One in this many of a key's records is reserved for the answers under way when the connection begins to end.
 const RESERVED_SHARE: u64 = 16;
