@@ -91,6 +91,11 @@ impl Access<'_> {
         }
     }
 
+    /// Records that a topic was created, on request or by itself.
+    pub(crate) fn note_created_topic(&self, name: &str) {
+        self.note_change(|| format!("created the topic {name}"));
+    }
+
     fn record(&self, kind: Kind, event: Event<'_>) {
         let api = format!("{:?}", self.api);
         let event = Event {

@@ -14,12 +14,14 @@ use kafka_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, CreateTopicsRequest, FindCoordinatorRequest, GroupId, OffsetFetchRequest, ProduceRequest,
-    TopicName, TxnOffsetCommitRequest,
+    AddOffsetsToTxnRequest, CreateTopicsRequest, FindCoordinatorRequest, GroupId, ListTransactionsRequest,
+    OffsetFetchRequest, ProduceRequest, TopicName, TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::private_api::OPEN_TRANSACTIONS_TAG;
 use weir_protocol::records::{RecordIter, batch};
 use weir_tests::cluster::Cluster;
 use weir_tests::paths;
@@ -394,4 +396,23 @@ fn leaders_abort_a_transaction_that_its_coordinator_has_lost_and_no_other() {
         let settled = eventually(|| Some(committed(&mut leader(partition), partition)).filter(|it| it.1));
         assert_eq!(settled.0, ["known"]);
     }
+}
+
+#[test]
+fn a_coordinator_lets_only_the_present_leader_of_a_partition_abort_a_transaction() {
+    let mut world = World::start();
+    world.producer("app", Protocol::TWO, LONG);
+    let topics = world.wire.metadata().unwrap().topics;
+    let present = topics.iter().find(|it| it.name == Some(topic())).unwrap().partitions[0].leader_epoch;
+    let transactions = [(0, present - 1), (0, present), (0, present + 1), (9, present)].map(|(partition, epoch)| {
+        json!({
+            "producer_id": 12345, "epoch": 0, "topic": TOPIC, "partition": partition, "leader_epoch": epoch, "open_ms": 0
+        })
+    });
+    let mut request = ListTransactionsRequest::default();
+    let question = json!({ "transactions": transactions, "is_final": true });
+    request.unknown_tagged_fields.insert(OPEN_TRANSACTIONS_TAG, question.to_string().into());
+    let answer = world.wire.call(&request, 0).unwrap();
+    let claims: Value = serde_json::from_slice(&answer.unknown_tagged_fields[&OPEN_TRANSACTIONS_TAG]).unwrap();
+    assert_eq!(claims["claimed"], json!([0, 2, 3]));
 }

@@ -40,7 +40,7 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsReques
                 if !validate_only {
                     let created = response.topics.iter().filter(|topic| topic.outcome.is_ok());
                     let created = created.map(|topic| &*topic.name);
-                    created.clone().for_each(|name| call.access().note_change(|| format!("created the topic {name}")));
+                    created.clone().for_each(|name| call.access().note_created_topic(name));
                     call.node.warn_of_zones(created);
                 }
                 response.topics.into_iter().map(|result| answer(&call, result)).collect()

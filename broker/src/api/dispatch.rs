@@ -152,7 +152,7 @@ fn open<H>(
     requests.count(header.api_key);
     // From here on, the frame stays alive only where an API keeps part of it on purpose.
     drop(bytes);
-    header.client_id = header.client_id.map(|id| StrBytes::from_string(id.to_string()));
+    header.client_id = header.client_id.map(|id| StrBytes::from_string(id.as_str().to_owned()));
     Ok((handler, header, body))
 }
 

@@ -109,9 +109,8 @@ pub(super) fn take_denied(call: &Call, operation: Operation, groups: &mut Vec<Gr
 }
 
 pub(super) fn with_context<R>(call: &Call, operation: impl FnOnce(&RequestContext<'_>) -> R) -> R {
-    let client_host = format!("/{}", call.connection.peer_address.ip());
     let client_id = call.header.client_id.as_deref().unwrap_or_default();
-    operation(&RequestContext { client_id, client_host: &client_host, api_version: call.version() })
+    operation(&RequestContext { client_id, client_host: call.connection.client_host(), api_version: call.version() })
 }
 
 pub(super) fn send<M: Answer + 'static>(call: Call, reply: Reply<M>) -> Dispatch {

@@ -64,7 +64,7 @@ pub(super) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
             let (outcome, _) = call.submit_metered(creation).await;
             if let Ok(ControllerResponse::CreateTopics(response)) = &outcome {
                 for topic in response.topics.iter().filter(|topic| topic.outcome.is_ok()) {
-                    call.access().note_change(|| format!("created the topic {}", topic.name));
+                    call.access().note_created_topic(&topic.name);
                 }
             }
             call.node.note_automatic_creation(outcome);

@@ -42,6 +42,11 @@ impl<S: CoordinatorShard> Effects<S> {
         self.transactional = Some(Transactional::Records(producer, admission));
     }
 
+    /// Whether there is nothing to append and nothing to answer.
+    pub(super) fn is_empty(&self) -> bool {
+        self.records.is_empty() && self.answers.is_empty() && self.transactional.is_none()
+    }
+
     /// The largest batch that the log accepts.
     pub(super) fn max_batch_bytes(&self) -> usize {
         self.max_batch_bytes

@@ -45,7 +45,7 @@ pub(crate) use internal_topic::{CONSUMER_OFFSETS, INTERNAL_TOPICS, TRANSACTION_S
 pub use log::{CoordinatorLog, ReplicatedCallback};
 pub(crate) use partition_log::PartitionLog;
 pub(crate) use registry::{Coordinator, Coordinators};
-pub use reply::{Pending, Reply};
+pub use reply::{Awaited, Pending, Reply};
 pub use runtime::{CoordinatorRuntime, LoadError, LoadSummary};
 pub use shard::{CoordinatorShard, DeletedTopic, LogRecord, ParkedAnswer, Ticket};
 pub use transactional::{Marker, Producer};

@@ -1,8 +1,9 @@
 //! An answer that is ready, or that comes later.
 
 use std::fmt;
-use std::future::{Future, IntoFuture};
+use std::future::{Future, IntoFuture, Ready, ready};
 use std::pin::Pin;
+use std::task::{Context, Poll};
 
 /// The future half of a [`Reply`].
 pub type Pending<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -28,13 +29,38 @@ impl<T: Send + 'static> Reply<T> {
 
 impl<T: Send + 'static> IntoFuture for Reply<T> {
     type Output = T;
-    type IntoFuture = Pending<T>;
+    type IntoFuture = Awaited<T>;
 
-    fn into_future(self) -> Pending<T> {
+    fn into_future(self) -> Awaited<T> {
         match self {
-            Reply::Ready(answer) => Box::pin(std::future::ready(answer)),
-            Reply::Later(pending) => pending,
+            Reply::Ready(answer) => Awaited::Ready(ready(answer)),
+            Reply::Later(pending) => Awaited::Later(pending),
         }
+    }
+}
+
+/// A [`Reply`] as a future. An answer that is ready needs no box.
+pub enum Awaited<T> {
+    /// See [`Reply::Ready`].
+    Ready(Ready<T>),
+    /// See [`Reply::Later`].
+    Later(Pending<T>),
+}
+
+impl<T> Future for Awaited<T> {
+    type Output = T;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
+        match self.get_mut() {
+            Awaited::Ready(answer) => Pin::new(answer).poll(context),
+            Awaited::Later(pending) => pending.as_mut().poll(context),
+        }
+    }
+}
+
+impl<T> fmt::Debug for Awaited<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Awaited").finish_non_exhaustive()
     }
 }
 

@@ -3,7 +3,11 @@
 //! A timer that is moved later keeps its place in the order until that place comes up. So a heartbeat, which moves a
 //! session a little further every few seconds, costs one map update, and the first place may be early but never late.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::hash::{Hash, Hasher};
+
+use ahash::RandomState;
+use hashbrown::{Equivalent, HashMap};
 
 use super::ids::{GroupId, MemberId};
 
@@ -22,9 +26,29 @@ pub(crate) enum Timer {
     OffsetExpiry,
 }
 
+impl Hash for Timer {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        match self {
+            Timer::Session(group, member) | Timer::Step(group, member) => SessionOf(group, member).hash(hasher),
+            Timer::Join(group) | Timer::Sync(group) => group.hash(hasher),
+            Timer::OffsetExpiry => {}
+        }
+    }
+}
+
+/// Finds a [`Timer::Session`] without copies of its ids.
+#[derive(Hash)]
+struct SessionOf<'a>(&'a GroupId, &'a MemberId);
+
+impl Equivalent<Timer> for SessionOf<'_> {
+    fn equivalent(&self, timer: &Timer) -> bool {
+        matches!(timer, Timer::Session(group, member) if (group, member) == (self.0, self.1))
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    deadlines: BTreeMap<Timer, Deadline>,
+    deadlines: HashMap<Timer, Deadline, RandomState>,
     order: BTreeSet<(i64, Timer)>,
 }
 
@@ -49,6 +73,14 @@ impl Timers {
             self.deadlines.insert(timer.clone(), Deadline { due_ms, place_ms: due_ms });
         }
         self.order.insert((due_ms, timer));
+    }
+
+    /// Sets or moves the end of a member's session.
+    pub(crate) fn schedule_session(&mut self, group: &GroupId, member: &MemberId, due_ms: i64) {
+        match self.deadlines.get_mut(&SessionOf(group, member)) {
+            Some(deadline) if deadline.place_ms <= due_ms => deadline.due_ms = due_ms,
+            _ => self.schedule(Timer::Session(group.clone(), member.clone()), due_ms),
+        }
     }
 
     /// Sets a timer, unless it is set.
@@ -124,6 +156,19 @@ mod tests {
         timers.schedule(sync("a"), 10);
         assert_eq!(timers.pop_due(10), Some(sync("a")));
         assert_eq!(timers.pop_due(30), None);
+    }
+
+    #[test]
+    fn a_session_moves_both_ways_and_leaves_the_members_step_alone() {
+        let (mut timers, group, member) = (Timers::default(), GroupId::from("g"), MemberId::from("m"));
+        let (session, step) =
+            (Timer::Session(group.clone(), member.clone()), Timer::Step(group.clone(), member.clone()));
+        timers.schedule(step.clone(), 5);
+        for (moves, end_ms) in [([10, 30], 30), ([50, 40], 40)] {
+            moves.into_iter().for_each(|due_ms| timers.schedule_session(&group, &member, due_ms));
+            assert_eq!(timers.pop_due(end_ms - 1), (end_ms == 30).then(|| step.clone()));
+            assert_eq!((timers.pop_due(end_ms - 1), timers.pop_due(end_ms)), (None, Some(session.clone())));
+        }
     }
 
     #[test]

@@ -69,6 +69,8 @@ pub struct ConnectionContext {
     pub local_address: SocketAddr,
     /// The client's address.
     pub peer_address: SocketAddr,
+    /// See [`ConnectionContext::client_host`].
+    pub(super) client_host: OnceCell<String>,
     /// The certificate chain that a TLS client sent, leaf first; empty if it sent none.
     pub peer_certificates: Vec<CertificateDer<'static>>,
     /// The name in that certificate, mapped by `ssl.principal.mapping.rules`; `None` if the client sent none.
@@ -102,6 +104,11 @@ impl Drop for Hold {
 }
 
 impl ConnectionContext {
+    /// The client's address as Kafka prints it: `/127.0.0.1`.
+    pub(crate) fn client_host(&self) -> &str {
+        self.client_host.get_or_init(|| format!("/{}", self.peer_address.ip()))
+    }
+
     /// Mutes the connection from the end of the current request's ordered stage, whenever its answer is sent.
     pub(crate) fn mute_until(&self, until: Instant) {
         self.muted_until.set(self.muted_until.get().max(Some(until)));
@@ -122,6 +129,7 @@ impl ConnectionContext {
             security_protocol: SecurityProtocol::Plaintext,
             local_address: loopback,
             peer_address: loopback,
+            client_host: OnceCell::new(),
             peer_certificates: Vec::new(),
             certificate_name: None,
             session: Session::without_login(None),

@@ -229,6 +229,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         security_protocol: listener.security_protocol(),
         local_address,
         peer_address,
+        client_host: OnceCell::new(),
         peer_certificates: transport.peer_certificates(),
         certificate_name,
         session,

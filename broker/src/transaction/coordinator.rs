@@ -18,7 +18,7 @@ use super::shard::{
 use super::{Partitions, Transaction, TransactionVersion};
 use crate::broker::Broker;
 use crate::clock::Clock;
-use crate::coordinator::{CoordinatorLog, CoordinatorRuntime, Producer, Reply};
+use crate::coordinator::{CoordinatorLog, CoordinatorRuntime, Producer};
 
 /// Time that an answer waits for its records to be replicated.
 pub(super) const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -151,10 +151,7 @@ impl TransactionCoordinator {
                     }
                 }
             };
-            return match self.runtime.release(done.barrier, answer, |_, code| Err(code)) {
-                Reply::Ready(answer) => answer,
-                Reply::Later(answer) => answer.await,
-            };
+            return self.runtime.release(done.barrier, answer, |_, code| Err(code)).await;
         }
     }
 

@@ -215,11 +215,16 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
                 return Err(client_error(code));
             }
         };
-        shard.waiting.extend(parked);
+        if let Some((ticket, request)) = parked {
+            shard.waiting.insert(ticket, request);
+        }
         let mut outcome = Outcome::default();
         let mut effects = Effects::for_log(max_batch_bytes);
         let value = operation(&mut shard.core, now, &mut effects);
-        let asked = shard.perform(&*self.log, partition, now, effects, &mut outcome);
+        let asked = match effects.is_empty() {
+            true => Ok(()),
+            false => shard.perform(&*self.log, partition, now, effects, &mut outcome),
+        };
         let mut due = Ok(());
         // Runs separately, so that no request is refused for another's failed write.
         for _ in 0..MAX_TIMEOUT_ROUNDS {

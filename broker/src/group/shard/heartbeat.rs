@@ -4,9 +4,8 @@ use thiserror::Error;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::HeartbeatRequest;
 
-use super::{ClassicState, Effects, GroupCoordinatorShard, Now, rebalance};
+use super::{ClassicState, GroupCoordinatorShard, Now};
 use crate::group::classic::MembershipError;
-use crate::group::ids::MemberId;
 
 /// The reason why a heartbeat is answered with an error.
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
@@ -53,23 +52,20 @@ impl From<MembershipError> for HeartbeatError {
 impl GroupCoordinatorShard {
     /// Handles a Heartbeat. It emits nothing, because its answer concerns only the current moment.
     pub fn heartbeat(&mut self, now: Now, request: &HeartbeatRequest) -> Result<(), HeartbeatError> {
-        if let Some(outcome) = self.heartbeat_in_consumer_group(now, request) {
+        let Some(group) = self.soft.classic.get(request.group_id.as_str()) else {
+            let outcome = self.heartbeat_in_consumer_group(now, request).ok_or(HeartbeatError::UnknownMember)?;
             return outcome.map_err(HeartbeatError::Consumer);
+        };
+        let member = group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
+        if request.generation_id != group.generation() {
+            return Err(HeartbeatError::IllegalGeneration);
         }
-        let mut nothing = Effects::default();
-        let outcome = self.with_group(now, request.group_id.as_str(), &mut nothing, |group, operation| {
-            let instance_id = request.group_instance_id.as_deref();
-            let member_id: MemberId = group.validate_member(&request.member_id, instance_id)?.id.clone();
-            if request.generation_id != group.generation() {
-                return Err(HeartbeatError::IllegalGeneration);
-            }
-            rebalance::restart_session(group, operation, &member_id);
-            match group.state() {
-                ClassicState::Empty => Err(HeartbeatError::UnknownMember),
-                ClassicState::PreparingRebalance => Err(HeartbeatError::RebalanceInProgress),
-                ClassicState::CompletingRebalance | ClassicState::Stable => Ok(()),
-            }
-        });
-        outcome.unwrap_or(Err(HeartbeatError::UnknownMember))
+        let due_ms = now.monotonic_ms + i64::from(member.timeouts.session_ms);
+        self.soft.timers.schedule_session(group.id(), &member.id, due_ms);
+        match group.state() {
+            ClassicState::Empty => Err(HeartbeatError::UnknownMember),
+            ClassicState::PreparingRebalance => Err(HeartbeatError::RebalanceInProgress),
+            ClassicState::CompletingRebalance | ClassicState::Stable => Ok(()),
+        }
     }
 }

@@ -180,7 +180,7 @@ impl GroupCoordinatorShard {
             stored = stored.emptied(Some(now.wall_ms));
         }
         let group = ClassicGroup::from_durable(id.clone(), &stored);
-        classic.insert(id, group);
+        classic.insert(id, Box::new(group));
     }
 }
 

@@ -43,9 +43,12 @@ impl GroupCoordinatorShard {
     /// Ends the shard: answers every parked request with `code`, and clears all timers.
     pub(super) fn end(&mut self, now: Now, code: ErrorCode, effects: &mut Effects) {
         let SoftState { mut classic, mut timers, .. } = std::mem::take(&mut self.soft);
-        for group in classic.values_mut() {
+        // In the order of their ids, so that a simulation repeats.
+        let mut ids: Vec<GroupId> = classic.keys().cloned().collect();
+        ids.sort_unstable();
+        for mut group in ids.iter().filter_map(|id| classic.remove(id)) {
             let operation = OperationContext { now, config: &self.config, timers: &mut timers, effects };
-            release_members(group, operation, code);
+            release_members(&mut group, operation, code);
         }
     }
 }
@@ -56,10 +59,10 @@ impl SoftState {
     pub(super) fn start_group(&mut self, now: Now, group_id: GroupId, stored: &GroupMetadataValue) {
         let group = ClassicGroup::from_durable(group_id.clone(), stored);
         for member in group.members() {
-            let session = Timer::Session(group_id.clone(), member.id.clone());
-            self.timers.schedule(session, now.monotonic_ms + i64::from(member.timeouts.session_ms));
+            let due_ms = now.monotonic_ms + i64::from(member.timeouts.session_ms);
+            self.timers.schedule_session(&group_id, &member.id, due_ms);
         }
-        self.classic.insert(group_id, group);
+        self.classic.insert(group_id, Box::new(group));
     }
 }
 

@@ -28,9 +28,9 @@ mod refusal;
 mod sync;
 mod timeout;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ahash::AHashMap;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, ProducerId};
 use weir_protocol::messages::StrBytes;
@@ -65,8 +65,8 @@ pub struct GroupCoordinatorShard {
 /// The state that is lost with the shard: running rebalances, parked requests, sessions.
 #[derive(Debug, Default)]
 struct SoftState {
-    classic: BTreeMap<GroupId, ClassicGroup>,
-    watches: BTreeMap<GroupId, consumer::Watch>,
+    classic: AHashMap<GroupId, Box<ClassicGroup>>,
+    watches: AHashMap<GroupId, consumer::Watch>,
     timers: Timers,
 }
 
@@ -160,7 +160,7 @@ impl CoordinatorShard for GroupCoordinatorShard {
     }
 
     fn key_count(&self) -> usize {
-        self.durable.groups().count()
+        self.durable.group_count()
     }
 }
 
@@ -217,7 +217,7 @@ impl GroupCoordinatorShard {
     }
 
     fn drop_if_idle(&mut self, group_id: &str) {
-        if self.soft.classic.get(group_id).is_some_and(ClassicGroup::is_idle)
+        if self.soft.classic.get(group_id).is_some_and(|group| group.is_idle())
             && let Some(group) = self.soft.classic.remove(group_id)
         {
             self.soft.timers.cancel(&Timer::Join(group.id().clone()));

@@ -177,7 +177,7 @@ pub(super) fn assignment_response(group: &ClassicGroup, member_id: &str) -> Sync
 pub(super) fn restart_session(group: &ClassicGroup, operation: &mut OperationContext<'_>, member_id: &MemberId) {
     if let Some(member) = group.member(member_id) {
         let due_ms = operation.now.monotonic_ms + i64::from(member.timeouts.session_ms);
-        operation.timers.schedule(Timer::Session(group.id().clone(), member_id.clone()), due_ms);
+        operation.timers.schedule_session(group.id(), member_id, due_ms);
     }
 }
 

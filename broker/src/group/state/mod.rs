@@ -6,9 +6,9 @@
 
 mod offsets;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ahash::AHashMap;
 pub use offsets::{OffsetAndMetadata, Offsets, PendingOffsets, TopicOffsets};
 use weir_protocol::ids::{Offset, ProducerId};
 
@@ -47,7 +47,8 @@ impl Group {
 /// Groups and offsets of one `__consumer_offsets` partition.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct DurableState {
-    groups: BTreeMap<GroupId, Group>,
+    /// Not a tree: each heartbeat looks here, and each id that a search compares is a miss of the processor's cache.
+    groups: AHashMap<GroupId, Group>,
     offsets: Offsets,
     pending: PendingOffsets,
 }
@@ -73,9 +74,11 @@ impl DurableState {
         self.group(group_id)?.as_classic()
     }
 
-    /// All groups, by id.
+    /// All groups, sorted by id.
     pub fn groups(&self) -> impl Iterator<Item = (&GroupId, &Group)> {
-        self.groups.iter()
+        let mut groups: Vec<_> = self.groups.iter().collect();
+        groups.sort_unstable_by_key(|(id, _)| *id);
+        groups.into_iter()
     }
 
     /// Committed offsets.

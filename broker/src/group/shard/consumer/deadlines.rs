@@ -18,7 +18,7 @@ const REMOVAL_RETRY_MS: i64 = 500;
 impl SoftState {
     /// Gives a member its full session timeout from now on.
     pub(super) fn extend_session(&mut self, draft: &Draft, id: &MemberId, member: &ConsumerMember) {
-        self.timers.schedule(Timer::Session(draft.id.clone(), id.clone()), session_end_ms(draft, member));
+        self.timers.schedule_session(&draft.id, id, session_end_ms(draft, member));
     }
 
     /// Gives a member its rebalance timeout for its next step, unless that time is running already.

@@ -34,7 +34,7 @@ impl GroupCoordinatorShard {
             self.soft.forget_step(&draft.id, id);
             self.soft.extend_session(draft, id, member);
         }
-        self.soft.classic.insert(draft.id.clone(), classic);
+        self.soft.classic.insert(draft.id.clone(), Box::new(classic));
         if let Some(cause) = cause {
             self.with_group(draft.now, &draft.id, effects, |group, operation| {
                 rebalance::prepare_rebalance(group, operation, cause);

@@ -7,12 +7,13 @@ use weir_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartb
 
 use super::membership::{self, Predecessor};
 use super::{ConsumerError, Draft, PatternSearch};
+use crate::group::config::ConsumerTiming;
 use crate::group::consumer::{LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
 use crate::group::ids::{InstanceId, MemberId, detach};
 use crate::group::record::{
     ConsumerRecord, HeldPartitions, MemberState, MemberSubscription, Partitions, TopicIdPartition,
 };
-use crate::group::shard::{Effects, GroupCoordinatorShard, JoinContext, Now};
+use crate::group::shard::{Effects, Group, GroupCoordinatorShard, JoinContext, Now};
 
 /// The rebalance timeout of a request that leaves it out.
 const SAME_TIMEOUT: i32 = -1;
@@ -29,6 +30,45 @@ pub struct HeartbeatAnswer {
 impl GroupCoordinatorShard {
     /// Handles a heartbeat whose fields the caller has checked.
     pub fn consumer_heartbeat(
+        &mut self,
+        now: Now,
+        context: &JoinContext<'_>,
+        request: &ConsumerGroupHeartbeatRequest,
+        effects: &mut Effects,
+    ) -> Result<HeartbeatAnswer, ConsumerError> {
+        match self.keep_alive(now, context, request) {
+            Some(response) => Ok(HeartbeatAnswer { response, search: None }),
+            None => self.follow_member(now, context, request, effects),
+        }
+    }
+
+    /// Extends the session of a member that tells nothing new and has nothing to learn, as in nearly all heartbeats. Changes
+    /// nothing and returns `None` if [`Self::follow_member`] might do more than that.
+    fn keep_alive(
+        &mut self,
+        now: Now,
+        context: &JoinContext<'_>,
+        request: &ConsumerGroupHeartbeatRequest,
+    ) -> Option<ConsumerGroupHeartbeatResponse> {
+        let watch = self.soft.watches.get(request.group_id.as_str()).filter(|_| request.member_epoch > 0)?;
+        let (id, Group::Consumer(group)) = self.durable.entry(&request.group_id)? else { return None };
+        let (member_id, member) =
+            membership::known((id, group), &request.member_id, request.instance_id.as_deref()).ok()?;
+        let is_group_settled = watch.has_checked_targets
+            && watch.has_compared(&self.cluster.image())
+            && !group.needs_target()
+            && group.subscribed_patterns().next().is_none();
+        let is_member_settled = request.member_epoch == member.current.epoch
+            && group.is_reconciled(member)
+            && repeats(&member.subscription, context, request);
+        if !(is_group_settled && is_member_settled) {
+            return None;
+        }
+        self.soft.timers.schedule_session(id, member_id, now.monotonic_ms + i64::from(watch.timing.session_timeout_ms));
+        Some(response(request.member_id.clone(), request.member_epoch, watch.timing))
+    }
+
+    fn follow_member(
         &mut self,
         now: Now,
         context: &JoinContext<'_>,
@@ -63,11 +103,7 @@ impl GroupCoordinatorShard {
         let names_topics = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
         let is_full = request.rebalance_timeout_ms != SAME_TIMEOUT && names_topics && owned.is_some();
         let has_changed = next.as_ref().is_some_and(|next| next.assigned != member.current.assigned);
-        let response = ConsumerGroupHeartbeatResponse::default()
-            .with_error_message(None)
-            .with_member_id(Some(member_id.to_wire()))
-            .with_member_epoch(current.epoch)
-            .with_heartbeat_interval_ms(draft.watch.timing.heartbeat_interval_ms)
+        let response = response(member_id.to_wire(), current.epoch, draft.watch.timing)
             .with_assignment((joins || is_full || has_changed).then(|| assignment(&current.assigned)));
 
         let (has_stepped, must_revoke) = (next.is_some(), current.state == MemberState::Unrevoked);
@@ -113,11 +149,28 @@ impl GroupCoordinatorShard {
     }
 }
 
+fn response(member_id: StrBytes, epoch: i32, timing: ConsumerTiming) -> ConsumerGroupHeartbeatResponse {
+    ConsumerGroupHeartbeatResponse::default()
+        .with_error_message(None)
+        .with_member_id(Some(member_id))
+        .with_member_epoch(epoch)
+        .with_heartbeat_interval_ms(timing.heartbeat_interval_ms)
+}
+
 fn owned(request: &ConsumerGroupHeartbeatRequest) -> Option<Partitions> {
     let topics = request.topic_partitions.as_ref()?.iter();
     let partitions =
         topics.flat_map(|it| it.partitions.iter().map(|&index| TopicIdPartition { topic: it.topic_id, index }));
     Some(partitions.collect())
+}
+
+/// Whether the request is from the same client as the subscription, and leaves out all fields of it.
+fn repeats(old: &MemberSubscription, context: &JoinContext<'_>, request: &ConsumerGroupHeartbeatRequest) -> bool {
+    let is_same_client = *old.client_id == *context.client_id && *old.client_host == *context.client_host;
+    let tells_nothing = request.rebalance_timeout_ms == SAME_TIMEOUT
+        && request.subscribed_topic_names.is_none()
+        && [&request.subscribed_topic_regex, &request.rack_id, &request.server_assignor].iter().all(|it| it.is_none());
+    is_same_client && tells_nothing && old.classic.is_none()
 }
 
 /// The member's subscription with the changes of the request; `None` if there are none.
@@ -126,11 +179,7 @@ fn updated_subscription(
     context: &JoinContext<'_>,
     request: &ConsumerGroupHeartbeatRequest,
 ) -> Option<MemberSubscription> {
-    let is_same_client = *old.client_id == *context.client_id && *old.client_host == *context.client_host;
-    let tells_nothing = request.rebalance_timeout_ms == SAME_TIMEOUT
-        && request.subscribed_topic_names.is_none()
-        && [&request.subscribed_topic_regex, &request.rack_id, &request.server_assignor].iter().all(|it| it.is_none());
-    if is_same_client && tells_nothing && old.classic.is_none() {
+    if repeats(old, context, request) {
         return None;
     }
     let latest = |told: &Option<StrBytes>, old: &Option<StrBytes>| told.as_ref().map(detach).or_else(|| old.clone());

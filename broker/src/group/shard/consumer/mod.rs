@@ -28,6 +28,7 @@ mod upgrade;
 
 use std::sync::Arc;
 
+use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 
@@ -75,6 +76,12 @@ pub(super) struct Watch {
     patterns: PatternProgress,
 }
 
+impl Watch {
+    fn has_compared(&self, image: &MetadataImage) -> bool {
+        image.applied().is_some_and(|applied| self.compared_at == Some(applied.offset))
+    }
+}
+
 impl GroupCoordinatorShard {
     /// The consumer group with this id. Fails in Kafka's words if there is none.
     fn consumer_group(&self, group_id: &str) -> Result<(&GroupId, &Arc<ConsumerGroup>), ConsumerError> {
@@ -89,8 +96,7 @@ impl GroupCoordinatorShard {
     fn draft(&self, now: Now, id: GroupId, group: Arc<ConsumerGroup>) -> Draft {
         let image = self.cluster.image();
         let mut watch = self.soft.watches.get(&id).copied().unwrap_or_default();
-        let version = image.applied().map(|applied| applied.offset);
-        let has_new_metadata = version.is_none() || version != watch.compared_at;
+        let has_new_metadata = !watch.has_compared(&image);
         if has_new_metadata {
             watch.timing = self.cluster.timing(&image, &id);
         }
