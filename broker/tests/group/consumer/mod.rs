@@ -15,5 +15,6 @@ mod records;
 mod refusals;
 mod requests;
 mod static_members;
+mod steady;
 mod topics;
 mod upgrade;

@@ -2,6 +2,7 @@
 //! the coordinator moves and topics grow. No partition ever has two readers, and once all is calm each has one.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 
 use proptest::prelude::*;
 use weir_broker::group::{ConsumerConfig, ConsumerTiming, MigrationPolicy};
@@ -41,7 +42,8 @@ fn step() -> impl Strategy<Value = Step> {
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "a test has a handful of members")]
 enum Member {
-    New(Client),
+    /// With the flag, its last answer has arrived and changed no partition, so its next request tells nothing.
+    New(Client, bool),
     /// With the flag, its next request is a JoinGroup.
     Classic(Classic, bool),
 }
@@ -50,19 +52,20 @@ struct World {
     bench: Bench,
     members: Vec<Member>,
     starts: usize,
+    has_pattern: bool,
 }
 
 impl World {
     /// The first member stays of the new protocol, and no group is downgraded: the members here cannot lead a classic one.
-    fn new() -> Self {
+    fn new(has_pattern: bool) -> Self {
         let bench = bench_with(ConsumerConfig { migration: MigrationPolicy::Upgrade, ..ConsumerConfig::default() });
         bench.cluster.set_timing(ConsumerTiming::default());
-        let mut world = World { bench, members: Vec::new(), starts: 0 };
+        let mut world = World { bench, members: Vec::new(), starts: 0, has_pattern };
         world.members = (0..PLACES).map(|place| world.start(place, false)).collect();
         world
     }
 
-    /// Places 1 and 2 are static, and place 3 subscribes by an expression.
+    /// Places 1 and 2 are static, and place 3 may subscribe by an expression.
     fn start(&mut self, place: usize, is_classic: bool) -> Member {
         self.starts += 1;
         let instance = [1, 2].contains(&place).then(|| format!("instance-{place}"));
@@ -71,7 +74,7 @@ impl World {
         }
         let mut client = client(&format!("member-{}", self.starts));
         client.request.instance_id = instance.as_deref().map(text);
-        Member::New(if place == 3 { client.matching("top.*") } else { client })
+        Member::New(if place == 3 && self.has_pattern { client.matching("top.*") } else { client }, false)
     }
 
     fn take(&mut self, step: Step) {
@@ -80,7 +83,7 @@ impl World {
             Step::Restart { place, leaves, is_classic } => {
                 let next = self.start(place, is_classic);
                 match std::mem::replace(&mut self.members[place], next) {
-                    Member::New(old) if leaves => {
+                    Member::New(old, _) if leaves => {
                         let epoch = if old.request.instance_id.is_some() { -2 } else { -1 };
                         drop(self.bench.ask(&old.brief().with_member_epoch(epoch)));
                     }
@@ -104,14 +107,20 @@ impl World {
     fn ask(&mut self, place: usize, arrives: bool) {
         let bench = &mut self.bench;
         match &mut self.members[place] {
-            Member::New(client) => match bench.ask(&client.full()) {
-                Ok(response) if arrives => client.obey(&response),
-                Err(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch) => {
-                    (client.request.member_epoch, client.owned) = (0, BTreeSet::new());
+            Member::New(client, is_brief) => {
+                match bench.ask(&if take(is_brief) { client.brief() } else { client.full() }) {
+                    Ok(response) if arrives => {
+                        let before = client.owned.clone();
+                        client.obey(&response);
+                        *is_brief = client.owned == before;
+                    }
+                    Err(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch) => {
+                        (client.request.member_epoch, client.owned) = (0, BTreeSet::new());
+                    }
+                    Ok(_) | Err(ErrorCode::CoordinatorNotAvailable | ErrorCode::UnreleasedInstanceId) => {}
+                    Err(other) => panic!("{other:?}"),
                 }
-                Ok(_) | Err(ErrorCode::CoordinatorNotAvailable | ErrorCode::UnreleasedInstanceId) => {}
-                Err(other) => panic!("{other:?}"),
-            },
+            }
             Member::Classic(..) if bench.described().members.is_empty() => {}
             Member::Classic(member, joins) => {
                 let told = match *joins {
@@ -136,11 +145,11 @@ impl World {
         let mut read = Vec::new();
         for member in &mut self.members {
             match member {
-                Member::New(client) if ids.contains(&client.request.member_id.to_string()) => {
+                Member::New(client, _) if ids.contains(&client.request.member_id.to_string()) => {
                     read.extend(client.indexes())
                 }
                 Member::Classic(member, _) if ids.contains(&member.id) => read.extend(&member.owned),
-                Member::New(client) => client.owned.clear(),
+                Member::New(client, _) => client.owned.clear(),
                 Member::Classic(member, _) => member.owned.clear(),
             }
         }
@@ -163,8 +172,11 @@ fn join_and_sync(bench: &mut Bench, member: &mut Classic, arrives: bool) -> Erro
 
 proptest! {
     #[test]
-    fn no_partition_has_two_readers_and_in_the_end_each_has_one(steps in proptest::collection::vec(step(), 0..250)) {
-        let mut world = World::new();
+    fn no_partition_has_two_readers_and_in_the_end_each_has_one(
+        has_pattern: bool,
+        steps in proptest::collection::vec(step(), 0..250),
+    ) {
+        let mut world = World::new(has_pattern);
         steps.into_iter().for_each(|step| world.take(step));
         world.take(Step::Refuse(false));
         for _ in 0..30 {

@@ -50,6 +50,8 @@ pub(crate) struct Member {
     asked: Option<(u64, i64)>,
     requests: u64,
     last_heartbeat_ms: i64,
+    /// Whether its last heartbeat of the consumer protocol was answered, and changed no partition.
+    has_no_news: bool,
     away_until_ms: i64,
     /// Time at which one of its commits was last acknowledged.
     pub(crate) last_commit_ms: i64,
@@ -68,6 +70,7 @@ impl Member {
             asked: None,
             requests: 0,
             last_heartbeat_ms: 0,
+            has_no_news: false,
             away_until_ms: 0,
             last_commit_ms: 0,
         }
@@ -132,7 +135,10 @@ impl Member {
             }
             Phase::Stable if self.group == MODERN && now_ms - self.last_heartbeat_ms >= HEARTBEAT_INTERVAL_MS => {
                 self.last_heartbeat_ms = now_ms;
-                GroupRequest::ConsumerHeartbeat(self.heartbeat(self.generation))
+                GroupRequest::ConsumerHeartbeat(match std::mem::take(&mut self.has_no_news) {
+                    true => self.brief_heartbeat(self.generation),
+                    false => self.heartbeat(self.generation),
+                })
             }
             Phase::Joining => GroupRequest::Join(self.join()),
             Phase::Syncing(assignments) => GroupRequest::Sync(self.sync(assignments)),
@@ -160,14 +166,20 @@ impl Member {
     /// A heartbeat of the consumer protocol with all fields, as a client sends it when an answer may have been lost.
     fn heartbeat(&self, epoch: i32) -> ConsumerGroupHeartbeatRequest {
         let owned = TopicPartitions::default().with_topic_id(TOPIC_ID).with_partitions(self.owned.clone());
+        self.brief_heartbeat(epoch)
+            .with_rebalance_timeout_ms(REBALANCE_TIMEOUT_MS)
+            .with_subscribed_topic_names(Some(vec![TopicName(text(TOPIC))]))
+            .with_topic_partitions(Some(Vec::from_iter((epoch != 0).then_some(owned))))
+    }
+
+    /// One that says that nothing has changed.
+    fn brief_heartbeat(&self, epoch: i32) -> ConsumerGroupHeartbeatRequest {
         ConsumerGroupHeartbeatRequest::default()
             .with_group_id(group_id(self.group))
             .with_member_id(self.id.clone())
             .with_member_epoch(epoch)
             .with_instance_id(self.instance.map(text))
-            .with_rebalance_timeout_ms(REBALANCE_TIMEOUT_MS)
-            .with_subscribed_topic_names(Some(vec![TopicName(text(TOPIC))]))
-            .with_topic_partitions(Some(Vec::from_iter((epoch != 0).then_some(owned))))
+            .with_topic_partitions(None)
     }
 
     fn on_heartbeat(&mut self, response: &ConsumerGroupHeartbeatResponse) {
@@ -175,8 +187,10 @@ impl Member {
             return self.on_told(code(response.error_code));
         }
         (self.phase, self.generation) = (Phase::Stable, response.member_epoch);
-        if let Some(assignment) = &response.assignment {
-            self.owned = wire::indexes(assignment);
+        let changed = response.assignment.as_ref().map(wire::indexes).filter(|told| *told != self.owned);
+        self.has_no_news = changed.is_none();
+        if let Some(owned) = changed {
+            self.owned = owned;
         }
     }
 
