@@ -35,6 +35,10 @@ pub const OPEN_TRANSACTIONS_TAG: i32 = 10_000;
 /// transaction's batches. It stands for `TransactionVersion` 2 of v2, which the codec lacks.
 pub const RAISING_MARKER_TAG: i32 = 10_000;
 
+/// A tagged field of a topic in WriteTxnMarkers v1 that only Weir knows, for markers that raise no epoch: the number of the
+/// coordinator's attempt (u64), and for each partition, by ascending index, the leader epoch that it is meant for (i32).
+pub const MARKER_ATTEMPT_TAG: i32 = 10_000;
+
 /// A tagged field of Produce that only Weir knows: the incarnation id of the broker that gets the request. No API tells
 /// it to clients, so it shows that a node writes to [`crate::usage::USAGE_TOPIC`].
 pub const LEADER_INCARNATION_TAG: i32 = 10_000;

@@ -13,15 +13,16 @@ use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
+use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use kafka_protocol::messages::{
     AddOffsetsToTxnRequest, CreateTopicsRequest, FindCoordinatorRequest, GroupId, ListTransactionsRequest,
-    OffsetFetchRequest, ProduceRequest, TopicName, TxnOffsetCommitRequest,
+    OffsetFetchRequest, ProduceRequest, TopicName, TxnOffsetCommitRequest, WriteTxnMarkersRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::private_api::OPEN_TRANSACTIONS_TAG;
+use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, OPEN_TRANSACTIONS_TAG};
 use weir_protocol::records::{RecordIter, batch};
 use weir_tests::cluster::Cluster;
 use weir_tests::paths;
@@ -79,6 +80,12 @@ impl World {
 
     fn committed(&mut self, partition: i32) -> (Vec<String>, bool) {
         committed(&mut self.wire, partition)
+    }
+
+    /// The leader epoch of the topic's partitions.
+    fn leader_epoch(&mut self) -> i32 {
+        let topics = self.wire.metadata().expect("answered").topics;
+        topics.iter().find(|it| it.name == Some(topic())).expect("the topic").partitions[0].leader_epoch
     }
 
     /// The committed values, once no transaction is open in the partition.
@@ -402,8 +409,7 @@ fn leaders_abort_a_transaction_that_its_coordinator_has_lost_and_no_other() {
 fn a_coordinator_lets_only_the_present_leader_of_a_partition_abort_a_transaction() {
     let mut world = World::start();
     world.producer("app", Protocol::TWO, LONG);
-    let topics = world.wire.metadata().unwrap().topics;
-    let present = topics.iter().find(|it| it.name == Some(topic())).unwrap().partitions[0].leader_epoch;
+    let present = world.leader_epoch();
     let transactions = [(0, present - 1), (0, present), (0, present + 1), (9, present)].map(|(partition, epoch)| {
         json!({
             "producer_id": 12345, "epoch": 0, "topic": TOPIC, "partition": partition, "leader_epoch": epoch, "open_ms": 0
@@ -415,4 +421,27 @@ fn a_coordinator_lets_only_the_present_leader_of_a_partition_abort_a_transaction
     let answer = world.wire.call(&request, 0).unwrap();
     let claims: Value = serde_json::from_slice(&answer.unknown_tagged_fields[&OPEN_TRANSACTIONS_TAG]).unwrap();
     assert_eq!(claims["claimed"], json!([0, 2, 3]));
+}
+
+#[test]
+fn a_marker_of_version_1_that_comes_after_its_repetition_does_not_end_the_next_transaction() {
+    let mut world = World::start();
+    let mut producer = world.producer("app", Protocol::ONE, LONG);
+    let (present, id, epoch) = (world.leader_epoch(), producer.producer_id, producer.epoch);
+    let mut abort = |field: &[u8]| {
+        let mut marked = WritableTxnMarkerTopic::default().with_name(topic()).with_partition_indexes(vec![0]);
+        marked.unknown_tagged_fields.insert(MARKER_ATTEMPT_TAG, field.to_vec().into());
+        let marker = WritableTxnMarker::default().with_producer_id(id).with_producer_epoch(epoch);
+        let request = WriteTxnMarkersRequest::default().with_markers(vec![marker.with_topics(vec![marked])]);
+        ErrorCode::from_code(world.wire.call(&request, 1).unwrap().markers[0].topics[0].partitions[0].error_code)
+    };
+    let attempt = |number: u64, leader_epoch: i32| [&number.to_be_bytes()[..], &leader_epoch.to_be_bytes()].concat();
+    assert_eq!(abort(&attempt(2, present)), OK);
+    producer.write(&[0], b"next").unwrap();
+    for late in [attempt(1, present), attempt(2, present), attempt(3, present - 1), attempt(3, present + 1)] {
+        assert_eq!(abort(&late), ErrorCode::TransactionCoordinatorFenced);
+    }
+    assert_eq!([abort(&[0; 7]), abort(&[0; 11])], [ErrorCode::InvalidRequest; 2]);
+    assert_eq!(producer.end(true).unwrap(), OK);
+    assert_eq!(world.settled(0), ["next"]);
 }

@@ -2,13 +2,14 @@
 //! administrators who abort a hanging transaction (KIP-664).
 
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::PartitionIndex;
-use weir_protocol::messages::write_txn_markers_request::WritableTxnMarker;
+use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
+use weir_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use weir_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use weir_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
-use weir_protocol::private_api::RAISING_MARKER_TAG;
+use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
+use weir_storage::log::MarkerAttempt;
 
 use super::call::Call;
 use crate::coordinator::{Marker, Producer, Reply};
@@ -29,10 +30,14 @@ pub(super) fn handle(call: Call, mut request: WriteTxnMarkersRequest) -> Dispatc
     for written in &request.markers {
         let marker = authorised.and_then(|()| marker(written));
         for topic in &written.topics {
-            replies.extend(topic.partition_indexes.iter().map(|index| match marker {
-                Ok(marker) => append_marker(&call.node, marker, &topic.name, PartitionIndex(*index)),
-                Err(code) => Reply::Ready(code),
-            }));
+            for (place, index) in topic.partition_indexes.iter().enumerate() {
+                replies.push(
+                    match marker.and_then(|marker| Ok(Marker { attempt: attempt(topic, place)?, ..marker })) {
+                        Ok(marker) => append_marker(&call.node, marker, &topic.name, PartitionIndex(*index)),
+                        Err(code) => Reply::Ready(code),
+                    },
+                );
+            }
         }
     }
     call.later(async move |_| {
@@ -55,7 +60,19 @@ fn marker(written: &WritableTxnMarker) -> Result<Marker, ErrorCode> {
         committed: written.transaction_result,
         coordinator_epoch: written.coordinator_epoch,
         raises_epoch: written.unknown_tagged_fields.contains_key(&RAISING_MARKER_TAG),
+        attempt: None,
     })
+}
+
+/// The coordinator's attempt for the topic's partition in this place; `None` if the request has none.
+fn attempt(topic: &WritableTxnMarkerTopic, place: usize) -> Result<Option<MarkerAttempt>, ErrorCode> {
+    let Some(field) = topic.unknown_tagged_fields.get(&MARKER_ATTEMPT_TAG) else { return Ok(None) };
+    let (number, epochs) = field.split_first_chunk().ok_or(ErrorCode::InvalidRequest)?;
+    let epoch = epochs.as_chunks().0.get(place).ok_or(ErrorCode::InvalidRequest)?;
+    Ok(Some(MarkerAttempt {
+        leader_epoch: LeaderEpoch(i32::from_be_bytes(*epoch)),
+        number: u64::from_be_bytes(*number),
+    }))
 }
 
 /// The answer for one marker, with the next `codes` for its partitions.

@@ -3,7 +3,7 @@
 use bytes::BytesMut;
 use weir_protocol::ids::{ProducerEpoch, ProducerId};
 use weir_protocol::records::{BuildError, EndTransactionMarker};
-use weir_storage::log::Admission;
+use weir_storage::log::{Admission, MarkerAttempt};
 
 /// One incarnation of a producer. A higher epoch fences all lower ones.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -35,6 +35,8 @@ pub struct Marker {
     pub coordinator_epoch: i32,
     /// Whether the epoch is above that of the transaction's batches.
     pub raises_epoch: bool,
+    /// Set if it raises no epoch, and a coordinator has sent it from another broker.
+    pub attempt: Option<MarkerAttempt>,
 }
 
 impl Marker {
@@ -46,7 +48,11 @@ impl Marker {
 
     /// The grounds on which a log appends it.
     pub fn admission(self) -> Admission {
-        if self.raises_epoch { Admission::RaisingMarker } else { Admission::Unchecked }
+        match self.attempt {
+            _ if self.raises_epoch => Admission::RaisingMarker,
+            Some(attempt) => Admission::SentMarker(attempt),
+            None => Admission::Unchecked,
+        }
     }
 }
 

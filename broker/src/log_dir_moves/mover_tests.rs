@@ -88,7 +88,7 @@ fn write(world: &World, producer: Producer, sequence: i32, admission: &Admission
 }
 
 fn abort(world: &World, producer: Producer) {
-    let marker = Marker { producer, committed: false, coordinator_epoch: 0, raises_epoch: false };
+    let marker = Marker { producer, committed: false, coordinator_epoch: 0, raises_epoch: false, attempt: None };
     let mut batch = marker.to_batch(now_ms()).unwrap();
     world.partition(1).append(&mut batch, ProduceOrigin::Coordinator, true, now_ms()).unwrap();
 }

@@ -100,7 +100,9 @@ fn producer_error(error: &ProducerStateError) -> ErrorCode {
             ErrorCode::InvalidTxnState
         }
         ProducerStateError::OvertakenByMarker { .. } => ErrorCode::ConcurrentTransactions,
-        ProducerStateError::CoordinatorFenced { .. } => ErrorCode::TransactionCoordinatorFenced,
+        ProducerStateError::CoordinatorFenced { .. } | ProducerStateError::LateMarker { .. } => {
+            ErrorCode::TransactionCoordinatorFenced
+        }
     }
 }
 

@@ -55,6 +55,8 @@ pub struct TransactionCoordinator {
     runtime: Arc<CoordinatorRuntime<TransactionShard>>,
     /// Notified when a transaction is complete.
     completed: [Notify; WAIT_QUEUES],
+    /// See [`Self::next_attempt`].
+    attempts: AtomicU64,
 }
 
 impl TransactionCoordinator {
@@ -67,6 +69,8 @@ impl TransactionCoordinator {
     ) -> (Self, mpsc::UnboundedReceiver<Decided>) {
         let (decided, decisions) = mpsc::unbounded_channel();
         let shards = AtomicU64::new(0);
+        // The microseconds since 1970, so that the numbers go on if a leader epoch should outlast this process.
+        let attempts = AtomicU64::new(clock.now().wall_ms.unsigned_abs().saturating_mul(1_000));
         let new_shard = move || TransactionShard::new(config, shards.fetch_add(1, Ordering::Relaxed));
         let runtime = CoordinatorRuntime::new(new_shard, log, clock, REPLICATION_TIMEOUT);
         let runtime = runtime.with_observer(move |shard, leader_epoch| {
@@ -75,7 +79,7 @@ impl TransactionCoordinator {
                 let _ = decided.send((decision, leader_epoch));
             }
         });
-        (Self { runtime: Arc::new(runtime), completed: std::array::from_fn(|_| Notify::new()) }, decisions)
+        (Self { runtime: Arc::new(runtime), completed: std::array::from_fn(|_| Notify::new()), attempts }, decisions)
     }
 
     /// The shell around its shards.
@@ -158,6 +162,11 @@ impl TransactionCoordinator {
     /// Whether this broker has still to finish `decision`.
     pub fn awaits(&self, decision: &Decision) -> bool {
         self.runtime.read(self.runtime.partition_of(&decision.id), |shard| shard.awaits(decision)) == Ok(true)
+    }
+
+    /// A number for the next attempt to send markers, higher than all before.
+    pub fn next_attempt(&self) -> u64 {
+        self.attempts.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     /// Waits until `decision` is replicated.

@@ -3,20 +3,24 @@
 //!
 //! Each decision has a task, which tries until it succeeds or its shard has ended. No error stops it: a transaction
 //! without all its markers would block its producer and every reader of committed records.
+//!
+//! A request that is given up may still arrive, after its repetition and within the producer's next transaction. With
+//! version 2 its epoch is outdated by then. With version 1 each request has a number and the leader epochs that it is meant
+//! for, by which the log refuses it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerId, PartitionIndex};
+use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use weir_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use weir_protocol::messages::{ProducerId, TopicName, WriteTxnMarkersRequest};
-use weir_protocol::private_api::RAISING_MARKER_TAG;
+use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 
 use super::coordinator::Decided;
 use super::markers::MARKER_TIMEOUT;
@@ -175,7 +179,7 @@ impl Tried {
 
 async fn send(broker: &Broker, leader: BrokerId, marker: Marker, partitions: Partitions) -> Tried {
     let Some(led) = partitions.iter().next() else { return Tried::default() };
-    let request = request(marker, &partitions);
+    let request = request(broker, marker, &partitions);
     let response = match broker.transaction_peers.ask(broker, (leader, led), &request, MARKER_TIMEOUT).await {
         Ok(response) => response,
         Err(code) => return Tried { left: partitions, error: Some(code) },
@@ -194,11 +198,21 @@ async fn send(broker: &Broker, leader: BrokerId, marker: Marker, partitions: Par
     tried
 }
 
-fn request(marker: Marker, partitions: &Partitions) -> WriteTxnMarkersRequest {
+fn request(broker: &Broker, marker: Marker, partitions: &Partitions) -> WriteTxnMarkersRequest {
+    let (image, attempt) = (broker.image(), broker.transactions.next_attempt());
     let topics = partitions.topics().map(|(name, indexes)| {
-        WritableTxnMarkerTopic::default()
+        let mut topic = WritableTxnMarkerTopic::default()
             .with_name(TopicName(name.clone()))
-            .with_partition_indexes(indexes.iter().copied().collect())
+            .with_partition_indexes(indexes.iter().copied().collect());
+        if !marker.raises_epoch {
+            let mut field = attempt.to_be_bytes().to_vec();
+            for index in indexes {
+                let known = image.partition_by_name(name, PartitionIndex(*index));
+                field.put_i32(known.map_or(LeaderEpoch::NONE, |it| it.leader_epoch).get());
+            }
+            topic.unknown_tagged_fields.insert(MARKER_ATTEMPT_TAG, field.into());
+        }
+        topic
     });
     let mut written = WritableTxnMarker::default()
         .with_producer_id(ProducerId(marker.producer.id.get()))

@@ -141,7 +141,7 @@ async fn ask_all(broker: &Broker, question: &Question) -> Option<BTreeSet<usize>
 fn abort(broker: &Arc<Broker>, Found { partition, producer: open, .. }: &Found) {
     let producer = Producer::new(open.producer_id.get(), open.producer_epoch.get().saturating_add(1));
     let coordinator_epoch = open.coordinator_epoch.max(0);
-    let marker = Marker { producer, committed: false, coordinator_epoch, raises_epoch: true };
+    let marker = Marker { producer, committed: false, coordinator_epoch, raises_epoch: true, attempt: None };
     let reply = append_marker(broker, marker, &partition.topic().name, partition.index());
     if let Reply::Ready(ErrorCode::None) | Reply::Later(_) = reply {
         tracing::warn!(

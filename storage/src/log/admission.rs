@@ -6,7 +6,7 @@
 
 use std::sync::{Arc, Weak};
 
-use weir_protocol::ids::{ProducerEpoch, ProducerId};
+use weir_protocol::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
 
 use super::state::State;
 use super::{AppendError, Log};
@@ -27,6 +27,18 @@ pub enum Admission {
     /// A marker of version 2. It ends only a transaction of a lower epoch, so that it cannot end the next one if it comes
     /// twice.
     RaisingMarker,
+    /// A marker of version 1 that has crossed the network. It has the epoch of the next transaction too, so it must not
+    /// be appended once a later attempt has been.
+    SentMarker(MarkerAttempt),
+}
+
+/// One sending of a marker to one partition.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct MarkerAttempt {
+    /// The only leader epoch in which it counts: the numbers that other leaders have seen are not in the log.
+    pub leader_epoch: LeaderEpoch,
+    /// Higher than that of each earlier attempt in the same epoch of the coordinator.
+    pub number: u64,
 }
 
 /// Stands for the time since the coordinator was asked (Kafka's `VerificationGuard`).
@@ -78,6 +90,24 @@ impl Log {
 }
 
 impl Admission {
+    /// Checks a marker that is appended in `leader_epoch`, and adds what its batch does not show.
+    pub(super) fn check_marker(
+        &self,
+        marker: EndTransaction,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<EndTransaction, ProducerStateError> {
+        match self {
+            Admission::RaisingMarker => Ok(EndTransaction { raises_epoch: true, ..marker }),
+            Admission::SentMarker(attempt) if attempt.leader_epoch == leader_epoch => {
+                Ok(EndTransaction { attempt: Some(attempt.number), ..marker })
+            }
+            Admission::SentMarker(_) => {
+                Err(ProducerStateError::LateMarker { producer_id: marker.producer_id, offset: marker.offset })
+            }
+            _ => Ok(marker),
+        }
+    }
+
     /// Checks a batch whose epoch and sequence are in order.
     pub(super) fn check(&self, state: &State, batch: &ProducerBatch) -> Result<(), ProducerStateError> {
         let (producer_id, offset, sequence) = (batch.producer_id, batch.first_offset, batch.first_sequence);
@@ -92,7 +122,7 @@ impl Admission {
             Admission::Unchecked => Ok(()),
             Admission::Verified(it) | Admission::Added(it) if state.verifications.holds(it) => Ok(()),
             Admission::Added(_) => Err(ProducerStateError::OvertakenByMarker { producer_id, offset }),
-            Admission::Verified(_) | Admission::WhileOpen | Admission::RaisingMarker => {
+            Admission::Verified(_) | Admission::WhileOpen | Admission::RaisingMarker | Admission::SentMarker(_) => {
                 Err(ProducerStateError::TransactionEnded { producer_id, offset })
             }
         }

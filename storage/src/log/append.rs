@@ -419,8 +419,8 @@ fn judge_producers(
             continue;
         }
         if header.is_control() {
-            let Some(mut marker) = end_transaction(&header, bytes)? else { continue };
-            marker.raises_epoch = matches!(admission, Admission::RaisingMarker);
+            let Some(marker) = end_transaction(&header, bytes)? else { continue };
+            let marker = admission.check_marker(marker, LeaderEpoch(header.partition_leader_epoch))?;
             pending.end_transaction(&state.producers, &marker, validation)?;
             continue;
         }
@@ -474,5 +474,6 @@ pub(super) fn end_transaction(header: &BatchHeader, bytes: &[u8]) -> Result<Opti
         offset: Offset(header.base_offset),
         timestamp: record.timestamp,
         raises_epoch: false,
+        attempt: None,
     }))
 }

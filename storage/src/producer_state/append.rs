@@ -61,6 +61,8 @@ pub struct EndTransaction {
     pub timestamp: i64,
     /// Whether the marker's epoch must be above that of the transaction's batches (KIP-890).
     pub raises_epoch: bool,
+    /// The number of the coordinator's attempt to send it, if that is known.
+    pub attempt: Option<u64>,
 }
 
 /// A transaction that an append decided.
@@ -145,6 +147,14 @@ pub enum ProducerStateError {
     #[error("A transaction of producer {producer_id} has ended before its batch at offset {offset}")]
     OvertakenByMarker {
         /// The id of the batch's producer.
+        producer_id: ProducerId,
+        /// The offset that the batch would have had.
+        offset: Offset,
+    },
+    /// TRANSACTION_COORDINATOR_FENCED: a marker that was sent to another leader epoch, or before one that is here.
+    #[error("The marker of producer {producer_id} at offset {offset} is late, and might end the next transaction")]
+    LateMarker {
+        /// The id of the transaction's producer.
         producer_id: ProducerId,
         /// The offset that the batch would have had.
         offset: Offset,
@@ -245,6 +255,9 @@ impl PendingProducers {
                     current: entry.coordinator_epoch(),
                 });
             }
+            if entry.is_past(marker) {
+                return Err(ProducerStateError::LateMarker { producer_id: marker.producer_id, offset: marker.offset });
+            }
         }
         if let Some(first_offset) = entry.current_transaction_first_offset() {
             self.completed.push(CompletedTransaction {
@@ -254,7 +267,7 @@ impl PendingProducers {
                 aborted: marker.aborted,
             });
         }
-        entry.end_transaction(marker.producer_epoch, marker.coordinator_epoch, marker.timestamp);
+        entry.end_transaction(marker);
         self.markers.push(*marker);
         Ok(())
     }

@@ -6,6 +6,7 @@
 
 use weir_protocol::ids::{Offset, ProducerEpoch, ProducerId};
 
+use super::EndTransaction;
 use super::append::ProducerBatch;
 
 /// Number of batches that are kept to recognise a repeated one: the most that a client may have in flight (KIP-98).
@@ -66,6 +67,8 @@ pub struct ProducerStateEntry {
     /// The first offset of the ongoing transaction, -1 if there is none.
     transaction_first_offset: Offset,
     batches: [BatchMetadata; BATCHES_TO_RETAIN],
+    /// The highest attempt among the markers of `coordinator_epoch`, 0 if none is known. In memory only.
+    marker_attempt: u64,
     coordinator_epoch: i32,
     producer_epoch: ProducerEpoch,
     batch_count: u8,
@@ -79,6 +82,7 @@ impl ProducerStateEntry {
             last_timestamp: -1,
             transaction_first_offset: Offset::NONE,
             batches: [BatchMetadata::EMPTY; BATCHES_TO_RETAIN],
+            marker_attempt: 0,
             coordinator_epoch: -1,
             producer_epoch: ProducerEpoch::NONE,
             batch_count: 0,
@@ -176,10 +180,17 @@ impl ProducerStateEntry {
         self.transaction_first_offset = first_offset;
     }
 
-    pub(super) fn end_transaction(&mut self, epoch: ProducerEpoch, coordinator_epoch: i32, timestamp: i64) {
-        self.set_epoch(epoch);
-        self.coordinator_epoch = coordinator_epoch;
-        self.last_timestamp = timestamp;
+    /// Whether this attempt of the marker's coordinator, or a later one, has been appended.
+    pub(super) fn is_past(&self, marker: &EndTransaction) -> bool {
+        marker.coordinator_epoch == self.coordinator_epoch && marker.attempt.is_some_and(|it| it <= self.marker_attempt)
+    }
+
+    pub(super) fn end_transaction(&mut self, marker: &EndTransaction) {
+        self.set_epoch(marker.producer_epoch);
+        let kept = if marker.coordinator_epoch == self.coordinator_epoch { self.marker_attempt } else { 0 };
+        self.marker_attempt = marker.attempt.unwrap_or(kept);
+        self.coordinator_epoch = marker.coordinator_epoch;
+        self.last_timestamp = marker.timestamp;
         self.transaction_first_offset = Offset::NONE;
     }
 

@@ -32,6 +32,7 @@ fn marker(id: i64, epoch: i16, coordinator_epoch: i32, offset: i64) -> EndTransa
         offset: Offset(offset),
         timestamp: 2_000,
         raises_epoch: false,
+        attempt: None,
     }
 }
 

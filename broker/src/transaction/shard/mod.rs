@@ -89,7 +89,7 @@ impl Decision {
     /// Its marker, as the coordinator of this leader epoch sends it.
     pub fn marker(&self, coordinator_epoch: LeaderEpoch) -> Marker {
         let Decision { producer, committed, raises_epoch, .. } = *self;
-        Marker { producer, committed, raises_epoch, coordinator_epoch: coordinator_epoch.get() }
+        Marker { producer, committed, raises_epoch, coordinator_epoch: coordinator_epoch.get(), attempt: None }
     }
 
     /// Whether a partition that gives this answer to a marker has it. One that knows a later epoch of the producer has

@@ -65,6 +65,8 @@ pub(crate) enum Bug {
     IgnoreTimeouts,
     /// A leader appends a marker of version 2 that has the epoch of the open transaction.
     TakeLateMarkers,
+    /// A leader appends a marker of version 1 after a later attempt of its coordinator.
+    TakeLateAttempts,
     /// A cleaner removes tombstones and markers that other replicas still need.
     CleanAlone,
     /// It removes them before `delete.retention.ms` is over.
@@ -110,7 +112,7 @@ impl Bug {
     /// The rule of transactions that finds the bug; the others do not count then.
     pub(crate) fn transaction_rule(self) -> Option<TransactionRule> {
         match self {
-            Bug::LoseMarker | Bug::TakeLateMarkers => Some(TransactionRule::OneOutcome),
+            Bug::LoseMarker | Bug::TakeLateMarkers | Bug::TakeLateAttempts => Some(TransactionRule::OneOutcome),
             Bug::ReuseEpoch => Some(TransactionRule::EpochsAreUnique),
             Bug::MarkBeforeReplication => Some(TransactionRule::DecisionComesFirst),
             Bug::AnswerEndOnAppend => Some(TransactionRule::AsAcknowledged),

@@ -6,6 +6,7 @@ use weir_broker::coordinator::{Marker, Pending};
 use weir_broker::transaction::TransactionCoordinator;
 use weir_broker::transaction::shard::Decision;
 use weir_protocol::error_code::ErrorCode;
+use weir_storage::log::MarkerAttempt;
 
 use super::IDS;
 use super::coordinator::poll;
@@ -42,10 +43,9 @@ impl Finisher {
     }
 
     /// Notes that a partition has the marker.
-    pub(super) fn on_marked(&mut self, partition: usize, ledger: &Ledger) {
+    pub(super) fn on_marked(&mut self, partition: usize) {
         self.left.retain(|left| *left != partition);
         if self.left.is_empty() {
-            ledger.note_delivered(self.number);
             self.retry_ms = None;
         }
     }
@@ -78,15 +78,18 @@ impl Finisher {
             } else if self.left.is_empty() {
                 self.step = Some(Box::pin(async move { coordinator.complete(&ledger, &decision).await }));
             } else {
-                self.send(at);
+                self.send(coordinator.next_attempt(), at);
             }
         }
     }
 
-    fn send(&mut self, at: &mut Surroundings<'_>) {
+    fn send(&mut self, number: u64, at: &mut Surroundings<'_>) {
         let id = IDS.iter().position(|id| *id == self.decision.id.as_str()).expect("an id of this world");
         for &partition in &self.left {
-            at.send(self.number, id, Request::Marker { partition, marker: self.marker, decision: self.record });
+            let known = at.image.partition(PARTITIONS[partition].topic.id, PARTITIONS[partition].index);
+            let attempt = known.map(|known| MarkerAttempt { leader_epoch: known.leader_epoch, number });
+            let marker = Marker { attempt: attempt.filter(|_| !self.marker.raises_epoch), ..self.marker };
+            at.send(self.number, id, Request::Marker { partition, marker, decision: self.record });
         }
         self.retry_ms = Some(at.now_ms + RETRY_MS);
     }

@@ -67,7 +67,7 @@ impl World {
     }
 
     /// Whether a request is dropped because version 1 has no defence against it, in Kafka as here. Its transactions share
-    /// an epoch, so an EndTxn or a marker that comes after the answer to its repetition ends the next transaction
+    /// an epoch, so an EndTxn that comes after the answer to its repetition ends the next transaction
     /// (KAFKA-17754). For the same reason a coordinator that has been replaced takes the transaction that it knows for
     /// the present one; the broker's refusal while it is cut off is not simulated. Version 2 is spared nothing.
     pub(crate) fn is_spared(&self, call: &Call, to: &Broker) -> bool {
@@ -78,7 +78,6 @@ impl World {
                 is_replaced || self.producers[call.id].has_gone_on(instance, transaction, producer)
             }
             Request::Verify { .. } => is_replaced,
-            Request::Marker { marker, .. } => !marker.raises_epoch && self.ledger.is_delivered(call.number),
             _ => false,
         }
     }

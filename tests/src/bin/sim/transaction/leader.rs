@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use weir_broker::coordinator::Marker;
 use weir_broker::partition::append_error;
 use weir_broker::replication::LocalLog;
 use weir_broker::transaction::TransactionVersion;
@@ -66,7 +67,7 @@ impl Leader {
     pub(super) fn ask(&mut self, call: Call, at: &mut Surroundings<'_>) {
         let (partition, write, version) = match call.request {
             Request::Produce { partition, write, version } => (partition, write, version),
-            Request::Marker { .. } if self.bug == Some(Bug::TakeLateMarkers) => {
+            Request::Marker { marker, .. } if self.bug == Some(late_markers_of(marker)) => {
                 return self.append(call, &Admission::Unchecked, at);
             }
             Request::Marker { marker, .. } => return self.append(call, &marker.admission(), at),
@@ -153,4 +154,9 @@ impl Leader {
             false
         });
     }
+}
+
+/// The bug that takes this marker however late it is.
+fn late_markers_of(marker: Marker) -> Bug {
+    if marker.raises_epoch { Bug::TakeLateMarkers } else { Bug::TakeLateAttempts }
 }

@@ -1,6 +1,5 @@
 //! State that all machines of a world share: a counter, and the content of the records. Replicas hold only numbers.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
@@ -31,8 +30,6 @@ struct Rest {
     /// The batches of the other partitions, each as its leader has stored it.
     batches: Vec<(Content, Bytes)>,
     last_number: u64,
-    /// The numbers of the requests for markers that every partition has answered.
-    delivered: BTreeSet<u64>,
 }
 
 impl Ledger {
@@ -56,14 +53,6 @@ impl Ledger {
 
     pub(super) fn batch(&self, value: u64) -> (Content, Bytes) {
         self.rest().batches[value as usize].clone()
-    }
-
-    pub(super) fn note_delivered(&self, number: u64) {
-        self.rest().delivered.insert(number);
-    }
-
-    pub(super) fn is_delivered(&self, number: u64) -> bool {
-        self.rest().delivered.contains(&number)
     }
 }
 
