@@ -25,6 +25,9 @@ const JOIN_TIMEOUT_MS: i64 = 4_000;
 const REQUEST_TIMEOUT_MS: i64 = 700;
 /// One of this many requests is an OffsetFetch, where nothing else is due.
 const FETCH_EVERY: u64 = 4;
+/// One of this many heartbeats has all fields. This network repeats requests, and of two copies of a brief one only the first
+/// gets new partitions, so a member may miss them unawares.
+const FULL_EVERY: u64 = 4;
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";
 
@@ -49,6 +52,7 @@ pub(crate) struct Member {
     /// The number of the request under way, and the time at which the member gives it up.
     asked: Option<(u64, i64)>,
     requests: u64,
+    heartbeats: u64,
     last_heartbeat_ms: i64,
     /// Whether its last heartbeat of the consumer protocol was answered, and changed no partition.
     has_no_news: bool,
@@ -69,6 +73,7 @@ impl Member {
             owned: Vec::new(),
             asked: None,
             requests: 0,
+            heartbeats: 0,
             last_heartbeat_ms: 0,
             has_no_news: false,
             away_until_ms: 0,
@@ -135,7 +140,9 @@ impl Member {
             }
             Phase::Stable if self.group == MODERN && now_ms - self.last_heartbeat_ms >= HEARTBEAT_INTERVAL_MS => {
                 self.last_heartbeat_ms = now_ms;
-                GroupRequest::ConsumerHeartbeat(match std::mem::take(&mut self.has_no_news) {
+                self.heartbeats += 1;
+                let is_brief = std::mem::take(&mut self.has_no_news) && !self.heartbeats.is_multiple_of(FULL_EVERY);
+                GroupRequest::ConsumerHeartbeat(match is_brief {
                     true => self.brief_heartbeat(self.generation),
                     false => self.heartbeat(self.generation),
                 })
