@@ -14,6 +14,7 @@ pub mod fetch_response;
 pub mod frame;
 pub mod ids;
 pub mod log_cleaning;
+pub mod marker_attempt;
 pub mod messages;
 pub mod newer_versions;
 pub mod private_api;

@@ -35,8 +35,8 @@ pub const OPEN_TRANSACTIONS_TAG: i32 = 10_000;
 /// transaction's batches. It stands for `TransactionVersion` 2 of v2, which the codec lacks.
 pub const RAISING_MARKER_TAG: i32 = 10_000;
 
-/// A tagged field of a topic in WriteTxnMarkers v1 that only Weir knows, for markers that raise no epoch: the number of the
-/// coordinator's attempt (u64), and for each partition, by ascending index, the leader epoch that it is meant for (i32).
+/// A tagged field of a topic in WriteTxnMarkers v1 that only Weir knows, for markers that raise no epoch: one
+/// [`MarkerAttempt`](crate::marker_attempt::MarkerAttempt) for each partition, by ascending index.
 pub const MARKER_ATTEMPT_TAG: i32 = 10_000;
 
 /// A tagged field of Produce that only Weir knows: the incarnation id of the broker that gets the request. No API tells

@@ -1,5 +1,5 @@
 //! Committed offsets are found again by the topic's id, and after the configuration of `__consumer_offsets` has
-//! changed.
+//! changed. Only a coordinator that its followers still follow tells them.
 
 use std::io::Write;
 use std::thread;
@@ -17,6 +17,7 @@ use tempfile::TempDir;
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::newer_versions;
+use weir_tests::cluster::Cluster;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire};
 
@@ -80,6 +81,41 @@ fn an_unknown_topic_id_is_refused_alone() {
         fetch(&mut wire, 5, &[unknown, topic_id]),
         [(topic_id, 5, ErrorCode::None), (unknown, -1, ErrorCode::UnknownTopicId)]
     );
+}
+
+#[test]
+fn a_coordinator_that_may_have_been_replaced_tells_no_offsets() {
+    let dir = TempDir::new().expect("a directory");
+    // No broker is fenced, no follower lags, and no fetch returns by itself while a request waits.
+    let settings = [
+        "broker.session.timeout.ms=60000",
+        "replica.lag.time.max.ms=60000",
+        "replica.fetch.wait.max.ms=20000",
+        "min.insync.replicas=2",
+        "offsets.topic.num.partitions=1",
+    ];
+    let mut cluster = Cluster::start(dir.path(), 3, &settings.map(str::to_owned)).expect("the cluster starts");
+    let watch = cluster.watch();
+    let coordinator = watch.wait_for(PATIENCE, || watch.coordinator(&group_id(5))).expect("a coordinator");
+    let coordinator = cluster.place_of(coordinator).expect("a node");
+    let mut wire = Wire::connect(&cluster.node(coordinator).options().bootstrap()).expect("connected");
+    wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");
+    let topic_id = wire.topic_id(TOPIC).expect("an id");
+    await_coordinator(&mut wire, 5);
+    assert_eq!(commit(&mut wire, 5, &[(topic_id, 0)]), [(topic_id, vec![(0, ErrorCode::None)])]);
+
+    let followers = [(coordinator + 1) % 3, (coordinator + 2) % 3];
+    cluster.node(followers[0]).freeze().expect("frozen");
+    for _ in 0..3 {
+        assert_eq!(fetch(&mut wire, 5, &[topic_id]), [(topic_id, 5, ErrorCode::None)], "one alone commits nothing");
+    }
+    cluster.node(followers[1]).freeze().expect("frozen");
+    // The signal takes effect a moment after it is sent.
+    let refusal = (0..1_000).map(|_| ask_offsets(&mut wire, 5, &[topic_id]).groups[0].error_code).find(|it| *it != 0);
+    assert_eq!(refusal, Some(ErrorCode::NotCoordinator.code()));
+    followers.into_iter().for_each(|follower| cluster.node(follower).thaw().expect("thawed"));
+    await_coordinator(&mut wire, 5);
+    assert_eq!(fetch(&mut wire, 5, &[topic_id]), [(topic_id, 5, ErrorCode::None)]);
 }
 
 fn connect_with_topic(weir: &Weir) -> (Wire, Uuid) {

@@ -22,6 +22,8 @@ use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{BrokerEpoch, LeaderEpoch};
+use weir_protocol::marker_attempt::{AttemptNumber, MarkerAttempt};
 use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, OPEN_TRANSACTIONS_TAG};
 use weir_protocol::records::{RecordIter, batch};
 use weir_tests::cluster::Cluster;
@@ -428,6 +430,7 @@ fn a_marker_of_version_1_that_comes_after_its_repetition_does_not_end_the_next_t
     let mut world = World::start();
     let mut producer = world.producer("app", Protocol::ONE, LONG);
     let (present, id, epoch) = (world.leader_epoch(), producer.producer_id, producer.epoch);
+    let topic_id = world.wire.topic_id(TOPIC).unwrap();
     let mut abort = |field: &[u8]| {
         let mut marked = WritableTxnMarkerTopic::default().with_name(topic()).with_partition_indexes(vec![0]);
         marked.unknown_tagged_fields.insert(MARKER_ATTEMPT_TAG, field.to_vec().into());
@@ -435,13 +438,22 @@ fn a_marker_of_version_1_that_comes_after_its_repetition_does_not_end_the_next_t
         let request = WriteTxnMarkersRequest::default().with_markers(vec![marker.with_topics(vec![marked])]);
         ErrorCode::from_code(world.wire.call(&request, 1).unwrap().markers[0].topics[0].partitions[0].error_code)
     };
-    let attempt = |number: u64, leader_epoch: i32| [&number.to_be_bytes()[..], &leader_epoch.to_be_bytes()].concat();
-    assert_eq!(abort(&attempt(2, present)), OK);
+    let attempt = |topic_id, leader_epoch, broker_epoch, count| {
+        let (mut field, number) = (Vec::new(), AttemptNumber { broker_epoch: BrokerEpoch(broker_epoch), count });
+        MarkerAttempt { topic_id, leader_epoch: LeaderEpoch(leader_epoch), number }.write(&mut field);
+        field
+    };
+    assert_eq!(abort(&attempt(topic_id, present, 4, 9)), OK);
+    assert_eq!(abort(&attempt(topic_id, present, 5, 2)), OK, "a coordinator that has restarted counts anew");
     producer.write(&[0], b"next").unwrap();
-    for late in [attempt(1, present), attempt(2, present), attempt(3, present - 1), attempt(3, present + 1)] {
+    for (leader_epoch, broker_epoch, count) in
+        [(present, 5, 1), (present, 5, 2), (present, 4, 10), (present - 1, 5, 3), (present + 1, 5, 3)]
+    {
+        let late = attempt(topic_id, leader_epoch, broker_epoch, count);
         assert_eq!(abort(&late), ErrorCode::TransactionCoordinatorFenced);
     }
-    assert_eq!([abort(&[0; 7]), abort(&[0; 11])], [ErrorCode::InvalidRequest; 2]);
+    assert_eq!(abort(&attempt(uuid::Uuid::from_u128(7), present, 5, 3)), ErrorCode::UnknownTopicOrPartition);
+    assert_eq!(abort(&[0; 35]), ErrorCode::InvalidRequest);
     assert_eq!(producer.end(true).unwrap(), OK);
     assert_eq!(world.settled(0), ["next"]);
 }

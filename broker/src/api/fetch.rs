@@ -23,7 +23,7 @@ use crate::net::{Dispatch, Response};
 use crate::partition::{Isolation, PartitionKey, Reader};
 use crate::purgatory::{Wake, Watch};
 use crate::quota::ClientAccounts;
-use crate::replication::NO_RECORDS;
+use crate::replication::{NO_RECORDS, RollCall};
 use crate::security::{Operation, Resource};
 use answer::{answer, refuse};
 use read_partitions::{FetchResults, read_partitions};
@@ -42,8 +42,9 @@ const NEWS_DELAY: Duration = Duration::from_millis(5);
 enum Requester {
     /// A consumer, with its rack.
     Consumer { rack: String },
-    /// A follower, with its broker epoch.
-    Follower { broker: BrokerId, broker_epoch: BrokerEpoch },
+    /// A follower, with its broker epoch. It sends one request at a time, so this one left after the roll call that came
+    /// before the connection's last answer.
+    Follower { broker: BrokerId, broker_epoch: BrokerEpoch, sent_after: RollCall },
 }
 
 /// Properties of a request that hold for all its partitions.
@@ -68,7 +69,8 @@ impl FetchParams {
         let (requester, reader) = match replica {
             0.. => {
                 let (broker, broker_epoch) = (BrokerId(replica), BrokerEpoch(broker_epoch));
-                (Requester::Follower { broker, broker_epoch }, Reader::Follower)
+                let sent_after = RollCall(call.connection.roll_call.get());
+                (Requester::Follower { broker, broker_epoch, sent_after }, Reader::Follower)
             }
             _ => {
                 let isolation = Isolation::from_wire(request.isolation_level);
@@ -91,6 +93,12 @@ impl FetchParams {
 
     fn is_follower(&self) -> bool {
         matches!(self.requester, Requester::Follower { .. })
+    }
+
+    /// Whether a roll call may wait for the follower's next fetch.
+    fn is_called(&self, call: &Call) -> bool {
+        matches!(self.requester, Requester::Follower { sent_after, .. }
+            if sent_after < call.node.partitions.local().last_roll_call())
     }
 
     /// Whether the sender has room for records of this partition. Only a follower may have none.
@@ -243,7 +251,8 @@ mod tests {
                 max_bytes,
             })
         };
-        let follower = || Requester::Follower { broker: BrokerId(2), broker_epoch: BrokerEpoch(7) };
+        let follower =
+            || Requester::Follower { broker: BrokerId(2), broker_epoch: BrokerEpoch(7), sent_after: RollCall::NONE };
         assert!(!takes_records(follower(), NO_RECORDS));
         assert!(takes_records(follower(), 0), "replica.fetch.max.bytes may be 0");
         assert!(takes_records(Requester::Consumer { rack: String::new() }, NO_RECORDS));

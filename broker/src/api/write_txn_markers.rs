@@ -2,14 +2,14 @@
 //! administrators who abort a hanging transaction (KIP-664).
 
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
+use weir_protocol::ids::PartitionIndex;
+use weir_protocol::marker_attempt::MarkerAttempt;
 use weir_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use weir_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use weir_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
-use weir_storage::log::MarkerAttempt;
 
 use super::call::Call;
 use crate::coordinator::{Marker, Producer, Reply};
@@ -66,13 +66,8 @@ fn marker(written: &WritableTxnMarker) -> Result<Marker, ErrorCode> {
 
 /// The coordinator's attempt for the topic's partition in this place; `None` if the request has none.
 fn attempt(topic: &WritableTxnMarkerTopic, place: usize) -> Result<Option<MarkerAttempt>, ErrorCode> {
-    let Some(field) = topic.unknown_tagged_fields.get(&MARKER_ATTEMPT_TAG) else { return Ok(None) };
-    let (number, epochs) = field.split_first_chunk().ok_or(ErrorCode::InvalidRequest)?;
-    let epoch = epochs.as_chunks().0.get(place).ok_or(ErrorCode::InvalidRequest)?;
-    Ok(Some(MarkerAttempt {
-        leader_epoch: LeaderEpoch(i32::from_be_bytes(*epoch)),
-        number: u64::from_be_bytes(*number),
-    }))
+    let field = topic.unknown_tagged_fields.get(&MARKER_ATTEMPT_TAG);
+    field.map(|field| MarkerAttempt::read(field, place).ok_or(ErrorCode::InvalidRequest)).transpose()
 }
 
 /// The answer for one marker, with the next `codes` for its partitions.

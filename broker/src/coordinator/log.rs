@@ -1,9 +1,13 @@
 //! The partitions of an internal topic, as the runtime of its coordinator needs them (Kafka's `PartitionWriter`).
 
+use std::time::Duration;
+
 use bytes::BytesMut;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_storage::log::Admission;
+
+use super::Reply;
 
 /// Called once, when the records are replicated, or with an error when this broker cannot replicate them any more.
 pub type ReplicatedCallback = Box<dyn FnOnce(Result<(), ErrorCode>) + Send>;
@@ -54,6 +58,17 @@ pub trait CoordinatorLog: Send + Sync + 'static {
         end: Offset,
         callback: ReplicatedCallback,
     );
+
+    /// Replies once it is certain that no leader after that of `leader_epoch` had replicated anything when this was called. A log without other
+    /// replicas knows that at once.
+    fn confirm_leadership(
+        &self,
+        _partition: PartitionIndex,
+        _leader_epoch: LeaderEpoch,
+        _within: Duration,
+    ) -> Reply<Result<(), ErrorCode>> {
+        Reply::Ready(Ok(()))
+    }
 
     /// Whether this broker leads the partition as far as it knows, but is cut off: another broker may lead by now, and
     /// run its shard.

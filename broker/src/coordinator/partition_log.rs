@@ -4,19 +4,21 @@
 
 use std::io;
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use tokio::runtime::Handle;
+use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_storage::log::{Admission, FileSlice, Log, ReadUpperBound};
 
-use super::{Coordinator, CoordinatorLog, InternalTopic, LoadError, ReplicatedCallback};
+use super::{Coordinator, CoordinatorLog, InternalTopic, LoadError, ReplicatedCallback, Reply};
 use crate::clock::now_ms;
-use crate::partition::{Partition, PartitionKey, PartitionTable, ProduceOrigin};
-use crate::purgatory::{Purgatory, Wake};
+use crate::partition::{Partition, PartitionError, PartitionTable, ProduceOrigin};
+use crate::purgatory::Wake;
 
 /// Bytes of the log that are read at a time: Kafka's default of `offsets.load.buffer.size`, which has no effect here.
 const LOAD_BYTES: u32 = 5 * 1024 * 1024;
@@ -114,8 +116,28 @@ impl CoordinatorLog for PartitionLog {
             Ok(partition) => partition,
             Err(code) => return callback(Err(code)),
         };
-        let arrivals = self.partitions.local().committed().clone();
-        self.runtime.spawn(async move { callback(replicated(&arrivals, &partition, leader_epoch, end).await) });
+        self.runtime.spawn(async move {
+            callback(until(&partition, None, &|| partition.is_committed(end, leader_epoch)).await);
+        });
+    }
+
+    fn confirm_leadership(
+        &self,
+        partition: PartitionIndex,
+        leader_epoch: LeaderEpoch,
+        within: Duration,
+    ) -> Reply<Result<(), ErrorCode>> {
+        let called =
+            self.partition(partition).and_then(|it| Ok((it.call_roll(leader_epoch).map_err(|error| error.code)?, it)));
+        match called {
+            Ok((Some(call), partition)) => {
+                let deadline = Some(Instant::now() + within);
+                Reply::Later(Box::pin(async move {
+                    until(&partition, deadline, &|| partition.is_confirmed(leader_epoch, call)).await
+                }))
+            }
+            settled => Reply::Ready(settled.map(drop)),
+        }
     }
 
     fn is_cut_off(&self, partition: PartitionIndex) -> bool {
@@ -132,15 +154,15 @@ impl CoordinatorLog for PartitionLog {
     }
 }
 
-async fn replicated(
-    arrivals: &Arc<Purgatory<PartitionKey>>,
-    partition: &Arc<Partition>,
-    leader_epoch: LeaderEpoch,
-    end: Offset,
+/// Waits for a condition that depends on the partition's followers.
+async fn until(
+    partition: &Partition,
+    deadline: Option<Instant>,
+    is_met: &(dyn Fn() -> Result<bool, PartitionError> + Sync),
 ) -> Result<(), ErrorCode> {
-    let mut watch = arrivals.watch([partition.key()], None);
+    let mut watch = partition.local().committed().watch([partition.key()], deadline);
     loop {
-        if partition.is_committed(end, leader_epoch).map_err(|error| error.code)? {
+        if is_met().map_err(|error| error.code)? {
             return Ok(());
         }
         partition.refuse_if_cut_off().map_err(|error| error.code)?;
@@ -225,8 +247,6 @@ impl Iterator for Chunks {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use parking_lot::Mutex;
 
     use super::*;

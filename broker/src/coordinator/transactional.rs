@@ -2,8 +2,9 @@
 
 use bytes::BytesMut;
 use weir_protocol::ids::{ProducerEpoch, ProducerId};
+use weir_protocol::marker_attempt::MarkerAttempt;
 use weir_protocol::records::{BuildError, EndTransactionMarker};
-use weir_storage::log::{Admission, MarkerAttempt};
+use weir_storage::log::Admission;
 
 /// One incarnation of a producer. A higher epoch fences all lower ones.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

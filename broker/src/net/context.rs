@@ -83,6 +83,8 @@ pub struct ConnectionContext {
     pub(crate) can_use_address_again: OnceCell<bool>,
     /// Whether the client has sent a Metadata request over this connection.
     pub has_asked_for_metadata: Cell<bool>,
+    /// The number of the broker's last roll call when a follower's fetch was last answered here.
+    pub(crate) roll_call: Cell<u64>,
     /// The timer that the connection's waiting requests use, one after the other.
     pub alarm: RefCell<Alarm>,
     /// Whether a [`Hold`] exists.
@@ -136,6 +138,7 @@ impl ConnectionContext {
             client_software: OnceCell::new(),
             can_use_address_again: OnceCell::new(),
             has_asked_for_metadata: Cell::new(false),
+            roll_call: Cell::new(0),
             alarm: RefCell::default(),
             is_held: Cell::new(false),
             accounts: Default::default(),

@@ -236,6 +236,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         client_software: OnceCell::new(),
         can_use_address_again: OnceCell::new(),
         has_asked_for_metadata: Cell::new(false),
+        roll_call: Cell::new(0),
         alarm: RefCell::default(),
         is_held: Cell::new(false),
         accounts: Default::default(),

@@ -100,6 +100,7 @@ fn producer_error(error: &ProducerStateError) -> ErrorCode {
             ErrorCode::InvalidTxnState
         }
         ProducerStateError::OvertakenByMarker { .. } => ErrorCode::ConcurrentTransactions,
+        // Unlike Kafka's, Weir's coordinator tries again after this error, as long as it has its shard.
         ProducerStateError::CoordinatorFenced { .. } | ProducerStateError::LateMarker { .. } => {
             ErrorCode::TransactionCoordinatorFenced
         }

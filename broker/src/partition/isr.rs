@@ -39,6 +39,8 @@ impl Partition {
             (outcome, state.high_watermark())
         };
         self.advance_high_watermark(held.log(), Some(high_watermark));
+        // A roll call may wait for a follower that the controller has not admitted.
+        self.local.committed().notify(&self.key());
         outcome
     }
 

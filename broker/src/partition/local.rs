@@ -2,7 +2,7 @@
 //! partitions.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -18,7 +18,7 @@ use weir_storage::manager::LogManager;
 use super::{Partition, PartitionKey, Throttles};
 use crate::presence::Presence;
 use crate::purgatory::Purgatory;
-use crate::replication::RoleHolder;
+use crate::replication::{RoleHolder, RollCall};
 
 /// Limit of preferred directories remembered for replicas that are not here yet. Replicas beyond it go where there is
 /// room.
@@ -38,6 +38,7 @@ pub struct LocalBroker {
     started: Instant,
     committed: Arc<Purgatory<PartitionKey>>,
     appended: Arc<Purgatory<PartitionKey>>,
+    roll_calls: AtomicU64,
     isr_requests: mpsc::UnboundedSender<Arc<Partition>>,
     isr_request_queue: Mutex<Option<mpsc::UnboundedReceiver<Arc<Partition>>>>,
     directory_reports: mpsc::UnboundedSender<ReplicaDirectory>,
@@ -64,6 +65,7 @@ impl LocalBroker {
             started: Instant::now(),
             committed: Arc::default(),
             appended: Arc::default(),
+            roll_calls: AtomicU64::new(RollCall::NONE.0),
             isr_requests,
             isr_request_queue: Mutex::new(Some(isr_request_queue)),
             directory_reports,
@@ -110,6 +112,15 @@ impl LocalBroker {
     /// Followers' fetches, which wait for records to be appended.
     pub fn appended(&self) -> &Arc<Purgatory<PartitionKey>> {
         &self.appended
+    }
+
+    /// The last roll call of any partition.
+    pub(crate) fn last_roll_call(&self) -> RollCall {
+        RollCall(self.roll_calls.load(Ordering::Acquire))
+    }
+
+    pub(super) fn next_roll_call(&self) -> RollCall {
+        RollCall(self.roll_calls.fetch_add(1, Ordering::AcqRel) + 1)
     }
 
     /// The rate limits of throttled replicas.

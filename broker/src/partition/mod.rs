@@ -18,6 +18,7 @@ mod refusals;
 mod replica;
 mod replicate;
 mod role;
+mod roll_call;
 mod table;
 mod tenure;
 mod throttles;

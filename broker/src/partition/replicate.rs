@@ -26,16 +26,18 @@ impl Partition {
         let common = epoch_end(log, fetch.last_fetched_epoch).map_err(PartitionError::from)?;
         let not_followed = || PartitionError::from(ErrorCode::NotLeaderOrFollower);
         let state = held.leader_state().ok_or_else(not_followed)?;
-        let (outcome, high_watermark, has_deleted) = {
+        let (outcome, high_watermark, is_awaited) = {
             let mut state = state.lock();
             let follower = state.followers().iter().find(|follower| follower.broker() == fetch.broker);
-            let has_deleted = follower.is_some_and(|follower| follower.log_start_offset() < fetch.log_start_offset);
+            // By a DeleteRecords request, or by a roll call.
+            let is_awaited = follower
+                .is_some_and(|it| it.log_start_offset() < fetch.log_start_offset || it.answered() < state.roll_call());
             let now_ms = self.local.now_ms();
             let candidate = Candidate::of(image, held.tenure().registration(), fetch.broker);
             // The follower can fetch records before the appending thread has reported them to the state.
             self.report_log_end(&mut state, log, Offset::NONE, now_ms);
             let outcome = state.on_fetch(now_ms, fetch, log.log_start_offset(), common, candidate);
-            (outcome, state.high_watermark(), has_deleted)
+            (outcome, state.high_watermark(), is_awaited)
         };
         self.advance_high_watermark(log, Some(high_watermark));
         let effects = outcome.map_err(|refusal| ReadFailure {
@@ -44,8 +46,7 @@ impl Partition {
             log_start_offset: log.log_start_offset(),
         })?;
         drop(held);
-        if has_deleted {
-            // A DeleteRecords request may wait for this follower.
+        if is_awaited {
             self.local.committed().notify(&self.key());
         }
         if effects.proposal.is_some() {

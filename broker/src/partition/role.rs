@@ -7,7 +7,7 @@ use std::time::Duration;
 use weir_controller::image::{MetadataImage, PartitionRegistration};
 
 use super::{Partition, PartitionError};
-use crate::replication::{LeaderSettings, Role, RoleChange};
+use crate::replication::{LeaderSettings, Role, RoleChange, RollCall};
 
 impl Partition {
     /// Takes the role that new metadata about this partition, or about the brokers that replicate it, gives this
@@ -62,19 +62,24 @@ impl Partition {
     /// Updates the leader state from the current metadata and topic settings, and creates it if the log is open.
     pub(crate) fn refresh_leadership(self: &Arc<Self>, image: &MetadataImage) {
         let Some(held) = self.hold_opened() else { return };
-        let mut is_pending = false;
+        let (mut is_pending, mut has_called_roll) = (false, false);
         let high_watermark = match held.leader_state() {
             Some(state) => {
                 let mut state = state.lock();
                 let (registration, min_insync) = (held.tenure().registration(), self.leader_settings().min_insync);
                 state.refresh(registration, image, min_insync, self.local.now_ms());
                 is_pending = state.proposal().is_some();
+                has_called_roll = state.roll_call() != RollCall::NONE;
                 Some(state.high_watermark())
             }
             None => (held.tenure().role() == Role::Sole).then(|| Self::sole_high_watermark(held.log())),
         };
         self.advance_high_watermark(held.log(), high_watermark);
         drop(held);
+        if has_called_roll {
+            // The follower that it waits for may have left the ISR.
+            self.local.committed().notify(&self.key());
+        }
         if is_pending {
             self.local.request_isr_change(self.clone());
         }

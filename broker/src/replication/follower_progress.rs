@@ -11,6 +11,15 @@
 
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 
+/// The number of a broker's roll call (`partition/roll_call.rs`). They rise, over all its partitions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RollCall(pub u64);
+
+impl RollCall {
+    /// Before the first.
+    pub const NONE: Self = Self(0);
+}
+
 /// The fields of a fetch that describe its sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerFetch {
@@ -28,6 +37,8 @@ pub struct FollowerFetch {
     pub log_start_offset: Offset,
     /// Whether the follower has room for records.
     pub takes_records: bool,
+    /// The last roll call that the fetch is known to have been sent after.
+    pub sent_after: RollCall,
 }
 
 /// A fetch from an earlier process of the broker. It says nothing about the current one.
@@ -57,6 +68,7 @@ pub struct FollowerProgress {
     /// The leader's log end offset at the follower's last fetch.
     seen_end: Offset,
     last_caught_up_ms: i64,
+    answered: RollCall,
 }
 
 impl FollowerProgress {
@@ -73,6 +85,7 @@ impl FollowerProgress {
             takes_records: true,
             seen_end: Offset::NONE,
             last_caught_up_ms: if was_in_sync { now_ms } else { i64::MIN },
+            answered: RollCall::NONE,
         }
     }
 
@@ -116,6 +129,11 @@ impl FollowerProgress {
         self.last_fetch_ms
     }
 
+    /// The last roll call after which the follower has sent a fetch.
+    pub fn answered(&self) -> RollCall {
+        self.answered
+    }
+
     pub(super) fn on_fetch(
         &mut self,
         now_ms: i64,
@@ -136,14 +154,19 @@ impl FollowerProgress {
         self.last_fetch_ms = now_ms;
         self.takes_records = fetch.takes_records;
         self.seen_end = leader_end;
+        self.answered = self.answered.max(fetch.sent_after);
         Ok(())
     }
 
     /// Whether the follower has the whole log, or had it no longer than `max_lag_ms` ago. A follower without room is
     /// given no such time: it will not get closer.
     pub(super) fn is_caught_up(&self, now_ms: i64, leader_end: Offset, max_lag_ms: i64) -> bool {
-        let is_late = now_ms.saturating_sub(self.last_caught_up_ms) > max_lag_ms;
-        self.log_end_offset == Some(leader_end) || (self.takes_records && !is_late)
+        self.log_end_offset == Some(leader_end) || (self.takes_records && !self.is_late(now_ms, max_lag_ms))
+    }
+
+    /// Whether no fetch has shown for `max_lag_ms` that the follower has the whole log.
+    pub(super) fn is_late(&self, now_ms: i64, max_lag_ms: i64) -> bool {
+        now_ms.saturating_sub(self.last_caught_up_ms) > max_lag_ms
     }
 }
 
@@ -162,6 +185,7 @@ mod tests {
             last_fetched_epoch: LeaderEpoch(4),
             log_start_offset: Offset(3),
             takes_records: true,
+            sent_after: RollCall::NONE,
         }
     }
 

@@ -14,7 +14,7 @@ use weir_controller::image::{MetadataImage, PartitionRegistration};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 
-use super::follower_progress::{FollowerFetch, FollowerProgress, StaleFetch};
+use super::follower_progress::{FollowerFetch, FollowerProgress, RollCall, StaleFetch};
 use super::in_sync::{InSyncReplicas, IsrProposal, ProposalOutcome};
 use super::truncation::{EpochEnd, NoCommonEpoch, divergence};
 
@@ -125,6 +125,10 @@ pub struct LeaderState {
     replication_factor: usize,
     settings: LeaderSettings,
     began_ms: i64,
+    /// The last roll call for this partition.
+    roll_call: RollCall,
+    /// The time since which a roll call has been open.
+    called_ms: i64,
 }
 
 impl LeaderState {
@@ -148,6 +152,8 @@ impl LeaderState {
             replication_factor: registration.replication_factor(),
             settings,
             began_ms: now_ms,
+            roll_call: RollCall::NONE,
+            called_ms: now_ms,
         };
         leader.set_replicas(registration, now_ms);
         leader.advance_high_watermark(now_ms);
@@ -189,7 +195,32 @@ impl LeaderState {
     /// partition's replication factor, without replicas that a reassignment adds. While the controller keeps eligible
     /// leader replicas there are too few, even if this broker knows another value of the setting.
     pub fn is_under_min_isr(&self) -> bool {
-        self.isr.has_eligible() || self.isr.certain_count() < self.settings.min_insync.min(self.replication_factor)
+        self.isr.has_eligible() || self.isr.certain_count() < self.min_insync()
+    }
+
+    fn min_insync(&self) -> usize {
+        self.settings.min_insync.min(self.replication_factor)
+    }
+
+    /// The last roll call for this partition.
+    pub fn roll_call(&self) -> RollCall {
+        self.roll_call
+    }
+
+    /// Notes a roll call.
+    pub fn on_roll_call(&mut self, call: RollCall, now_ms: i64) {
+        if self.is_confirmed(self.roll_call) {
+            self.called_ms = now_ms;
+        }
+        self.roll_call = self.roll_call.max(call);
+    }
+
+    /// Whether the followers that have not answered `call` cannot have committed anything under another leader before
+    /// it: none of them is in sync, or they are too few. It goes by this broker's metadata, so it cannot see the election
+    /// of a replica that is out of sync, or an operator who has lowered the minimum or added replicas meanwhile.
+    pub fn is_confirmed(&self, call: RollCall) -> bool {
+        let mut silent = self.followers.iter().filter(|it| it.answered() < call);
+        silent.clone().count() < self.min_insync() || !silent.any(|it| self.isr.is_in_maximal(it.broker()))
     }
 
     /// Whether a follower that may be elected has fetched since `since_ms`, and so took this broker for the leader.
@@ -289,14 +320,18 @@ impl LeaderState {
         self.advance_high_watermark(now_ms)
     }
 
-    /// Looks for ISR members that have lagged for too long, and proposes an ISR without them.
+    /// Looks for ISR members that have lagged for too long, or hold up a roll call, and proposes an ISR without them.
     pub fn on_lag_check(&mut self, now_ms: i64) -> Option<IsrProposal> {
         if self.isr.is_pending() {
             return None;
         }
+        let max_lag_ms = self.settings.max_lag_ms;
+        let is_overdue = now_ms - self.called_ms > max_lag_ms && !self.is_confirmed(self.roll_call);
         let lags = |broker: BrokerId| {
-            let follower = self.followers.iter().find(|follower| follower.broker() == broker);
-            follower.is_some_and(|follower| !follower.is_caught_up(now_ms, self.log_end, self.settings.max_lag_ms))
+            self.followers.iter().find(|it| it.broker() == broker).is_some_and(|it| {
+                !it.is_caught_up(now_ms, self.log_end, max_lag_ms)
+                    || (is_overdue && it.answered() < self.roll_call && it.is_late(now_ms, max_lag_ms))
+            })
         };
         if !self.isr.committed().iter().any(|broker| lags(*broker)) {
             return None;

@@ -72,6 +72,7 @@ fn fetch_of(broker: i32, offset: i64) -> FollowerFetch {
         last_fetched_epoch: LeaderEpoch(4),
         log_start_offset: Offset(0),
         takes_records: true,
+        sent_after: RollCall::NONE,
     }
 }
 
@@ -489,4 +490,46 @@ fn a_follower_fetches_at_once_where_there_is_a_leader_and_never_where_there_is_n
     let gone =
         PartitionChangeRecord { leader: Some(BrokerId::NONE), ..PartitionChangeRecord::new(TOPIC, PartitionIndex(0)) };
     assert_eq!(FollowerState::new(&led.after(&gone)).next_deadline(), None);
+}
+
+fn answer_roll_call(leader: &mut LeaderState, now_ms: i64, broker: i32, call: u64) {
+    let fetch = FollowerFetch { sent_after: RollCall(call), ..fetch_of(broker, 100) };
+    leader.on_fetch(now_ms, &fetch, Offset(0), some_epoch(4, 1_000), None).expect("a fetch of this life");
+}
+
+#[test]
+fn a_roll_call_is_confirmed_once_the_silent_followers_are_too_few_to_commit() {
+    let mut leader = leader(&[1, 2, 3]);
+    leader.on_roll_call(RollCall(7), 0);
+    answer_roll_call(&mut leader, 1, 2, 6);
+    answer_roll_call(&mut leader, 1, 3, 6);
+    assert!(!leader.is_confirmed(RollCall(7)), "these fetches may have been on their way");
+    answer_roll_call(&mut leader, 2, 2, 7);
+    assert!(leader.is_confirmed(RollCall(7)) && !leader.is_confirmed(RollCall(8)));
+    leader.set_min_insync(1, 3);
+    assert!(!leader.is_confirmed(RollCall(7)), "broker 3 could commit alone");
+    answer_roll_call(&mut leader, 4, 3, 9);
+    answer_roll_call(&mut leader, 5, 3, 0);
+    assert!(leader.is_confirmed(RollCall(7)));
+}
+
+#[test]
+fn a_roll_call_waits_for_no_follower_that_is_out_of_sync() {
+    assert!(leader(&[1]).is_confirmed(RollCall(1)));
+    assert!(!leader(&[1, 3]).is_confirmed(RollCall(1)));
+}
+
+#[test]
+fn a_follower_with_the_whole_log_leaves_the_isr_only_if_it_holds_up_a_roll_call() {
+    let mut leader = leader(&[1, 2, 3]);
+    fetch(&mut leader, 0, 3, 100);
+    leader.on_roll_call(RollCall(1), 0);
+    answer_roll_call(&mut leader, 0, 2, 1);
+    assert_eq!(leader.on_lag_check(10_000), None, "the call is confirmed without broker 3");
+    leader.on_roll_call(RollCall(2), 10_000);
+    leader.on_roll_call(RollCall(3), 11_000);
+    leader.set_min_insync(1, 11_000);
+    answer_roll_call(&mut leader, 11_000, 2, 3);
+    assert_eq!(leader.on_lag_check(10_000 + MAX_LAG_MS), None);
+    assert_eq!(members(&leader.on_lag_check(10_001 + MAX_LAG_MS).expect("a proposal")), [(1, 11), (2, 12)]);
 }

@@ -19,7 +19,7 @@ pub use cleaned::{CleanedReplica, cleaned_by_all, is_outdated};
 pub use follower::{
     DEFAULT_BACKOFF_MS, FetchedPartition, FollowerState, FollowerStep, LocalLog, NO_RECORDS, NextFetch, Restart,
 };
-pub use follower_progress::{FollowerFetch, FollowerProgress, StaleFetch};
+pub use follower_progress::{FollowerFetch, FollowerProgress, RollCall, StaleFetch};
 pub use in_sync::{InSyncReplicas, IsrProposal, ProposalOutcome};
 pub use leader::{Candidate, FetchEffects, FetchRefusal, LeaderSettings, LeaderState, LogAtElection};
 pub use role::{Role, RoleChange, RoleHolder, TakenRole};

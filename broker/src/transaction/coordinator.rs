@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, PartitionIndex, ProducerId};
+use weir_protocol::ids::{BrokerEpoch, LeaderEpoch, PartitionIndex, ProducerId};
+use weir_protocol::marker_attempt::AttemptNumber;
 
 use super::shard::{
     Claims, Decision, Effects, End, Init, Now, Question, Refusal, Search, TransactionConfig, TransactionShard,
@@ -68,9 +69,7 @@ impl TransactionCoordinator {
         clock: impl Clock,
     ) -> (Self, mpsc::UnboundedReceiver<Decided>) {
         let (decided, decisions) = mpsc::unbounded_channel();
-        let shards = AtomicU64::new(0);
-        // The microseconds since 1970, so that the numbers go on if a leader epoch should outlast this process.
-        let attempts = AtomicU64::new(clock.now().wall_ms.unsigned_abs().saturating_mul(1_000));
+        let (shards, attempts) = (AtomicU64::new(0), AtomicU64::new(0));
         let new_shard = move || TransactionShard::new(config, shards.fetch_add(1, Ordering::Relaxed));
         let runtime = CoordinatorRuntime::new(new_shard, log, clock, REPLICATION_TIMEOUT);
         let runtime = runtime.with_observer(move |shard, leader_epoch| {
@@ -164,9 +163,10 @@ impl TransactionCoordinator {
         self.runtime.read(self.runtime.partition_of(&decision.id), |shard| shard.awaits(decision)) == Ok(true)
     }
 
-    /// A number for the next attempt to send markers, higher than all before.
-    pub fn next_attempt(&self) -> u64 {
-        self.attempts.fetch_add(1, Ordering::Relaxed) + 1
+    /// A number for the next attempt to send markers, higher than all before. Take it before asking whether the decision
+    /// is still awaited: then it is lower than any of the producer's next transaction.
+    pub fn next_attempt(&self, broker_epoch: BrokerEpoch) -> AttemptNumber {
+        AttemptNumber { broker_epoch, count: self.attempts.fetch_add(1, Ordering::Relaxed) + 1 }
     }
 
     /// Waits until `decision` is replicated.

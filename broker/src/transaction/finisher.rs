@@ -5,19 +5,19 @@
 //! without all its markers would block its producer and every reader of committed records.
 //!
 //! A request that is given up may still arrive, after its repetition and within the producer's next transaction. With
-//! version 2 its epoch is outdated by then. With version 1 each request has a number and the leader epochs that it is meant
-//! for, by which the log refuses it.
+//! version 2 its epoch is outdated by then. With version 1 it is refused by its [`MarkerAttempt`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes};
+use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex};
+use weir_protocol::marker_attempt::{AttemptNumber, MarkerAttempt};
 use weir_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use weir_protocol::messages::{ProducerId, TopicName, WriteTxnMarkersRequest};
 use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
@@ -48,8 +48,8 @@ pub(crate) async fn finish_transactions(
     while let Some((decision, leader_epoch)) = woken_after_answers(decisions.recv()).await {
         let marker = decision.marker(leader_epoch);
         let (broker, disks, decision) = (broker.clone(), disks.clone(), Arc::new(decision));
-        let finisher =
-            Finisher { broker, disks, decision, delay: FIRST_RETRY, warn_at: Instant::now() + WARNING_INTERVAL };
+        let (attempt, warn_at) = (next_attempt(&broker), Instant::now() + WARNING_INTERVAL);
+        let finisher = Finisher { broker, disks, decision, attempt, delay: FIRST_RETRY, warn_at };
         tokio::spawn(finisher.finish(marker));
     }
 }
@@ -59,6 +59,8 @@ struct Finisher {
     broker: Arc<Broker>,
     disks: Arc<DiskThreads>,
     decision: Arc<Decision>,
+    /// The number of the next try.
+    attempt: AttemptNumber,
     /// The delay after the next failure.
     delay: Duration,
     warn_at: Instant,
@@ -74,7 +76,13 @@ impl Finisher {
         let (mut tries, mut left) = (JoinSet::new(), self.decision.partitions.clone());
         loop {
             for (leader, partitions) in by_leader(&self.broker, &left) {
-                tries.spawn(deliver(self.broker.clone(), self.disks.clone(), leader, marker, partitions));
+                tries.spawn(deliver(
+                    self.broker.clone(),
+                    self.disks.clone(),
+                    leader,
+                    (marker, self.attempt),
+                    partitions,
+                ));
             }
             let Some(tried) = tries.join_next().await else { break };
             let tried: Tried = tried.ok()?;
@@ -114,19 +122,24 @@ impl Finisher {
         }
         let _ = tokio::time::timeout(self.delay, self.broker.other_metadata_than(&self.broker.image())).await;
         self.delay = (self.delay * 2).min(LAST_RETRY);
+        self.attempt = next_attempt(&self.broker);
         self.at_shard(|broker, it| async move { broker.transactions.awaits(&it) }).await?.then_some(())
     }
+}
+
+fn next_attempt(broker: &Broker) -> AttemptNumber {
+    broker.transactions.next_attempt(broker.partitions.local().epoch())
 }
 
 async fn deliver(
     broker: Arc<Broker>,
     disks: Arc<DiskThreads>,
     leader: BrokerId,
-    marker: Marker,
+    (marker, attempt): (Marker, AttemptNumber),
     partitions: Partitions,
 ) -> Tried {
     if leader != broker.id() {
-        return send(&broker, leader, marker, partitions).await;
+        return send(&broker, leader, request(&broker, marker, attempt, &partitions), partitions).await;
     }
     let append = |(topic, index)| (topic, index, append_at_disk(&broker, &disks, marker, topic, index));
     let (appended, mut tried) = (partitions.iter().map(append).collect::<Vec<_>>(), Tried::default());
@@ -177,9 +190,8 @@ impl Tried {
     }
 }
 
-async fn send(broker: &Broker, leader: BrokerId, marker: Marker, partitions: Partitions) -> Tried {
+async fn send(broker: &Broker, leader: BrokerId, request: WriteTxnMarkersRequest, partitions: Partitions) -> Tried {
     let Some(led) = partitions.iter().next() else { return Tried::default() };
-    let request = request(broker, marker, &partitions);
     let response = match broker.transaction_peers.ask(broker, (leader, led), &request, MARKER_TIMEOUT).await {
         Ok(response) => response,
         Err(code) => return Tried { left: partitions, error: Some(code) },
@@ -198,17 +210,18 @@ async fn send(broker: &Broker, leader: BrokerId, marker: Marker, partitions: Par
     tried
 }
 
-fn request(broker: &Broker, marker: Marker, partitions: &Partitions) -> WriteTxnMarkersRequest {
-    let (image, attempt) = (broker.image(), broker.transactions.next_attempt());
+fn request(broker: &Broker, marker: Marker, number: AttemptNumber, partitions: &Partitions) -> WriteTxnMarkersRequest {
+    let image = broker.image();
     let topics = partitions.topics().map(|(name, indexes)| {
         let mut topic = WritableTxnMarkerTopic::default()
             .with_name(TopicName(name.clone()))
             .with_partition_indexes(indexes.iter().copied().collect());
         if !marker.raises_epoch {
-            let mut field = attempt.to_be_bytes().to_vec();
+            let (mut field, topic_id) = (Vec::new(), image.topic_id(name).unwrap_or_default());
             for index in indexes {
-                let known = image.partition_by_name(name, PartitionIndex(*index));
-                field.put_i32(known.map_or(LeaderEpoch::NONE, |it| it.leader_epoch).get());
+                let known = image.partition(topic_id, PartitionIndex(*index));
+                let leader_epoch = known.map_or(LeaderEpoch::NONE, |it| it.leader_epoch);
+                MarkerAttempt { topic_id, leader_epoch, number }.write(&mut field);
             }
             topic.unknown_tagged_fields.insert(MARKER_ATTEMPT_TAG, field.into());
         }

@@ -34,6 +34,9 @@ fn try_append(
     let Placement::Local(partition) = broker.partitions.find(&broker.image(), topic, index) else {
         return Err(ErrorCode::UnknownTopicOrPartition);
     };
+    if marker.attempt.is_some_and(|attempt| attempt.topic_id != partition.topic().id) {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    }
     if let Some(coordinator) = broker.coordinators.of_topic(topic) {
         // Its shard applies the marker before anybody is told that it is written (KAFKA-17507).
         return Ok(coordinator.end_transaction(index, marker).map(|code| match code {

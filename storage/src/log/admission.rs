@@ -7,6 +7,7 @@
 use std::sync::{Arc, Weak};
 
 use weir_protocol::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
+use weir_protocol::marker_attempt::MarkerAttempt;
 
 use super::state::State;
 use super::{AppendError, Log};
@@ -30,15 +31,6 @@ pub enum Admission {
     /// A marker of version 1 that has crossed the network. It has the epoch of the next transaction too, so it must not
     /// be appended once a later attempt has been.
     SentMarker(MarkerAttempt),
-}
-
-/// One sending of a marker to one partition.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct MarkerAttempt {
-    /// The only leader epoch in which it counts: the numbers that other leaders have seen are not in the log.
-    pub leader_epoch: LeaderEpoch,
-    /// Higher than that of each earlier attempt in the same epoch of the coordinator.
-    pub number: u64,
 }
 
 /// Stands for the time since the coordinator was asked (Kafka's `VerificationGuard`).

@@ -53,7 +53,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
-pub use admission::{Admission, MarkerAttempt, Verification};
+pub use admission::{Admission, Verification};
 pub use append_info::{AppendInfo, AppendOrigin};
 pub(crate) use cleaned::{CleanedMark, Dirt, DirtySegment};
 pub use error::{

@@ -5,6 +5,7 @@
 //! failed write drops it. Each batch of an append is checked against the earlier ones too.
 
 use weir_protocol::ids::{Offset, ProducerEpoch, ProducerId};
+use weir_protocol::marker_attempt::AttemptNumber;
 
 use super::ProducerState;
 use super::entry::{BatchMetadata, ProducerStateEntry};
@@ -62,7 +63,7 @@ pub struct EndTransaction {
     /// Whether the marker's epoch must be above that of the transaction's batches (KIP-890).
     pub raises_epoch: bool,
     /// The number of the coordinator's attempt to send it, if that is known.
-    pub attempt: Option<u64>,
+    pub attempt: Option<AttemptNumber>,
 }
 
 /// A transaction that an append decided.

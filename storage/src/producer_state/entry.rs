@@ -5,6 +5,7 @@
 //! are all of the current epoch, oldest first, and live inside the entry, so an entry is one allocation.
 
 use weir_protocol::ids::{Offset, ProducerEpoch, ProducerId};
+use weir_protocol::marker_attempt::AttemptNumber;
 
 use super::EndTransaction;
 use super::append::ProducerBatch;
@@ -67,8 +68,8 @@ pub struct ProducerStateEntry {
     /// The first offset of the ongoing transaction, -1 if there is none.
     transaction_first_offset: Offset,
     batches: [BatchMetadata; BATCHES_TO_RETAIN],
-    /// The highest attempt among the markers of `coordinator_epoch`, 0 if none is known. In memory only.
-    marker_attempt: u64,
+    /// The highest attempt among the markers of `coordinator_epoch`. In memory only.
+    marker_attempt: AttemptNumber,
     coordinator_epoch: i32,
     producer_epoch: ProducerEpoch,
     batch_count: u8,
@@ -82,7 +83,7 @@ impl ProducerStateEntry {
             last_timestamp: -1,
             transaction_first_offset: Offset::NONE,
             batches: [BatchMetadata::EMPTY; BATCHES_TO_RETAIN],
-            marker_attempt: 0,
+            marker_attempt: AttemptNumber::NONE,
             coordinator_epoch: -1,
             producer_epoch: ProducerEpoch::NONE,
             batch_count: 0,
@@ -187,7 +188,8 @@ impl ProducerStateEntry {
 
     pub(super) fn end_transaction(&mut self, marker: &EndTransaction) {
         self.set_epoch(marker.producer_epoch);
-        let kept = if marker.coordinator_epoch == self.coordinator_epoch { self.marker_attempt } else { 0 };
+        let kept =
+            if marker.coordinator_epoch == self.coordinator_epoch { self.marker_attempt } else { AttemptNumber::NONE };
         self.marker_attempt = marker.attempt.unwrap_or(kept);
         self.coordinator_epoch = marker.coordinator_epoch;
         self.last_timestamp = marker.timestamp;

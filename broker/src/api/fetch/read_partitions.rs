@@ -93,7 +93,7 @@ pub(super) fn read_partitions(call: &Call, plan: &FetchPlan, params: &FetchParam
         partitions: Vec::with_capacity(plan.partitions.len()),
         bytes: 0,
         has_more: false,
-        is_urgent: false,
+        is_urgent: params.is_called(call),
         has_news: false,
         is_unsettled: false,
         throttled_bytes: 0,
@@ -247,7 +247,7 @@ fn read_partition(
             .unwrap_or((Offset::NONE, Offset::NONE))
     };
     match &params.requester {
-        Requester::Follower { broker, broker_epoch } if is_first => {
+        Requester::Follower { broker, broker_epoch, sent_after } if is_first => {
             let fetch = FollowerFetch {
                 broker: *broker,
                 broker_epoch: *broker_epoch,
@@ -256,6 +256,7 @@ fn read_partition(
                 last_fetched_epoch: wanted.last_fetched_epoch,
                 log_start_offset: wanted.log_start_offset,
                 takes_records: params.takes_records(wanted),
+                sent_after: *sent_after,
             };
             if let Some(end) = partition.on_follower_fetch(&fetch, image)? {
                 let (high_watermark, log_start_offset) = here();

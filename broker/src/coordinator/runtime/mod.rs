@@ -9,6 +9,7 @@
 //! | call | for | answered |
 //! |---|---|---|
 //! | `run`, then `release` | a result that must not be undone | once the log is replicated up to here |
+//! | `run`, then `release_confirmed` | a result that must not be out of date either | once followers have also confirmed this leader |
 //! | `run` alone | a result that concerns only this moment | at once |
 //! | `park` | a request that may wait for others | once the shard has answered, and that is replicated |
 //! | `read` | the current state | at once |
@@ -80,6 +81,7 @@ type Observer<S> = Box<dyn Fn(&mut S, LeaderEpoch) + Send + Sync>;
 pub(crate) struct Completed<R> {
     pub(crate) value: R,
     pub(crate) barrier: Option<Barrier>,
+    leader_epoch: LeaderEpoch,
 }
 
 /// A request that waits for an answer of its shard.
@@ -238,7 +240,8 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         if let Some(observer) = &self.observer {
             observer(&mut shard.core, shard.leader_epoch);
         }
-        let barrier = Barrier { partition, leader_epoch: shard.leader_epoch, end: shard.log_end };
+        let leader_epoch = shard.leader_epoch;
+        let barrier = Barrier { partition, leader_epoch, end: shard.log_end };
         let refusal = asked.and(due).err();
         if let Some(code) = refusal.filter(|code| ends_leadership(*code)) {
             self.give_up(locked, now, partition, code);
@@ -247,13 +250,13 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
             drop(locked);
         }
         outcome.at_once.into_iter().for_each(release::Delivery::send);
-        let barrier = (!self.log.is_replicated(partition, barrier.leader_epoch, barrier.end)).then_some(barrier);
+        let barrier = (!self.log.is_replicated(partition, leader_epoch, barrier.end)).then_some(barrier);
         release::send_when_replicated(&*self.log, barrier, outcome.when_replicated);
         if let Some(code) = refusal {
             let (topic, partition) = (S::TOPIC.name, partition.0);
             tracing::warn!(topic, partition, error = ?code, "coordinator records could not be written");
         }
-        asked.map(|()| Completed { value, barrier }).map_err(client_error)
+        asked.map(|()| Completed { value, barrier, leader_epoch }).map_err(client_error)
     }
 
     /// Gives up a shard whose leadership has ended. The broker then checks whether it leads the partition in another
@@ -310,6 +313,24 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         refuse: impl FnOnce(T, ErrorCode) -> T + Send + 'static,
     ) -> Reply<T> {
         release::reply_when_replicated(&self.log, barrier, self.replication_timeout, response, refuse)
+    }
+
+    /// Returns the result of an operation that wrote nothing, once it is replicated and this broker is known to have had
+    /// no successor when it ran.
+    pub(crate) fn release_confirmed<T: Send + 'static>(
+        &self,
+        partition: PartitionIndex,
+        completed: Completed<T>,
+    ) -> Reply<Result<T, ErrorCode>> {
+        let confirmed = self.log.confirm_leadership(partition, completed.leader_epoch, self.replication_timeout);
+        let released = self.release(completed.barrier, Ok(completed.value), |_, code| Err(code));
+        match confirmed {
+            Reply::Ready(Ok(())) => released,
+            confirmed => Reply::Later(Box::pin(async move {
+                confirmed.await.map_err(client_error)?;
+                released.await
+            })),
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use weir_protocol::messages::StrBytes;
 
+use crate::clock::Now;
 use crate::coordinator::Ticket;
 use crate::group::ids::{InstanceId, MemberId};
 use crate::group::record::MemberMetadata;
@@ -83,6 +84,11 @@ impl Member {
             awaiting_sync: None,
             is_new: false,
         }
+    }
+
+    /// The end of a session that begins now.
+    pub(crate) fn session_end_ms(&self, now: Now) -> i64 {
+        now.monotonic_ms + i64::from(self.timeouts.session_ms)
     }
 
     /// The member in its stored form, with the chosen protocol.

@@ -59,16 +59,14 @@ impl GroupCoordinator {
         api_version: i16,
     ) -> Reply<OffsetFetchResponseGroup> {
         let partition = self.runtime.partition_of(request.group_id.as_str());
-        // Runs as an operation and not as a plain read: its barrier holds back offsets that the log may still lose.
+        // Not a plain read, which could show offsets that the log may still lose, or that a successor has replaced.
+        let reply = match self.runtime.run(partition, |shard, _, _| shard.fetch_offsets(&request, require_stable)) {
+            Ok(completed) => self.runtime.release_confirmed(partition, completed),
+            Err(code) => Reply::Ready(Err(code)),
+        };
         // Consumers before Kafka 3.9 handle only this error.
         let known = |code| if code == ErrorCode::CoordinatorNotAvailable { ErrorCode::NotCoordinator } else { code };
-        match self.runtime.run(partition, |shard, _, _| shard.fetch_offsets(&request, require_stable)) {
-            Err(code) => Reply::Ready(refused(&request, known(code), api_version)),
-            Ok(completed) => {
-                let refuse = move |_, code| refused(&request, known(code), api_version);
-                self.runtime.release(completed.barrier, completed.value, refuse)
-            }
-        }
+        reply.map(move |found| found.unwrap_or_else(|code| refused(&request, known(code), api_version)))
     }
 }
 

@@ -60,8 +60,7 @@ impl GroupCoordinatorShard {
         if request.generation_id != group.generation() {
             return Err(HeartbeatError::IllegalGeneration);
         }
-        let due_ms = now.monotonic_ms + i64::from(member.timeouts.session_ms);
-        self.soft.timers.schedule_session(group.id(), &member.id, due_ms);
+        self.soft.timers.schedule_session(group.id(), &member.id, member.session_end_ms(now));
         match group.state() {
             ClassicState::Empty => Err(HeartbeatError::UnknownMember),
             ClassicState::PreparingRebalance => Err(HeartbeatError::RebalanceInProgress),

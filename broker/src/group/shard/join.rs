@@ -11,7 +11,7 @@ use weir_protocol::messages::{JoinGroupRequest, StrBytes};
 use super::lifecycle::UNKNOWN_MEMBER_ID;
 use super::{
     ClassicGroup, ClassicState, Effects, GroupCoordinatorShard, GroupMetadataValue, GroupView, Now, OperationContext,
-    RebalanceCause, SoftState, Timer, join_error, join_static, rebalance,
+    RebalanceCause, SoftState, join_error, join_static, rebalance,
 };
 use crate::coordinator::Ticket;
 use crate::group::classic::{Member, MemberTimeouts, Protocol};
@@ -227,7 +227,7 @@ impl Join<'_> {
         }
         group.add_pending(new_id.clone());
         let due_ms = operation.now.monotonic_ms + i64::from(self.request.session_timeout_ms);
-        operation.timers.schedule(Timer::Session(group.id().clone(), new_id.clone()), due_ms);
+        operation.timers.schedule_session(group.id(), &new_id, due_ms);
         Err(Refusal::new(JoinError::MemberIdRequired, new_id.to_wire()))
     }
 
@@ -282,7 +282,7 @@ impl Join<'_> {
         // A new member cannot send heartbeats while it waits, and may disappear unnoticed: it has to ask again after a
         // while.
         let due_ms = operation.now.monotonic_ms + i64::from(operation.config.new_member_join_timeout_ms);
-        operation.timers.schedule(Timer::Session(group.id().clone(), member_id.clone()), due_ms);
+        operation.timers.schedule_session(group.id(), &member_id, due_ms);
         rebalance::prepare_rebalance_or_complete_join(group, operation, &RebalanceCause::Joined(member_id));
     }
 

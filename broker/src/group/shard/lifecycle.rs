@@ -59,8 +59,7 @@ impl SoftState {
     pub(super) fn start_group(&mut self, now: Now, group_id: GroupId, stored: &GroupMetadataValue) {
         let group = ClassicGroup::from_durable(group_id.clone(), stored);
         for member in group.members() {
-            let due_ms = now.monotonic_ms + i64::from(member.timeouts.session_ms);
-            self.timers.schedule_session(&group_id, &member.id, due_ms);
+            self.timers.schedule_session(&group_id, &member.id, member.session_end_ms(now));
         }
         self.classic.insert(group_id, Box::new(group));
     }

@@ -176,8 +176,7 @@ pub(super) fn assignment_response(group: &ClassicGroup, member_id: &str) -> Sync
 /// Gives a member its full session timeout from now on.
 pub(super) fn restart_session(group: &ClassicGroup, operation: &mut OperationContext<'_>, member_id: &MemberId) {
     if let Some(member) = group.member(member_id) {
-        let due_ms = operation.now.monotonic_ms + i64::from(member.timeouts.session_ms);
-        operation.timers.schedule_session(group.id(), member_id, due_ms);
+        operation.timers.schedule_session(group.id(), member_id, member.session_end_ms(operation.now));
     }
 }
 

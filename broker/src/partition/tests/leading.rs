@@ -10,7 +10,7 @@ use weir_storage::log::AppendOrigin;
 
 use super::world::*;
 use crate::partition::{Isolation, Reader};
-use crate::replication::{FollowerFetch, ProposalOutcome};
+use crate::replication::{FollowerFetch, ProposalOutcome, RollCall};
 
 const CONSUMER: Reader = Reader::Consumer { isolation: Isolation::ReadUncommitted, takes_followers: true };
 
@@ -88,6 +88,7 @@ fn a_fetch_of_an_earlier_life_asks_for_no_isr() {
         last_fetched_epoch: LeaderEpoch(0),
         log_start_offset: Offset(0),
         takes_records: true,
+        sent_after: RollCall::NONE,
     };
     let leader = world.partition(1);
     leader.on_follower_fetch(&late, &world.image).unwrap();

@@ -7,7 +7,7 @@ use weir_storage::log::Log;
 
 use super::world::*;
 use crate::kernel_thread::KernelThread;
-use crate::replication::FollowerFetch;
+use crate::replication::{FollowerFetch, RollCall};
 
 /// A copy of the leader's log, beside it, as a move makes it.
 fn copy_of(world: &World) -> Arc<Log> {
@@ -58,6 +58,7 @@ fn a_fetch_that_arrives_while_the_log_is_replaced_commits_in_the_new_one() {
         last_fetched_epoch: LeaderEpoch(0),
         log_start_offset: Offset(0),
         takes_records: true,
+        sent_after: RollCall::NONE,
     };
     let leader = world.partition(1);
     replace_while_waiting(&world, &copy, || leader.on_follower_fetch(&has_all, &world.image).unwrap());

@@ -20,7 +20,7 @@ use crate::config::TopicConfig;
 use crate::partition::{
     Appended, FollowerLog, LocalBroker, Partition, PartitionError, PartitionTable, ProduceOrigin, Reader, Throttles,
 };
-use crate::replication::{FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Restart, RoleChange};
+use crate::replication::{FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Restart, RoleChange, RollCall};
 
 pub(crate) const TOPIC: Uuid = Uuid::from_u128(7_000);
 pub(crate) const INDEX: PartitionIndex = PartitionIndex(0);
@@ -130,6 +130,7 @@ impl World {
             last_fetched_epoch: next.last_fetched_epoch,
             log_start_offset: next.log_start_offset,
             takes_records: next.takes_records,
+            sent_after: RollCall::NONE,
         };
         let (answer, records) = self.answer(registration.leader.get(), &fetch);
         let step = state.on_answer(0, &answer, &FollowerLog(&log));

@@ -48,10 +48,10 @@ const GROUP: &str = "network-group";
 /// alone.
 const CUT_OFFS: [Kind; 2] = [Kind::Swallowed, Kind::CutOff];
 /// How long the host is cut off.
-const CUT_OFF_LASTS: Duration = Duration::from_secs(6);
-/// How long the group may go without a commit meanwhile: a broker's session and a client's timeout, on a machine that
-/// others use too.
-const GROUP_GAP_MAX: Duration = Duration::from_secs(5);
+const CUT_OFF_LASTS: Duration = Duration::from_secs(8);
+/// How long the group may go without a commit meanwhile: the client may wait for that host three times, to commit, to
+/// connect again and to ask for the coordinator, and notices each timeout of a second up to a second late.
+const GROUP_GAP_MAX: Duration = Duration::from_secs(7);
 /// Exit status that tells `tests/run` that the suite cannot run here.
 const CANNOT_RUN: u8 = 77;
 /// Texts in a node's log that report a fault.

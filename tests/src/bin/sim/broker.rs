@@ -12,7 +12,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 use weir_broker::config::catalog::Catalog;
 use weir_broker::replication::{
-    Candidate, FetchedPartition, FollowerFetch, FollowerStep, IsrProposal, LocalLog, Restart,
+    Candidate, FetchedPartition, FollowerFetch, FollowerStep, IsrProposal, LocalLog, Restart, RollCall,
 };
 use weir_controller::decide::{
     AlteredPartition, AssignReplicasToDirsRequest, ConfigCatalog, LogReport, LogState, ReplicaDirectory,
@@ -425,6 +425,7 @@ impl Broker {
             last_fetched_epoch: next.last_fetched_epoch,
             log_start_offset: next.log_start_offset,
             takes_records: next.takes_records,
+            sent_after: RollCall::NONE,
         };
         out.push((Address::Broker(state.leader()), Message::Fetch { partition, id: self.next_fetch_id, fetch }));
     }

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use weir_broker::partition::FollowerLog;
 use weir_broker::replication::{
     Candidate, CleanedReplica, FetchedPartition, FollowerFetch, FollowerState, FollowerStep, IsrProposal,
-    LeaderSettings, LeaderState, LocalLog, LogAtElection, RoleChange, RoleHolder, TakenRole, is_outdated,
+    LeaderSettings, LeaderState, LocalLog, LogAtElection, RoleChange, RoleHolder, RollCall, TakenRole, is_outdated,
 };
 use weir_controller::decide::{AlteredPartition, IsrMember};
 use weir_controller::image::{DIRECTORY_UNASSIGNED, MetadataDelta, MetadataImage, PartitionRegistration};
@@ -254,6 +254,7 @@ impl Node {
             last_fetched_epoch: next.last_fetched_epoch,
             log_start_offset: next.log_start_offset,
             takes_records: next.takes_records,
+            sent_after: RollCall::NONE,
         };
         Some((state.leader(), fetch))
     }

@@ -6,7 +6,8 @@ use weir_broker::coordinator::{Marker, Pending};
 use weir_broker::transaction::TransactionCoordinator;
 use weir_broker::transaction::shard::Decision;
 use weir_protocol::error_code::ErrorCode;
-use weir_storage::log::MarkerAttempt;
+use weir_protocol::ids::BrokerEpoch;
+use weir_protocol::marker_attempt::{AttemptNumber, MarkerAttempt};
 
 use super::IDS;
 use super::coordinator::poll;
@@ -78,16 +79,18 @@ impl Finisher {
             } else if self.left.is_empty() {
                 self.step = Some(Box::pin(async move { coordinator.complete(&ledger, &decision).await }));
             } else {
-                self.send(coordinator.next_attempt(), at);
+                let broker_epoch = at.image.broker(at.id).map_or(BrokerEpoch::NONE, |it| it.epoch);
+                self.send(coordinator.next_attempt(broker_epoch), at);
             }
         }
     }
 
-    fn send(&mut self, number: u64, at: &mut Surroundings<'_>) {
+    fn send(&mut self, number: AttemptNumber, at: &mut Surroundings<'_>) {
         let id = IDS.iter().position(|id| *id == self.decision.id.as_str()).expect("an id of this world");
         for &partition in &self.left {
-            let known = at.image.partition(PARTITIONS[partition].topic.id, PARTITIONS[partition].index);
-            let attempt = known.map(|known| MarkerAttempt { leader_epoch: known.leader_epoch, number });
+            let topic_id = PARTITIONS[partition].topic.id;
+            let known = at.image.partition(topic_id, PARTITIONS[partition].index);
+            let attempt = known.map(|known| MarkerAttempt { topic_id, leader_epoch: known.leader_epoch, number });
             let marker = Marker { attempt: attempt.filter(|_| !self.marker.raises_epoch), ..self.marker };
             at.send(self.number, id, Request::Marker { partition, marker, decision: self.record });
         }
