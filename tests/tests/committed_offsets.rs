@@ -1,5 +1,5 @@
 //! Committed offsets are found again by the topic's id, and after the configuration of `__consumer_offsets` has
-//! changed. Only a coordinator that its followers still follow tells them.
+//! changed. Only a coordinator that its followers still follow calls them stable.
 
 use std::io::Write;
 use std::thread;
@@ -84,7 +84,7 @@ fn an_unknown_topic_id_is_refused_alone() {
 }
 
 #[test]
-fn a_coordinator_that_may_have_been_replaced_tells_no_offsets() {
+fn a_coordinator_that_may_have_been_replaced_tells_no_stable_offsets() {
     let dir = TempDir::new().expect("a directory");
     // No broker is fenced, no follower lags, and no fetch returns by itself while a request waits.
     let settings = [
@@ -113,6 +113,8 @@ fn a_coordinator_that_may_have_been_replaced_tells_no_offsets() {
     // The signal takes effect a moment after it is sent.
     let refusal = (0..1_000).map(|_| ask_offsets(&mut wire, 5, &[topic_id]).groups[0].error_code).find(|it| *it != 0);
     assert_eq!(refusal, Some(ErrorCode::NotCoordinator.code()));
+    let by_monitor = OffsetFetchRequest::default().with_group_id(GroupId(group_id(5))).with_topics(None);
+    assert_eq!(wire.call(&by_monitor, 7).expect("an answer").topics[0].partitions[0].committed_offset, 5);
     followers.into_iter().for_each(|follower| cluster.node(follower).thaw().expect("thawed"));
     await_coordinator(&mut wire, 5);
     assert_eq!(fetch(&mut wire, 5, &[topic_id]), [(topic_id, 5, ErrorCode::None)]);
@@ -189,7 +191,7 @@ fn ask_offsets(wire: &mut Wire, group: i64, topics: &[Uuid]) -> OffsetFetchRespo
         .with_group_id(GroupId(group_id(group)))
         .with_member_epoch(-1)
         .with_topics(Some(topics.iter().map(topic).collect()));
-    let request = OffsetFetchRequest::default().with_groups(vec![asked]);
+    let request = OffsetFetchRequest::default().with_groups(vec![asked]).with_require_stable(true);
     let mut answer = call(wire, ApiKey::OffsetFetch, &RequestKind::OffsetFetch(request));
     OffsetFetchResponse::decode(&mut answer, BY_ID).expect("an answer that is understood")
 }

@@ -194,7 +194,7 @@ impl Group {
         Ok(true)
     }
 
-    /// Fetches the committed offsets until told to stop, as an administrator's tool does.
+    /// Fetches the committed offsets until told to stop, from outside the group. The client asks for stable ones.
     fn spawn_observer(
         &self,
         promises: &Arc<Mutex<Promises>>,

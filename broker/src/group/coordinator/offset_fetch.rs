@@ -59,9 +59,11 @@ impl GroupCoordinator {
         api_version: i16,
     ) -> Reply<OffsetFetchResponseGroup> {
         let partition = self.runtime.partition_of(request.group_id.as_str());
-        // Not a plain read, which could show offsets that the log may still lose, or that a successor has replaced.
+        // Not a plain read, which could show offsets that the log may still lose.
         let reply = match self.runtime.run(partition, |shard, _, _| shard.fetch_offsets(&request, require_stable)) {
-            Ok(completed) => self.runtime.release_confirmed(partition, completed),
+            // Exactly once depends on these being the latest. Others, such as lag monitors, are spared the round trip.
+            Ok(completed) if require_stable => self.runtime.release_confirmed(partition, completed),
+            Ok(completed) => self.runtime.release(completed.barrier, Ok(completed.value), |_, code| Err(code)),
             Err(code) => Reply::Ready(Err(code)),
         };
         // Consumers before Kafka 3.9 handle only this error.
