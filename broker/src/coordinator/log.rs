@@ -59,8 +59,8 @@ pub trait CoordinatorLog: Send + Sync + 'static {
         callback: ReplicatedCallback,
     );
 
-    /// Replies once it is certain that no leader after that of `leader_epoch` had replicated anything when this was called. A log without other
-    /// replicas knows that at once.
+    /// Replies once it is certain that no leader after that of `leader_epoch` had replicated anything when this was
+    /// called. A log without other replicas knows that at once.
     fn confirm_leadership(
         &self,
         _partition: PartitionIndex,
