@@ -192,21 +192,20 @@ func groups(admin *kadm.Client) error {
 			return client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.Balancers(balancer), kgo.HeartbeatInterval(300*time.Millisecond),
 				kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 		}
+		var found kadm.DescribedGroup
 		settle := func(members []*kgo.Client, wanted int) error {
 			deadline := time.Now().Add(outcome.Patience)
 			for {
 				sizes(members)
+				// The client does not ask again if the coordinator has just stopped.
 				described, err := admin.DescribeGroups(context.Background(), group)
-				if err != nil {
-					return err
-				}
-				found := described[group]
+				found = described[group]
 				assigned := found.AssignedPartitions().Sorted()
 				if found.State == "Stable" && len(found.Members) == wanted && len(assigned) == 1 && len(assigned[0].Partitions) == 4 {
 					return nil
 				}
 				if time.Now().After(deadline) {
-					return fmt.Errorf("%d members of %s never came", wanted, group)
+					return fmt.Errorf("%d members of %s never came (last error: %v)", wanted, group, err)
 				}
 			}
 		}
@@ -222,11 +221,6 @@ func groups(admin *kadm.Client) error {
 		if err := settle([]*kgo.Client{first}, 1); err != nil {
 			return err
 		}
-		described, err := admin.DescribeGroups(context.Background(), group)
-		if err != nil {
-			return err
-		}
-		found := described[group]
 		outcome.Line("group."+name, "%s %s %s %v", found.State, found.ProtocolType, found.Protocol, found.AssignedPartitions().Sorted())
 		outcome.Line("group."+name+".commit", "%s", outcome.Result(first.CommitRecords(context.Background(), &kgo.Record{Topic: topic, Partition: 0, Offset: 2, LeaderEpoch: 0})))
 		first.Close()
