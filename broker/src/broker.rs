@@ -27,7 +27,7 @@ use crate::lifecycle::Lifecycle;
 use crate::log_dir_moves::LogDirMoves;
 use crate::partition::{Partition, PartitionError, PartitionKey, PartitionTable};
 use crate::producer_ids::ProducerIds;
-use crate::purgatory::{Purgatory, Wake};
+use crate::purgatory::Purgatory;
 use crate::replicas::Replicas;
 use crate::survey::Surveys;
 use crate::transaction::{Peers, TransactionCoordinator};
@@ -157,17 +157,7 @@ impl Broker {
         if partition.is_committed(required, leader_epoch)? {
             return Ok(());
         }
-        let mut watch = self.arrivals.watch([partition.key()], Some(deadline));
-        loop {
-            if partition.is_committed(required, leader_epoch)? {
-                return Ok(());
-            }
-            partition.refuse_if_cut_off()?;
-            match watch.wake().await {
-                Wake::Notified => {}
-                Wake::Deadline | Wake::Closed | Wake::Full => return Err(ErrorCode::RequestTimedOut.into()),
-            }
-        }
+        partition.until(Some(deadline), || partition.is_committed(required, leader_epoch)).await
     }
 
     /// Waits until the records that were appended in `leader_epoch` are `flushed`, if a flush was asked for, and until

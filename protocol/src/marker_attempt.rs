@@ -1,4 +1,4 @@
-//! What tells one sending of a transaction's marker from another, so that a log can refuse one that comes late.
+//! Numbers each attempt to send a transaction's marker, so that a log can refuse a late one.
 //!
 //! ```text
 //! uuid topic id   int32 leader epoch   int64 broker epoch   uint64 count

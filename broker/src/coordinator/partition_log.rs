@@ -17,8 +17,7 @@ use weir_storage::log::{Admission, FileSlice, Log, ReadUpperBound};
 
 use super::{Coordinator, CoordinatorLog, InternalTopic, LoadError, ReplicatedCallback, Reply};
 use crate::clock::now_ms;
-use crate::partition::{Partition, PartitionError, PartitionTable, ProduceOrigin};
-use crate::purgatory::Wake;
+use crate::partition::{Partition, PartitionTable, ProduceOrigin};
 
 /// Bytes of the log that are read at a time: Kafka's default of `offsets.load.buffer.size`, which has no effect here.
 const LOAD_BYTES: u32 = 5 * 1024 * 1024;
@@ -117,7 +116,8 @@ impl CoordinatorLog for PartitionLog {
             Err(code) => return callback(Err(code)),
         };
         self.runtime.spawn(async move {
-            callback(until(&partition, None, &|| partition.is_committed(end, leader_epoch)).await);
+            let committed = partition.until(None, || partition.is_committed(end, leader_epoch)).await;
+            callback(committed.map_err(|error| error.code));
         });
     }
 
@@ -133,7 +133,8 @@ impl CoordinatorLog for PartitionLog {
             Ok((Some(call), partition)) => {
                 let deadline = Some(Instant::now() + within);
                 Reply::Later(Box::pin(async move {
-                    until(&partition, deadline, &|| partition.is_confirmed(leader_epoch, call)).await
+                    let confirmed = partition.until(deadline, || partition.is_confirmed(leader_epoch, call)).await;
+                    confirmed.map_err(|error| error.code)
                 }))
             }
             settled => Reply::Ready(settled.map(drop)),
@@ -151,24 +152,6 @@ impl CoordinatorLog for PartitionLog {
             Ok(partition) => load(&*coordinator, &partition),
             Err(_) => coordinator.unload(index, leader_epoch),
         });
-    }
-}
-
-/// Waits for a condition that depends on the partition's followers.
-async fn until(
-    partition: &Partition,
-    deadline: Option<Instant>,
-    is_met: &(dyn Fn() -> Result<bool, PartitionError> + Sync),
-) -> Result<(), ErrorCode> {
-    let mut watch = partition.local().committed().watch([partition.key()], deadline);
-    loop {
-        if is_met().map_err(|error| error.code)? {
-            return Ok(());
-        }
-        partition.refuse_if_cut_off().map_err(|error| error.code)?;
-        if watch.wake().await != Wake::Notified {
-            return Err(ErrorCode::RequestTimedOut);
-        }
     }
 }
 

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 
 use super::follow::epoch_end;
 use super::{Partition, PartitionError, ReadFailure};
+use crate::purgatory::Wake;
 use crate::replication::{Candidate, EpochEnd, FollowerFetch, Role};
 
 impl Partition {
@@ -53,6 +55,22 @@ impl Partition {
             self.local.request_isr_change(self.clone());
         }
         Ok(effects.diverging)
+    }
+
+    /// Waits for a condition that depends on the followers. Ends at once when this broker is cut off.
+    pub(crate) async fn until(
+        &self,
+        deadline: Option<Instant>,
+        is_met: impl Fn() -> Result<bool, PartitionError>,
+    ) -> Result<(), PartitionError> {
+        let mut watch = self.local.committed().watch([self.key()], deadline);
+        while !is_met()? {
+            self.refuse_if_cut_off()?;
+            if watch.wake().await != Wake::Notified {
+                return Err(ErrorCode::RequestTimedOut.into());
+            }
+        }
+        Ok(())
     }
 
     /// Deletes the records below `before`, as far as they are committed, and has the followers do the same. Once

@@ -12,7 +12,7 @@
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 
 /// The number of a broker's roll call (`partition/roll_call.rs`). They rise, over all its partitions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RollCall(pub u64);
 
 impl RollCall {
