@@ -7,6 +7,7 @@ pub mod config;
 pub mod context;
 mod faults;
 pub mod file_cache;
+pub mod hold_point;
 pub mod identity;
 mod index_file;
 pub mod leader_epoch_cache;
