@@ -14,6 +14,7 @@ pub mod disk;
 pub mod gaps;
 pub mod group_load;
 pub mod handles;
+pub mod hold_points;
 pub mod ledger;
 pub mod load;
 pub mod network;
