@@ -25,6 +25,7 @@ use crate::reconfigure::Reconfigurer;
 use crate::request_metrics::RequestMetrics;
 use crate::security::Security;
 use crate::tls_settings::Certificates;
+use crate::troubles::Troubles;
 
 /// A node, as administration APIs see it.
 pub struct Administration {
@@ -40,6 +41,7 @@ pub struct Administration {
     pub(crate) quotas: Arc<Quotas>,
     pub(crate) client_addresses: ClientAddresses,
     pub(crate) security: Arc<Security>,
+    pub(crate) troubles: Troubles,
 }
 
 impl AsRef<Administration> for Administration {

@@ -50,4 +50,5 @@ pub mod start;
 mod survey;
 pub mod tls_settings;
 pub mod transaction;
+pub mod troubles;
 mod usage;

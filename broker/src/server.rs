@@ -63,6 +63,7 @@ use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::survey::{Leaders, Surveyor, Surveys};
 use crate::tls_settings::Certificates;
 use crate::transaction::{DiskThreads, Peers, abort_hanging_transactions, finish_transactions};
+use crate::troubles::Troubles;
 use crate::usage::UsageWriter;
 
 use controller::RunningController;
@@ -107,6 +108,7 @@ pub struct Server {
 impl Server {
     /// Starts a broker. Returns once it is registered and answers.
     fn start(config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
+        let troubles = Troubles::default();
         let (security, audit_events) = security_settings::security(&config)?;
         let (security, certificates) = (Arc::new(security), Certificates::new(&config.settings));
         let network = bind(&config, &certificates)?;
@@ -216,6 +218,7 @@ impl Server {
             requests: RequestMetrics::default(),
             client_addresses: ClientAddresses::new(&config),
             security: security.clone(),
+            troubles,
         });
         start_security(&administration);
         network.connection_quota().limit_addresses(administration.quotas.clone());

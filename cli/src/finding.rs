@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use weir_protocol::ids::BrokerId;
+pub(crate) use weir_protocol::troubles::Severity;
 
 /// Most names in a line; JSON has them all.
 const NAMES: usize = 4;
@@ -31,15 +32,6 @@ pub(crate) struct Finding {
     pub(crate) effect: String,
     /// The next step for the operator.
     pub(crate) next: String,
-}
-
-/// Whether something must be done.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Severity {
-    /// Something is broken, or will soon be.
-    Problem,
-    /// All works.
-    Note,
 }
 
 impl Finding {

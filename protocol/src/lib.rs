@@ -23,4 +23,5 @@ pub mod records;
 pub mod request;
 pub mod response;
 pub mod sasl;
+pub mod troubles;
 pub mod usage;

@@ -1,9 +1,12 @@
 //! DescribeCluster (60): the cluster's id, controller and brokers (KIP-700, KIP-919, KIP-1073).
+//!
+//! `weir health` also asks it for this node's troubles ([`weir_protocol::troubles`]).
 
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use weir_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse, StrBytes};
+use weir_protocol::troubles::TROUBLES_TAG;
 
 use super::call::Call;
 use super::operations::NO_OPERATIONS;
@@ -32,6 +35,9 @@ pub(super) fn handle(call: Call<Administration>, request: DescribeClusterRequest
     if asked != told {
         return call.ready(&wrong_endpoint(asked, told_name));
     }
+    if request.unknown_tagged_fields.contains_key(&TROUBLES_TAG) {
+        return call.ready(&troubles(&call));
+    }
     let image = call.image();
     let (controller, nodes) = match call.listener_kind {
         ListenerKind::Broker => {
@@ -50,6 +56,14 @@ pub(super) fn handle(call: Call<Administration>, request: DescribeClusterRequest
         .with_brokers(nodes)
         .with_cluster_authorized_operations(operations);
     call.ready(&response)
+}
+
+fn troubles(call: &Call<Administration>) -> DescribeClusterResponse {
+    if let Err(code) = call.authorise(Operation::Describe, Resource::Cluster) {
+        return refused(code, code.message().to_owned());
+    }
+    let field = serde_json::to_vec(&call.node.troubles.all()).unwrap_or_default();
+    DescribeClusterResponse::default().with_unknown_tagged_field(TROUBLES_TAG, field.into())
 }
 
 /// Uses Kafka's wording, from which its clients tell that they were given the wrong addresses.

@@ -27,6 +27,7 @@ use crate::security_settings;
 use crate::serverless::Scaling;
 use crate::start::{StartError, StartInterrupt, data_dirs};
 use crate::tls_settings::Certificates;
+use crate::troubles::Troubles;
 
 /// A running controller without a broker.
 pub struct ControllerNode {
@@ -41,6 +42,7 @@ pub struct ControllerNode {
 impl ControllerNode {
     /// Starts the node. Returns once its controller leads or follows.
     pub(super) fn start(config: &BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
+        let troubles = Troubles::default();
         let security = Arc::new(security_settings::security(config)?.0);
         let certificates = Certificates::new(&config.settings);
         let bound = controller::bind(config, &certificates)?;
@@ -65,6 +67,7 @@ impl ControllerNode {
             requests: RequestMetrics::default(),
             client_addresses: ClientAddresses::default(),
             security,
+            troubles,
         });
         start_security(&administration);
         if let Some(network) = &network {

@@ -6,11 +6,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use weir_protocol::client::{Address, Admin, Client, ClientError, Metadata};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::troubles::Trouble;
 
 use super::survey::{Answer, Contact, NoAnswer, Survey};
 use crate::command_error::{CommandError, Failure, reason};
@@ -67,10 +69,11 @@ pub(super) async fn ask(
 ) -> Result<Survey, CommandError> {
     let limit = Limit::new(within);
     let admin = Admin::new(client);
-    let ((metadata, min_insync_replicas), fenced, contacts, quorum, readers, moves) = tokio::join!(
+    let ((metadata, min_insync_replicas), fenced, contacts, troubles, quorum, readers, moves) = tokio::join!(
         topics(&admin, limit),
         fenced(&admin, limit),
         contacts(&admin, limit),
+        troubles(&admin, limit),
         limit.keep(admin.describe_quorum()),
         readers::ask(&admin, limit, watch_groups),
         limit.keep(admin.list_reassignments()),
@@ -80,6 +83,7 @@ pub(super) async fn ask(
         metadata: Arc::unwrap_or_clone(metadata),
         fenced,
         contacts,
+        troubles,
         quorum: quorum.map(|described| Quorum::from(&described)),
         readers,
         moves: moves.map(|moves| moves.into_iter().map(|it| (it.partition.clone(), it)).collect()),
@@ -115,6 +119,13 @@ async fn fenced(admin: &Admin, limit: Limit) -> BTreeMap<BrokerId, Address> {
     let fenced = brokers.into_iter().filter(|broker| broker.is_fenced);
     let port = |port| u16::try_from(port).unwrap_or(0);
     fenced.map(|it| (BrokerId(it.broker_id.0), Address::new(it.host.to_string(), port(it.port)))).collect()
+}
+
+/// Asks every broker in service for the problems that only it knows.
+async fn troubles(admin: &Admin, limit: Limit) -> BTreeMap<BrokerId, Answer<Vec<Trouble>>> {
+    let brokers: Vec<_> = admin.client().metadata().brokers.keys().copied().collect();
+    let answers = join_all(brokers.iter().map(|broker| limit.keep(admin.troubles(*broker)))).await;
+    brokers.into_iter().zip(answers).collect()
 }
 
 /// Asks every broker in service for its directories and the state of its logs, at the address that it advertises.

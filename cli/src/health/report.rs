@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::checks::CHECKS;
+use super::checks::{CHECKS, troubles};
 use super::survey::Survey;
 use crate::checked::Checked;
 use crate::finding::counted;
@@ -24,7 +24,10 @@ pub(super) struct Report {
 impl Report {
     /// Runs every check.
     pub(super) fn new(survey: &Survey) -> Self {
-        let checks: Vec<_> = CHECKS.iter().map(|(name, check)| Checked::new(name, check(survey))).collect();
+        // A broker's own report names a cause, so it comes before the checks that see the consequences.
+        let reported = troubles::reported(survey).into_iter().map(|outcome| Checked::new("broker-reports", outcome));
+        let checks: Vec<_> =
+            reported.chain(CHECKS.iter().map(|(name, check)| Checked::new(name, check(survey)))).collect();
         let topics: Vec<_> = survey.metadata.topics.values().filter(|topic| !topic.is_internal).collect();
         Self {
             healthy: checks.iter().all(|it| it.verdict != "problem"),
@@ -71,7 +74,7 @@ mod tests {
         let report = Report::new(&Survey::well());
         assert_eq!(report.screen(false), "all is well: 3 brokers in service, 1 topic, 2 partitions");
         assert!(report.healthy);
-        assert_eq!(report.screen(true).lines().count(), 3 + CHECKS.len());
+        assert_eq!(report.screen(true).lines().count(), 4 + CHECKS.len());
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use weir_protocol::client::{Address, LogDir, Metadata, PartitionMetadata, Reassignment};
 use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::troubles::Trouble;
 
 use crate::quorum::Quorum;
 use crate::zone_risk::MinInsyncReplicas;
@@ -53,6 +54,8 @@ pub(super) struct Survey {
     pub(super) fenced: BTreeMap<BrokerId, Address>,
     /// The brokers that the metadata list.
     pub(super) contacts: BTreeMap<BrokerId, Contact>,
+    /// The problems that each of them reports about itself.
+    pub(super) troubles: BTreeMap<BrokerId, Answer<Vec<Trouble>>>,
     pub(super) quorum: Answer<Quorum>,
     /// The members of consumer groups for which records wait.
     pub(super) readers: Answer<Vec<Reader>>,
@@ -172,6 +175,7 @@ pub(super) mod samples {
                 metadata: Metadata { brokers: [1, 2, 3].map(broker).into(), ..Metadata::default() },
                 fenced: BTreeMap::new(),
                 contacts: [1, 2, 3].map(|id| (BrokerId(id), dirs())).into(),
+                troubles: BTreeMap::new(),
                 quorum: Ok(Quorum {
                     leader: Some(1),
                     leader_epoch: 1,

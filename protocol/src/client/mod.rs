@@ -51,6 +51,7 @@ mod retry;
 mod serial;
 mod tls;
 mod transactions;
+mod troubles;
 mod usage;
 mod users;
 pub mod utf16;

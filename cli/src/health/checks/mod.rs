@@ -8,6 +8,7 @@ mod disks;
 mod partitions;
 mod placement;
 mod quorum;
+pub(super) mod troubles;
 
 use super::survey::Survey;
 use crate::finding::Outcome;

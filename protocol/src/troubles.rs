@@ -1,0 +1,31 @@
+//! Problems that only a node itself knows, for `weir health`: a tagged field of DescribeCluster.
+//!
+//! If the request has the field, empty, the answer has it too, with a JSON list of [`Trouble`]s. The caller needs Describe on
+//! the cluster. Other brokers skip the field.
+
+use serde::{Deserialize, Serialize};
+
+/// The tag of the field.
+pub const TROUBLES_TAG: i32 = 10_000;
+
+/// A problem of a node that lasts until its cause is removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trouble {
+    /// Whether something must be done.
+    pub severity: Severity,
+    /// The problem in one line, without the node's id and without a full stop.
+    pub what: String,
+    /// The consequence, in whole sentences.
+    pub effect: String,
+    /// The next step for the operator, without a capital letter at the start and without a full stop.
+    pub next: String,
+}
+
+/// Whether something must be done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Severity {
+    /// Something is broken, or will soon be. `weir health` fails.
+    Problem,
+    /// All works, but the operator should know.
+    Note,
+}
