@@ -61,6 +61,7 @@ pub fn policy(layers: Layers<'_>, adds_disks: bool) -> Policy {
         max_partitions: usize::try_from(number("serverless.limit.partitions")).unwrap_or(usize::MAX),
         capacity,
         adds_disks,
+        is_stacked: layers.text("serverless.provisioner") == "kubernetes",
     }
 }
 

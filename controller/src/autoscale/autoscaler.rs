@@ -114,7 +114,7 @@ impl Autoscaler {
         }
         let bounds = self.bounds(&census, &reports);
         let target = self.history.target((now_ms, wall_ms), policy, &bounds);
-        let after = staffing::next_fleet(&census, target.brokers, &self.provisioning);
+        let after = staffing::next_fleet(&census, target.brokers, &self.provisioning, &self.spreading);
         self.provisioning.follow(&census, &after);
         let note = NoteFleetRequest { before: census.fleet.clone(), after, short_of_disk: self.disks.short() };
         if note.after != note.before || note.short_of_disk != noted_as_short(image) {
@@ -190,6 +190,7 @@ impl Autoscaler {
         let fewest = floor.min(policy.ceiling).max(bounds.safe.brokers);
         let mut problems = self.provisioning.problems(census);
         problems.extend(self.spreading.problems(census));
+        problems.extend(staffing::problems(census, target.brokers, &self.spreading));
         problems.extend(self.disks.problems(reports));
         if floor > policy.ceiling {
             problems.push(format!("the floor of {floor} is above the ceiling: raise serverless.brokers.max"));

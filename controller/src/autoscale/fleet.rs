@@ -38,12 +38,17 @@ impl Fleet {
     /// The fleet in the metadata; empty outside of serverless mode.
     pub fn of(image: &MetadataImage) -> Self {
         let text = image.configs(&ConfigResource::default_broker()).and_then(|configs| configs.get(FLEET));
+        text.map(|text| Self::parse(text)).unwrap_or_default()
+    }
+
+    /// Reads the value of the config.
+    pub fn parse(text: &str) -> Self {
         let member = |entry: &str| {
             let (id, stage) = entry.split_once('=')?;
             let stage = [Stage::Serving, Stage::Leaving, Stage::Retired].into_iter().find(|it| it.name() == stage)?;
             Some((BrokerId(id.parse().ok()?), stage))
         };
-        Self(text.into_iter().flat_map(|text| text.split(',')).filter_map(member).collect())
+        Self(text.split(',').filter_map(member).collect())
     }
 
     /// The stage of a broker; `None` for one that an operator started.

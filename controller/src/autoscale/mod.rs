@@ -23,6 +23,7 @@
 //!   replicas, and never give a replica to a retired one. Each removal needs a permit of the active controller.
 //! - A broker that an operator started is never drained or removed. Only the provisioner's list tells it from one that was
 //!   started too late, so an id from `first_id` on is safe only as long as the list does not name it.
+//! - A broker counts against the ceiling until its id is free again, so instances that never start do not pile up.
 //! - The provisioner's word changes no replica of a broker that the cluster asked for.
 //! - No partition loses a replica or a zone because a broker in service leaves.
 //! - All other state is soft. A new active controller adds brokers within seconds, and removes none before it has watched

@@ -38,6 +38,9 @@ pub struct Policy {
     pub max_partitions: usize,
     /// Whether each added broker brings a disk of its own.
     pub adds_disks: bool,
+    /// Whether the instances are a stack, as the pods of a StatefulSet are: a start brings all lower ids with it, and only
+    /// the highest can be removed.
+    pub is_stacked: bool,
 }
 
 /// The load that one broker can carry. No figure is zero.

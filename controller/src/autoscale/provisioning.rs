@@ -136,6 +136,7 @@ impl Provisioning {
     pub(super) fn follow(&mut self, census: &Census<'_>, after: &Fleet) {
         let is_retired = |id: &BrokerId| census.fleet.stage(*id) == Some(Stage::Retired);
         self.doubts.retain(|id, _| is_retired(id));
+        self.attempts.retain(|errand, _| !matches!(errand, Errand::Remove(id) if !is_retired(&id.0)));
         for id in after.in_stage(Stage::Retired) {
             let inherited_ms = if is_retired(&id) { census.now_ms + LATE_CALL_MS } else { 0 };
             self.doubts.entry(id).or_insert(Doubt { inherited_ms, ..Doubt::default() });
@@ -149,10 +150,7 @@ impl Provisioning {
     pub(super) fn next_call(&mut self, census: &Census<'_>) -> Option<ProvisionerCall> {
         let retired: BTreeSet<_> = census.fleet.in_stage(Stage::Retired).collect();
         let errands = self.errands(census);
-        self.attempts.retain(|errand, _| match errand {
-            Errand::Remove(id) => retired.contains(&id.0),
-            Errand::Start(_) | Errand::List => errands.contains(errand),
-        });
+        self.attempts.retain(|errand, _| matches!(errand, Errand::Remove(_)) || errands.contains(errand));
         let next_ms = |errand: &Errand| self.attempts.get(errand).map_or(i64::MIN, |it| it.next_ms);
         let errand = errands.into_iter().filter(|it| next_ms(it) <= census.now_ms).min_by_key(|it| (next_ms(it), *it));
         let errand = errand.filter(|_| self.under_way.is_none())?;

@@ -77,6 +77,11 @@ impl Spreading {
         self.copies
     }
 
+    /// Whether the last plan found no other place for a replica of a leaving broker.
+    pub(super) fn cannot_empty(&self, broker: BrokerId) -> bool {
+        self.stuck.iter().any(|(id, _)| *id == broker)
+    }
+
     /// The next requests. The metadata must show the outcome of the last ones.
     pub(super) fn next(&mut self, census: &Census<'_>, reports: &Reports, traffic: &Traffic) -> Vec<ControllerRequest> {
         let takers: BTreeSet<_> = census.staff().filter(|id| takes_replicas(census, reports, *id)).collect();
@@ -87,7 +92,7 @@ impl Spreading {
         // A move without a leader to copy from must not keep others from their turns.
         let is_copying = |name: &TopicPartition| {
             let partition = census.image.partition_by_name(&name.topic, name.partition);
-            partition.is_some_and(|it| it.is_reassigning() && it.has_leader())
+            partition.is_some_and(|it| it.is_reassigning() && census.image.is_active(it.leader))
         };
         for step in self.run.advance(is_copying) {
             match step {
@@ -202,7 +207,9 @@ fn is_full(reports: &Reports, broker: BrokerId) -> bool {
 /// all its brokers are registered.
 fn is_current(census: &Census<'_>, planned: &PlannedMove) -> bool {
     let partition = census.image.partition_by_name(&planned.partition.topic, planned.partition.partition);
-    partition.is_some_and(|it| it.has_leader() && !it.is_reassigning() && *it.replicas == *planned.from)
+    // The only replica stays its partition's leader after an orderly stop.
+    partition
+        .is_some_and(|it| census.image.is_active(it.leader) && !it.is_reassigning() && *it.replicas == *planned.from)
         && planned.to.iter().all(|id| census.image.broker(*id).is_some())
 }
 

@@ -1,8 +1,11 @@
 //! The next stage of each added broker, and its zone.
 //!
 //! A broker that is wanted again while it is leaving stays, because it still has data. So does one that a partition cannot
-//! do without. Otherwise the lowest free id is added.
+//! do without. Otherwise the lowest free id is added, if the ceiling has room beside the brokers that depart.
 //! The broker that goes is one that does not run, or else the last one of the fullest zone.
+//!
+//! In a stack ([`Policy::is_stacked`](super::Policy::is_stacked)) a broker is retired only once all above it are, and none
+//! is added above a retired one. Otherwise the retired one could neither be removed nor serve again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,6 +14,7 @@ use weir_protocol::ids::BrokerId;
 
 use super::census::Census;
 use super::provisioning::Provisioning;
+use super::spreading::Spreading;
 use super::target::Target;
 use super::{Fleet, Stage};
 
@@ -21,7 +25,12 @@ const MAX_MEMBERS: usize = 2_000;
 pub(super) type Zones = BTreeMap<BrokerId, Option<Arc<str>>>;
 
 /// The fleet after the next step towards `target` brokers.
-pub(super) fn next_fleet(census: &Census<'_>, target: usize, provisioning: &Provisioning) -> Fleet {
+pub(super) fn next_fleet(
+    census: &Census<'_>,
+    target: usize,
+    provisioning: &Provisioning,
+    spreading: &Spreading,
+) -> Fleet {
     let mut fleet = census.fleet.clone();
     // These two are steps of their own: the target was set without knowing of them.
     fleet.0.extend(surplus(census, provisioning).map(|id| (id, Stage::Leaving)));
@@ -29,18 +38,23 @@ pub(super) fn next_fleet(census: &Census<'_>, target: usize, provisioning: &Prov
     if fleet != census.fleet {
         return fleet;
     }
-    for (id, stage) in &census.fleet.0 {
+    for (id, stage) in census.fleet.0.iter().rev() {
         match stage {
             // A provisioner that does not answer could not start another broker either.
-            Stage::Serving if census.is_lost(*id) && provisioning.answers() => fleet.0.insert(*id, Stage::Leaving),
-            Stage::Leaving if census.replicas.on(*id) == 0 => fleet.0.insert(*id, Stage::Retired),
+            Stage::Serving if needs_successor(census, *id) && provisioning.answers() => {
+                fleet.0.insert(*id, Stage::Leaving)
+            }
+            Stage::Leaving if census.replicas.on(*id) == 0 && !is_covered(census, &fleet, *id) => {
+                fleet.0.insert(*id, Stage::Retired)
+            }
             Stage::Retired if provisioning.is_free(census, *id) => fleet.0.remove(id),
             _ => None,
         };
     }
     let wanted = target.saturating_sub(census.fixed().count());
     for _ in fleet.in_stage(Stage::Serving).count()..wanted {
-        fleet.0.extend(next_to_serve(census, &fleet).map(|id| (id, Stage::Serving)));
+        let next = next_to_stay(census, &fleet).or_else(|| next_to_add(census, &fleet, spreading));
+        fleet.0.extend(next.map(|id| (id, Stage::Serving)));
     }
     for _ in wanted..fleet.in_stage(Stage::Serving).count() {
         fleet.0.extend(next_to_leave(census, &fleet).map(|id| (id, Stage::Leaving)));
@@ -69,6 +83,23 @@ pub(super) fn changes(census: &Census<'_>, after: &Fleet, target: &Target) -> Ve
     resized.into_iter().chain(after.0.iter().filter_map(explained)).collect()
 }
 
+/// Warnings about brokers that keep the cluster from its `target`, for the operator.
+pub(super) fn problems(census: &Census<'_>, target: usize, spreading: &Spreading) -> Vec<String> {
+    let (fleet, ceiling) = (&census.fleet, census.policy.ceiling);
+    let top = fleet.in_stage(Stage::Serving).next_back().filter(|_| census.policy.is_stacked);
+    let waiting = fleet.in_stage(Stage::Leaving).filter(|id| Some(*id) < top && census.replicas.on(*id) == 0);
+    let waiting = waiting.map(|id| format!("broker {id} is empty, and stays until those above it are removed"));
+    let is_held_back = census.staff().count() < target && !has_room(census, fleet, spreading);
+    let lost = fleet.in_stage(Stage::Leaving).find(|id| is_held_back && census.is_lost(*id));
+    let lost = lost.map(|id| {
+        format!(
+            "broker {id} is lost and still counts against the ceiling of {ceiling}, so no other takes its place: bring \
+             it back, or raise serverless.brokers.max"
+        )
+    });
+    waiting.chain(lost).collect()
+}
+
 /// The brokers that the provisioner has started without being asked, or too late.
 fn surplus(census: &Census<'_>, provisioning: &Provisioning) -> impl Iterator<Item = BrokerId> {
     let unknown = provisioning.listed().filter(|id| census.fleet.stage(*id).is_none());
@@ -88,13 +119,48 @@ fn indispensable(census: &Census<'_>) -> Option<BrokerId> {
     leaving.find(|it| lacks_broker || (lacks_zone && !zones.contains(&it.rack))).map(|it| it.id)
 }
 
-fn next_to_serve(census: &Census<'_>, fleet: &Fleet) -> Option<BrokerId> {
-    let staying = fleet.in_stage(Stage::Leaving).find(|id| census.image.is_active(*id));
+/// Whether another broker should take the place of this one. In a stack, a successor has the same template as a broker
+/// that never came up, and would not come up either. Such a broker goes only to uncover a retired one.
+fn needs_successor(census: &Census<'_>, broker: BrokerId) -> bool {
+    let came_up = census.image.broker(broker).is_some() || census.replicas.on(broker) > 0;
+    let covers_retired = || census.fleet.in_stage(Stage::Retired).any(|id| id < broker);
+    census.is_lost(broker) && (!census.policy.is_stacked || came_up || covers_retired())
+}
+
+/// Whether a broker of a stack lies below one that is not retired.
+fn is_covered(census: &Census<'_>, fleet: &Fleet, broker: BrokerId) -> bool {
+    census.policy.is_stacked && fleet.0.iter().any(|(id, stage)| *id > broker && *stage != Stage::Retired)
+}
+
+/// The leaving broker that serves again. In a stack, one that is still on its way is as good as a new one.
+fn next_to_stay(census: &Census<'_>, fleet: &Fleet) -> Option<BrokerId> {
+    let leaving = || fleet.in_stage(Stage::Leaving);
+    let in_service = leaving().find(|id| census.image.is_active(*id));
+    in_service.or_else(|| leaving().find(|id| census.policy.is_stacked && !needs_successor(census, *id)))
+}
+
+/// The id of a new broker; `None` while departing ones must go first.
+fn next_to_add(census: &Census<'_>, fleet: &Fleet, spreading: &Spreading) -> Option<BrokerId> {
+    let is_about_to_go = |id: &BrokerId| fleet.is_departing(*id) && census.replicas.on(*id) == 0;
+    // An id that this step has freed is used in the next one, and must not be passed over.
+    let has_freed = census.fleet.0.keys().any(|id| fleet.stage(*id).is_none());
+    let is_shrinking = has_freed || fleet.0.keys().next_back().is_some_and(is_about_to_go);
+    if (census.policy.is_stacked && is_shrinking) || !has_room(census, fleet, spreading) {
+        return None;
+    }
     let is_free = |id: &BrokerId| {
         let is_member = fleet.stage(*id).or(census.fleet.stage(*id)).is_some();
         !is_member && census.image.broker(*id).is_none() && census.replicas.on(*id) == 0
     };
-    staying.or_else(|| (census.policy.first_id.get()..=i32::MAX).map(BrokerId).find(is_free))
+    (census.policy.first_id.get()..=i32::MAX).map(BrokerId).find(is_free)
+}
+
+/// Whether the ceiling allows one more instance. A lost broker whose replicas fit on no other does not count, because it
+/// cannot go before it has a successor. In a stack it does: its instance is still there, and may run again at any time.
+fn has_room(census: &Census<'_>, fleet: &Fleet, spreading: &Spreading) -> bool {
+    let awaits_successor = |id: &BrokerId| census.is_lost(*id) && spreading.cannot_empty(*id);
+    let counted = fleet.0.keys().filter(|id| census.policy.is_stacked || !awaits_successor(id));
+    census.fixed().count() + counted.count() < census.policy.ceiling
 }
 
 fn next_to_leave(census: &Census<'_>, fleet: &Fleet) -> Option<BrokerId> {

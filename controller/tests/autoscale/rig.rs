@@ -37,6 +37,8 @@ pub(crate) struct Rig {
     pub(crate) fails: fn(&ProvisionerCall) -> bool,
     /// The brokers that the provisioner lists.
     pub(crate) instances: Vec<i32>,
+    /// The most that it had after a start.
+    pub(crate) most_instances: usize,
     pub(crate) calls: Vec<(i64, ProvisionerCall)>,
     pub(crate) moves: Vec<PartitionReassignment>,
 }
@@ -73,6 +75,7 @@ impl Rig {
             partition_out_bytes_per_s: CAPACITY / 10,
             max_partitions: usize::MAX,
             adds_disks: false,
+            is_stacked: false,
         };
         let instances: Vec<_> = brokers.iter().map(|(id, _)| *id).filter(|id| *id >= 5000).collect();
         let fleet: Vec<_> = instances.iter().map(|id| format!("{id}=serving")).collect();
@@ -89,6 +92,7 @@ impl Rig {
             boots: true,
             fails: |_| false,
             instances,
+            most_instances: 0,
             calls: Vec::new(),
             moves: Vec::new(),
         };
@@ -181,12 +185,19 @@ impl Rig {
                 return Ok(self.instances.iter().map(instance).collect());
             }
             ProvisionerCall::Start(id, zone) => {
-                self.instances.push(id.get());
+                let lowest = if self.policy.is_stacked { self.policy.first_id } else { *id };
+                self.instances.extend(lowest.get()..=id.get());
+                self.instances.sort_unstable();
+                self.instances.dedup();
+                self.most_instances = self.most_instances.max(self.instances.len());
                 if self.boots {
                     self.cluster.apply(registration(id.get(), zone.as_deref(), false));
                 }
             }
             ProvisionerCall::Remove(Instance { broker, .. }) => {
+                if self.policy.is_stacked && self.instances.iter().any(|id| *id > broker.get()) {
+                    return Err("it is not the highest".to_owned());
+                }
                 self.instances.retain(|id| *id != broker.get());
                 if self.cluster.image.is_active(*broker) {
                     self.fence(broker.get());

@@ -74,6 +74,14 @@ fn a_lost_broker_is_replaced_and_keeps_its_disk_while_it_has_the_only_replica() 
 }
 
 #[test]
+fn no_move_begins_from_a_leader_that_is_out_of_service() {
+    let mut rig = Rig::of(&[(1, None), (5000, None)], &[&[1], &[5000]]);
+    (rig.policy.floor, rig.boots) = (2, false);
+    rig.cluster.apply(registration(5000, None, true));
+    assert!(rig.run(130).fleet().starts_with("5000=leaving") && rig.moves.is_empty(), "{:?}", rig.moves);
+}
+
+#[test]
 fn a_broker_that_is_lost_while_it_leaves_gets_a_successor_if_its_replicas_need_one() {
     let mut rig = Rig::of(&[(1, None), (5000, None)], &[&[1, 5000]]).with_fleet("5000=leaving");
     rig.fails = |call| matches!(call, ProvisionerCall::Start(BrokerId(5000), _));

@@ -114,7 +114,8 @@ pub(super) fn keeps_data(metadata: &Metadata, brokers: &Brokers) -> Result<(), S
     })
 }
 
-/// An operator's broker is never in the fleet, and no broker is added above the ceiling except in place of another.
+/// An operator's broker is never in the fleet, and no broker is added above the ceiling. Every stage counts; only a
+/// broker that is away with replicas does not.
 pub(super) fn fleet_may_change(
     before: &Fleet,
     metadata: &Metadata,
@@ -124,10 +125,10 @@ pub(super) fn fleet_may_change(
     let after = &metadata.fleet;
     let taken = brokers.operators().find(|id| after.stage(*id).is_some());
     check(taken.is_none(), || format!("an operator's broker is in the fleet {after}"))?;
-    let serving = |fleet: &Fleet| fleet.in_stage(Stage::Serving).count();
     let is_new = after.in_stage(Stage::Serving).any(|id| before.stage(id).is_none());
-    let count = serving(after) + brokers.operators().filter(|id| metadata.image.is_active(*id)).count();
-    let is_kept = !is_new || serving(after) <= serving(before) || count <= policy.ceiling;
+    let counted = after.0.keys().filter(|id| metadata.image.is_active(**id) || replicas_on(metadata, **id) == 0);
+    let count = counted.count() + brokers.operators().filter(|id| metadata.image.is_active(*id)).count();
+    let is_kept = !is_new || count <= policy.ceiling;
     check(is_kept, || format!("the cluster grows to {count} brokers, and its ceiling is {}", policy.ceiling))
 }
 

@@ -252,5 +252,6 @@ fn policy(zones: &[Arc<str>], rng: &mut SmallRng) -> Policy {
         partition_out_bytes_per_s: CAPACITY_BYTES_PER_S,
         max_partitions: usize::MAX,
         adds_disks: rng.random(),
+        is_stacked: false,
     }
 }
