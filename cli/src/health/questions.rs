@@ -2,14 +2,15 @@
 
 mod readers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use weir_protocol::client::{Address, Admin, Client, ClientError, Metadata};
+use weir_controller::autoscale::{FLEET, Fleet};
+use weir_protocol::client::{Address, Admin, Client, ClientError, ConfigResource, Metadata};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::troubles::Trouble;
@@ -69,9 +70,10 @@ pub(super) async fn ask(
 ) -> Result<Survey, CommandError> {
     let limit = Limit::new(within);
     let admin = Admin::new(client);
-    let ((metadata, min_insync_replicas), fenced, contacts, troubles, quorum, readers, moves) = tokio::join!(
+    let ((metadata, min_insync_replicas), fenced, added, contacts, troubles, quorum, readers, moves) = tokio::join!(
         topics(&admin, limit),
         fenced(&admin, limit),
+        added(&admin, limit),
         contacts(&admin, limit),
         troubles(&admin, limit),
         limit.keep(admin.describe_quorum()),
@@ -82,6 +84,7 @@ pub(super) async fn ask(
     Ok(Survey {
         metadata: Arc::unwrap_or_clone(metadata),
         fenced,
+        added,
         contacts,
         troubles,
         quorum: quorum.map(|described| Quorum::from(&described)),
@@ -119,6 +122,14 @@ async fn fenced(admin: &Admin, limit: Limit) -> BTreeMap<BrokerId, Address> {
     let fenced = brokers.into_iter().filter(|broker| broker.is_fenced);
     let port = |port| u16::try_from(port).unwrap_or(0);
     fenced.map(|it| (BrokerId(it.broker_id.0), Address::new(it.host.to_string(), port(it.port)))).collect()
+}
+
+/// The brokers that serverless mode has added. Empty if the cluster does not tell them.
+async fn added(admin: &Admin, limit: Limit) -> BTreeSet<BrokerId> {
+    let described = limit.keep(admin.describe_configs(&[ConfigResource::ClusterDefault])).await.unwrap_or_default();
+    let mut configs = described.into_iter().filter_map(|(_, configs)| configs.ok()).flatten();
+    let text = configs.find(|config| config.name.as_str() == FLEET).and_then(|config| config.value);
+    Fleet::parse(text.as_deref().unwrap_or_default()).0.into_keys().collect()
 }
 
 /// Asks every broker in service for the problems that only it knows.

@@ -52,6 +52,8 @@ pub(super) struct Survey {
     pub(super) metadata: Metadata,
     /// Registered brokers that are out of service, with their advertised addresses, as far as the cluster tells.
     pub(super) fenced: BTreeMap<BrokerId, Address>,
+    /// The brokers that serverless mode has added, as far as the cluster tells.
+    pub(super) added: BTreeSet<BrokerId>,
     /// The brokers that the metadata list.
     pub(super) contacts: BTreeMap<BrokerId, Contact>,
     /// The problems that each of them reports about itself.
@@ -85,6 +87,11 @@ impl Survey {
     /// Metadata may still list a broker that has just stopped.
     pub(super) fn is_in_service(&self, broker: BrokerId) -> bool {
         self.metadata.brokers.contains_key(&broker) && !self.fenced.contains_key(&broker)
+    }
+
+    /// Whether a broker in service leads the partition. The only replica stays its leader after an orderly stop.
+    pub(super) fn is_led(&self, partition: &PartitionMetadata) -> bool {
+        partition.leader.is_some_and(|leader| self.is_in_service(leader))
     }
 
     /// Brokers that are out of service: those that the cluster lists as such, and those that only have replicas, as
@@ -174,6 +181,7 @@ pub(super) mod samples {
             let mut survey = Self {
                 metadata: Metadata { brokers: [1, 2, 3].map(broker).into(), ..Metadata::default() },
                 fenced: BTreeMap::new(),
+                added: BTreeSet::new(),
                 contacts: [1, 2, 3].map(|id| (BrokerId(id), dirs())).into(),
                 troubles: BTreeMap::new(),
                 quorum: Ok(Quorum {

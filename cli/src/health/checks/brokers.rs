@@ -1,6 +1,10 @@
 //! Brokers that are out of service, and brokers that clients cannot reach.
 
-use crate::finding::{Finding, Outcome, Severity, counted};
+use std::collections::BTreeSet;
+
+use weir_protocol::ids::BrokerId;
+
+use crate::finding::{Finding, Outcome, Severity, counted, named};
 use crate::health::survey::{Contact, Survey};
 
 /// Every registered broker is in service.
@@ -9,33 +13,55 @@ pub(super) fn in_service(survey: &Survey) -> Outcome {
     let Some(first) = away.first() else { return Outcome::Well };
     let is_here = |replicas: &[_]| replicas.iter().any(|broker| away.contains(broker));
     let partitions = survey.partitions().filter(|(_, it)| is_here(&it.replicas)).count();
-    let (until, again, gone) = match away.len() {
-        1 => ("it is", "it", "it".to_owned()),
-        _ => ("they are", "them", format!("broker {first}")),
-    };
+    let until = if away.len() == 1 { "it is" } else { "they are" };
     let effect = match partitions {
         0 => "No partition has a replica there.".to_owned(),
         _ => format!("{} fewer replicas until {until} back.", counted_has(partitions)),
     };
-    let mut last_steps = Vec::new();
-    if survey.partitions().any(|(_, it)| it.replicas.contains(first)) {
-        last_steps.push(format!("`weir cluster drain {first}` moves its replicas to others"));
-    }
-    // One that is unregistered already is known only from its replicas.
-    if survey.fenced.contains_key(first) {
-        last_steps.push(format!("`weir cluster unregister {first}` forgets it"));
-    }
     let object = |broker| match survey.fenced.get(broker) {
         Some(address) => format!("{broker} ({address})"),
         None => broker.to_string(),
+    };
+    let next = if away.is_disjoint(&survey.added) {
+        let (again, gone) = if away.len() == 1 { ("it", "it".to_owned()) } else { ("them", format!("broker {first}")) };
+        format!("start {again} again; if {gone} is gone for good, {}", last_steps(survey, *first))
+    } else {
+        start_again(survey, &away)
     };
     Outcome::Found(Finding {
         severity: Severity::Problem,
         what: format!("{} out of service", counted(away.len(), "broker")),
         objects: away.iter().map(object).collect(),
         effect,
-        next: format!("start {again} again; if {gone} is gone for good, {}", last_steps.join(", and ")),
+        next,
     })
+}
+
+/// The way to bring back brokers that are away. An operator does not start those that serverless mode has added.
+pub(super) fn start_again(survey: &Survey, away: &BTreeSet<BrokerId>) -> String {
+    let (added, own): (BTreeSet<_>, BTreeSet<_>) = away.iter().copied().partition(|id| survey.added.contains(id));
+    let own = (!own.is_empty()).then(|| format!("start {} again", named(&own)));
+    let added = (!added.is_empty()).then(|| {
+        format!(
+            "the cluster starts added {} itself if its nodes run with --mode serverless, and `weir cluster autoscale` \
+             tells what keeps it from doing so",
+            named(&added)
+        )
+    });
+    own.into_iter().chain(added).collect::<Vec<_>>().join("; ")
+}
+
+/// The commands that make the cluster do without a broker.
+fn last_steps(survey: &Survey, broker: BrokerId) -> String {
+    let mut steps = Vec::new();
+    if survey.partitions().any(|(_, it)| it.replicas.contains(&broker)) {
+        steps.push(format!("`weir cluster drain {broker}` moves its replicas to others"));
+    }
+    // One that is unregistered already is known only from its replicas.
+    if survey.fenced.contains_key(&broker) {
+        steps.push(format!("`weir cluster unregister {broker}` forgets it"));
+    }
+    steps.join(", and ")
 }
 
 fn counted_has(partitions: usize) -> String {
@@ -75,7 +101,6 @@ mod tests {
     use super::*;
     use crate::finding::found;
     use crate::health::survey::samples::partition;
-    use weir_protocol::ids::BrokerId;
 
     #[test]
     fn a_fenced_broker_is_told_with_its_address_and_what_it_holds() {
@@ -107,6 +132,18 @@ mod tests {
         );
         survey.fence(2);
         assert!(found(in_service(&survey)).next.starts_with("start them again; if broker 2 is gone for good, "));
+    }
+
+    #[test]
+    fn an_added_broker_is_neither_to_be_drained_nor_unregistered() {
+        let mut survey = Survey::well();
+        survey.added.insert(BrokerId(3));
+        survey.fence(3);
+        let added = "the cluster starts added broker 3 itself if its nodes run with --mode serverless, and \
+                     `weir cluster autoscale` tells what keeps it from doing so";
+        assert_eq!(found(in_service(&survey)).next, added);
+        survey.fence(2);
+        assert_eq!(found(in_service(&survey)).next, format!("start broker 2 again; {added}"));
     }
 
     #[test]

@@ -5,35 +5,45 @@ use std::collections::BTreeSet;
 use weir_protocol::client::PartitionMetadata;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
+use super::brokers::start_again;
 use crate::finding::{Finding, Outcome, Severity, counted, named};
 use crate::health::survey::Survey;
 use crate::moving::assignment;
 
-/// Every partition has a leader.
+/// Every partition has a leader in service.
 pub(super) fn leaders(survey: &Survey) -> Outcome {
-    let stopped: Vec<_> = survey.partitions().filter(|(_, it)| it.leader.is_none()).collect();
+    let stopped: Vec<_> = survey.partitions().filter(|(_, it)| !survey.is_led(it)).collect();
     let Some((first, it)) = stopped.first() else { return Outcome::Well };
     let away = brokers(&stopped, |_, _, broker| !survey.is_in_service(broker));
-    let next = match away.is_empty() {
-        true => format!(
-            "if a disk of {} is not mounted, stop the broker, mount the disk and start the broker",
-            named(&brokers(&stopped, |_, _, _| true))
+    let added = brokers(&stopped, |_, _, broker| survey.added.contains(&broker));
+    let restart = || start_again(survey, &away);
+    let give_up =
+        || format!("If the replicas are lost for good, do without their records: {}", last_resort(survey, first, it));
+    // The data of an added broker lie in a place that its operator never chose, and are seldom lost.
+    let next = match (away.is_empty(), added.is_empty()) {
+        (true, true) => format!(
+            "if a disk of {} is not mounted, stop the broker, mount the disk and start the broker. {}",
+            named(&brokers(&stopped, |_, _, _| true)),
+            give_up()
         ),
-        false => format!(
-            "start {} again, where their replicas are; `weir topic describe {}` shows which may lead",
-            named(&away),
-            first.topic
+        (true, false) => format!(
+            "if the folder or volume of added {} was moved, put it back: see \"Missing data\" in docs/serverless.md",
+            named(&added)
         ),
+        (false, true) => format!(
+            "{}, where their replicas are; `weir topic describe {}` shows which may lead. {}",
+            restart(),
+            first.topic,
+            give_up()
+        ),
+        (false, false) => restart(),
     };
     Outcome::Found(Finding {
         severity: Severity::Problem,
         what: format!("{} without a leader", counted(stopped.len(), "partition")),
         objects: names(&stopped),
         effect: "Clients can neither read nor write.".to_owned(),
-        next: format!(
-            "{next}. If the replicas are lost for good, do without their records: {}",
-            last_resort(survey, first, it)
-        ),
+        next,
     })
 }
 
@@ -60,7 +70,7 @@ pub(super) fn min_insync_replicas(survey: &Survey) -> Outcome {
         // Those that a move adds do not count yet. It may have begun after the metadata were read.
         let replicas = it.replicas.len().saturating_sub(survey.adding(partition).len());
         let required = required.get(&*partition.topic).map_or(0, |required| required.of(replicas));
-        it.leader.is_some() && it.isr.len() < required
+        survey.is_led(it) && it.isr.len() < required
     };
     let short: Vec<_> = survey.partitions().filter(is_short).collect();
     let Some((first, _)) = short.first() else { return Outcome::Well };
@@ -72,7 +82,7 @@ pub(super) fn min_insync_replicas(survey: &Survey) -> Outcome {
     let meanwhile = format!("if writes cannot wait, {alter} takes them with fewer copies until it is set back");
     let next = match away.is_empty() {
         true => format!("wait for {} to catch up; {meanwhile}", named(&missing)),
-        false => format!("start {} again; {meanwhile}", named(&away)),
+        false => format!("{}; {meanwhile}", start_again(survey, &away)),
     };
     Outcome::Found(Finding {
         severity: Severity::Problem,
@@ -92,7 +102,7 @@ pub(super) fn replicas_in_sync(survey: &Survey) -> Outcome {
         !it.isr.contains(&broker) && !is_explained && !survey.adding(partition).contains(&broker)
     };
     let has_one = |(partition, it): &(TopicPartition, &PartitionMetadata)| {
-        it.leader.is_some() && it.replicas.iter().any(|broker| is_behind(partition, it, *broker))
+        survey.is_led(it) && it.replicas.iter().any(|broker| is_behind(partition, it, *broker))
     };
     let behind: Vec<_> = survey.partitions().filter(has_one).collect();
     let Some((first, it)) = behind.first() else { return Outcome::Well };
@@ -161,6 +171,27 @@ mod tests {
         survey.set("orders", vec![partition(-1, &[2, 3], &[3])]);
         let finding = found(leaders(&survey));
         assert!(finding.next.ends_with(" records: `weir partition elect --unclean orders-0`"), "{finding:?}");
+    }
+
+    #[test]
+    fn a_partition_whose_leader_is_out_of_service_has_none() {
+        let mut survey = Survey::well();
+        survey.set("orders", vec![partition(3, &[3], &[3]), partition(3, &[3, 1], &[3])]);
+        survey.fence(3);
+        assert_eq!(found(leaders(&survey)).headline(), "2 partitions without a leader: orders-0, orders-1");
+        assert_eq!([min_insync_replicas(&survey), replicas_in_sync(&survey)], [Outcome::Well, Outcome::Well]);
+    }
+
+    #[test]
+    fn the_records_of_an_added_broker_are_never_to_be_given_up() {
+        let mut survey = Survey::well();
+        survey.added.insert(BrokerId(3));
+        survey.set("orders", vec![partition(-1, &[3], &[3])]);
+        let next = found(leaders(&survey)).next;
+        assert!(next.contains("folder or volume of added broker 3") && !next.contains("--unclean"), "{next}");
+        survey.fence(3);
+        let next = found(leaders(&survey)).next;
+        assert!(next.contains("--mode serverless") && !next.contains("--unclean"), "{next}");
     }
 
     #[test]
