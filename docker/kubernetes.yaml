@@ -14,6 +14,7 @@ rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [weir-added], verbs: [get]}
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [weir-added], verbs: [update]}
   - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list, update, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -87,11 +88,12 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: weir-added}
 spec:
-  # Never name `replicas` here: applying a lower number would remove added brokers with their data. Without it the set begins
-  # with one pod, which the cluster removes.
+  # Do not name `replicas` here: applying a lower number stops added brokers until the cluster has put the scale back. Without
+  # it the set begins with one pod, which the cluster removes.
   serviceName: weir-nodes
   podManagementPolicy: Parallel
-  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: Retain}
+  # The cluster deletes the claim of a broker that it has emptied. With Delete, a lower scale would take records.
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Retain, whenDeleted: Retain}
   selector:
     matchLabels: {app.kubernetes.io/name: weir-added}
   template:

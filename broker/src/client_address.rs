@@ -18,11 +18,13 @@
 //! network, in Kubernetes), every client is told the address that it used.
 
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use weir_controller::record::BrokerEndpoint;
 
 use crate::config::BrokerConfig;
 use crate::net::ConnectionContext;
+use crate::serverless::published_ports;
 
 /// Decides on the address that each client is told.
 #[derive(Debug, Default)]
@@ -33,6 +35,8 @@ pub(crate) struct ClientAddresses {
     per_client: bool,
     /// Whether clients may come through ports that a container engine publishes.
     has_published_ports: bool,
+    /// Whether a client has come through one; `None` unless serverless mode must know it.
+    has_client_behind_port: Option<AtomicBool>,
 }
 
 impl ClientAddresses {
@@ -42,7 +46,18 @@ impl ClientAddresses {
             without_host: without_host.map(|listener| listener.name.clone()).collect(),
             per_client: config.settings.flag("advertised.address.per.client"),
             has_published_ports: !is_on_hosts_network() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_none(),
+            has_client_behind_port: published_ports::are_missing(config).then(AtomicBool::default),
         }
+    }
+
+    /// Whether clients may come through ports that a container engine publishes.
+    pub(crate) fn has_published_ports(&self) -> bool {
+        self.has_published_ports
+    }
+
+    /// Whether a client has come through a published port, on a node whose added brokers have none.
+    pub(crate) fn has_client_behind_port(&self) -> bool {
+        self.has_client_behind_port.as_ref().is_some_and(|seen| seen.load(Ordering::Relaxed))
     }
 
     /// The addresses that clients are told for this broker, which is registered with the endpoint `registered`.
@@ -64,14 +79,23 @@ impl ClientAddresses {
 
     /// The endpoint that the client is told for this broker, which is registered with the endpoint `registered`.
     pub(crate) fn endpoint(&self, connection: &ConnectionContext, registered: &BrokerEndpoint) -> BrokerEndpoint {
+        let (client, used) = (connection.peer_address.ip().to_canonical(), connection.local_address);
+        let can_use_again = || {
+            *connection.can_use_address_again.get_or_init(|| {
+                !self.has_published_ports || is_neighbour(client, used.ip().to_canonical(), Networks::of_this_machine)
+            })
+        };
+        // Added brokers come from this container's own address.
+        if let Some(seen) = &self.has_client_behind_port
+            && client != used.ip().to_canonical()
+            && !can_use_again()
+        {
+            seen.store(true, Ordering::Relaxed);
+        }
         if !self.per_client || !self.without_host.iter().any(|listener| **listener == *connection.listener) {
             return registered.clone();
         }
-        let (client, used) = (connection.peer_address.ip().to_canonical(), connection.local_address);
-        let can_use_again = *connection.can_use_address_again.get_or_init(|| {
-            !self.has_published_ports || is_neighbour(client, used.ip().to_canonical(), Networks::of_this_machine)
-        });
-        match (can_use_again, connection.security_protocol.uses_tls()) {
+        match (can_use_again(), connection.security_protocol.uses_tls()) {
             (false, _) if has_domain(&registered.host) => registered.clone(),
             (false, _) => BrokerEndpoint { host: "localhost".into(), ..registered.clone() },
             (true, false) => {
@@ -226,6 +250,33 @@ fd000000000000000000000000000000 40 00000000000000000000000000000000 00 00000000
         check("2001:db8::7", "fd00::2", false);
         // Rootless Podman and Docker: the engine's helper connects from within the container's network.
         check("172.17.0.2", "172.17.0.2", false);
+    }
+
+    #[test]
+    fn a_client_behind_a_published_port_ends_the_adding_of_processes_that_it_could_not_reach() {
+        let ceiling = |more: &[&str], client: &str| {
+            let image = ["serverless.enable=true", "listeners=PLAINTEXT://:9092", "advertised.address.per.client=true"];
+            let pairs: Vec<_> = image.iter().chain(more).map(|pair| (*pair).to_owned()).collect();
+            let settings = crate::config::Settings::load(None, std::iter::empty(), &pairs).unwrap().0;
+            let config = BrokerConfig::new(settings).unwrap();
+            let addresses = ClientAddresses { has_published_ports: true, ..ClientAddresses::new(&config) };
+            let mut connection = ConnectionContext::for_tests(1);
+            connection.local_address = "172.17.0.2:9092".parse().unwrap();
+            connection.peer_address = format!("{client}:50000").parse().unwrap();
+            // The routes of the machine that runs the test must not count.
+            connection.can_use_address_again.set(client == "172.17.0.3").unwrap();
+            let (name, host) = ("PLAINTEXT".into(), "c0ffee".into());
+            addresses.endpoint(&connection, &BrokerEndpoint { name, host, port: 9092, security_protocol: 0 });
+            let mut policy = crate::config::serverless::policy_at_start(&config.settings).unwrap();
+            let troubles = crate::troubles::Troubles::default();
+            let problem = published_ports::limit(&mut policy, &addresses, &troubles);
+            assert_eq!((problem.is_some(), troubles.all().len() == 1), (policy.ceiling == 1, policy.ceiling == 1));
+            policy.ceiling
+        };
+        let (base, host) = ("serverless.port.base=20000", "advertised.listeners=PLAINTEXT://localhost:9092");
+        assert_eq!([&[][..], &[base], &[host], &[base, host]].map(|it| ceiling(it, "172.17.0.1")), [1, 1, 1, 16]);
+        assert_eq!(ceiling(&["serverless.provisioner=webhook"], "172.17.0.1"), 16);
+        assert_eq!(["172.17.0.2", "172.17.0.3"].map(|client| ceiling(&[], client)), [16, 16]);
     }
 
     #[test]

@@ -3,18 +3,21 @@
 //! It runs only while this node is the active controller. Its requests go to this node's own controller and are never
 //! forwarded, so a node that has been replaced changes nothing. A call of the provisioner runs beside the loop.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
-use weir_controller::autoscale::{Autoscaler, Outcome, Policy, ProvisionerCall, Status, Steps};
+use weir_controller::autoscale::{Autoscaler, Fleet, Outcome, Policy, ProvisionerCall, Status, Steps};
 use weir_controller::decide::ControllerResponse::NoteFleet;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::{BrokerId, Offset};
 
 use super::orders::order;
-use super::provisioner::Provisioner;
+use super::provisioner::{Provisioner, Roster};
+use super::published_ports;
+use super::troubles::ScalingTroubles;
 use crate::administration::Administration;
 use crate::clock::now_ms;
 use crate::config::in_metadata::layers;
@@ -60,22 +63,35 @@ impl Driver {
         let elapsed_ms = || start.elapsed().as_millis() as i64;
         let mut autoscaler = Autoscaler::new(0);
         let mut calls = JoinSet::new();
+        let mut troubles = ScalingTroubles::new(self.node.troubles.clone());
+        // The broker that the call under way starts, if it has replicas.
+        let mut awaited = None;
         loop {
             let (began, image) = (Instant::now(), controller.image());
-            let policy = self.policy(&image);
+            let mut policy = self.policy(&image);
+            let limited = published_ports::limit(&mut policy, &self.node.client_addresses, &self.node.troubles);
             let steps = autoscaler.next((elapsed_ms(), now_ms()), &policy, &image, exchange.reports(began));
             let pause = MIN_PAUSE.max(began.elapsed() * PAUSE_PER_WORK);
-            let before = exchange.set_status(Some(autoscaler.status().clone()));
-            log(&steps, autoscaler.status(), before.as_ref());
+            let mut status = autoscaler.status().clone();
+            log(&steps, &status, exchange.status().as_ref());
+            status.problems.extend(limited);
+            troubles.clear(|id| !status.brokers.iter().any(|it| it.broker == id && !it.in_service && it.replicas > 0));
+            exchange.set_status(Some(status));
             if let Some(call) = steps.call {
                 let is_permitted = match steps.permit {
                     Some(permit) => matches!(controller.submit(permit.into()).await, Ok(NoteFleet(Ok(())))),
                     None => true,
                 };
-                match is_permitted {
-                    true => calls.spawn(self.call(call)),
-                    false => calls.spawn(async { Err("the quorum has not confirmed that it is retired".to_owned()) }),
+                awaited = match call {
+                    ProvisionerCall::Start(broker, _) => has_replicas(&image, broker).then_some(broker),
+                    ProvisionerCall::List | ProvisionerCall::Remove(_) => None,
                 };
+                if is_permitted {
+                    self.provisioner.follow(roster(&image));
+                    calls.spawn(self.call(call, awaited.is_some()));
+                } else {
+                    calls.spawn(async { Err("the quorum has not confirmed that it is retired".to_owned()) });
+                }
             }
             for request in steps.requests {
                 match controller.submit(request).await {
@@ -88,6 +104,11 @@ impl Driver {
             tokio::select! {
                 Some(outcome) = calls.join_next() => {
                     let outcome = outcome.unwrap_or_else(|error| Err(error.to_string()));
+                    troubles.on_warning(self.provisioner.warning());
+                    match (awaited, &outcome) {
+                        (Some(broker), Err(error)) => troubles.on_failed_start(broker, error),
+                        _ => troubles.clear(|broker| awaited == Some(broker)),
+                    }
                     autoscaler.on_outcome(elapsed_ms(), &policy, outcome);
                 }
                 Ok(()) = controller.until_applied(Offset(applied + 1)) => sleep(pause).await,
@@ -101,12 +122,14 @@ impl Driver {
         serverless::policy(layers(BrokerId::NONE, &self.config.settings, image), self.provisioner.adds_disks())
     }
 
-    fn call(&self, call: ProvisionerCall) -> impl Future<Output = Outcome> + use<> {
+    fn call(&self, call: ProvisionerCall, has_replicas: bool) -> impl Future<Output = Outcome> + use<> {
         let (provisioner, config) = (self.provisioner.clone(), self.config.clone());
         let outcome = async move {
             match call {
                 ProvisionerCall::List => return provisioner.list().await,
-                ProvisionerCall::Start(broker, zone) => provisioner.start(&order(&config, broker, zone)?).await?,
+                ProvisionerCall::Start(broker, zone) => {
+                    provisioner.start(&order(&config, broker, zone, has_replicas)?).await?
+                }
                 ProvisionerCall::Remove(instance) => {
                     provisioner.remove(&instance).await?;
                     tracing::info!(broker = %instance.broker, "an empty broker was removed, and its disk released");
@@ -117,6 +140,15 @@ impl Driver {
         let late = || Err(format!("it has not answered within {} s", CALL_TIMEOUT.as_secs()));
         async move { timeout(CALL_TIMEOUT, outcome).await.unwrap_or_else(|_| late()) }
     }
+}
+
+fn has_replicas(image: &MetadataImage, broker: BrokerId) -> bool {
+    image.topics().flat_map(|topic| topic.partitions()).any(|(_, partition)| partition.replicas.contains(&broker))
+}
+
+fn roster(image: &MetadataImage) -> Roster {
+    let added: BTreeSet<_> = Fleet::of(image).0.into_keys().collect();
+    Roster { registered: added.iter().copied().filter(|id| image.broker(*id).is_some()).collect(), added }
 }
 
 /// Logs decisions, and each problem when it appears.

@@ -6,12 +6,16 @@
 //! | `exchange` | each node | the figures that ride on heartbeats; the active controller's explanation |
 //! | `driver` | each controller, while it is the active one | the loop that asks the core and does what it says |
 //! | `orders`, `provisioner` | the same | the settings of an added broker; its start and its removal |
+//! | `troubles` | each controller | the troubles of scaling that `weir health` shows |
+//! | `published_ports` | a node in a container | the limit that added processes without published ports put on the size |
 
 mod driver;
 pub mod exchange;
 mod orders;
 pub mod provisioner;
+pub(crate) mod published_ports;
 mod sensor;
+mod troubles;
 
 use std::sync::Arc;
 
@@ -26,6 +30,7 @@ use crate::start::StartError;
 use driver::Driver;
 use provisioner::{Customer, Provisioner};
 pub(crate) use sensor::Sensor;
+use troubles::ModeReminder;
 
 /// The part of a controller that scales the cluster. Dropping it stops the brokers that cannot outlive this node.
 pub(crate) struct Scaling {
@@ -41,16 +46,14 @@ impl Scaling {
         }
         if !config.settings.flag(ENABLE) {
             if !Fleet::of(&node.image()).0.is_empty() {
-                tracing::warn!(
-                    "this cluster has brokers that it added by itself, and this node will not start them: run it with \
-                     --mode serverless; to leave that mode, first let the cluster shrink with serverless.brokers.max=1"
-                );
+                node.controller.subscribe(Box::new(ModeReminder(node.troubles.clone())));
             }
             return Ok(None);
         }
         let first_id = BrokerId(config.settings.number("serverless.broker.id.base") as i32);
         let customer = Customer { cluster_id: node.controller.cluster_id().clone(), first_id };
         let provisioner = provisioner::named_by(config, &customer)?;
+        published_ports::warn(config, &node.client_addresses);
         let thread = RuntimeThread::spawn("weir-scale").map_err(StartError::Thread)?;
         let driver = Driver { config: config.clone(), node: node.clone(), provisioner: provisioner.clone() };
         thread.handle().spawn(driver.run());

@@ -28,7 +28,12 @@ const OWN_KEYS: [&str; 8] = [
 ];
 
 /// The order for a broker in a zone.
-pub(super) fn order(config: &BrokerConfig, broker: BrokerId, zone: Option<Arc<str>>) -> Result<Order, String> {
+pub(super) fn order(
+    config: &BrokerConfig,
+    broker: BrokerId,
+    zone: Option<Arc<str>>,
+    has_replicas: bool,
+) -> Result<Order, String> {
     let own = &config.settings;
     let is_derived = |key: &str| key == "min.insync.replicas" && own.derives_min_insync_replicas();
     let inherited = own.keys().filter(|key| !OWN_KEYS.contains(key) && !is_derived(key));
@@ -60,6 +65,7 @@ pub(super) fn order(config: &BrokerConfig, broker: BrokerId, zone: Option<Arc<st
         return Ok(Order {
             broker,
             zone,
+            has_replicas,
             settings: settings.into_iter().filter(|(key, _)| key != "listeners").collect(),
         });
     }
@@ -67,7 +73,7 @@ pub(super) fn order(config: &BrokerConfig, broker: BrokerId, zone: Option<Arc<st
     if !advertised.is_empty() {
         set("advertised.listeners", advertised.join(","));
     }
-    Ok(Order { broker, zone, settings })
+    Ok(Order { broker, zone, has_replicas, settings })
 }
 
 /// One of a broker's ports; 0 for any free one.
@@ -93,7 +99,7 @@ mod tests {
     /// The configuration of broker 5001 in zone b, beside a node with these settings.
     fn added(pairs: &[&str]) -> BrokerConfig {
         let first = config(["serverless.enable=true"].iter().chain(pairs).map(|pair| (*pair).to_owned()));
-        let order = order(&first, BrokerId(5001), Some("b".into())).unwrap();
+        let order = order(&first, BrokerId(5001), Some("b".into()), false).unwrap();
         config(order.settings.iter().map(|(key, value)| format!("{key}={value}")))
     }
 

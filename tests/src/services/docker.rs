@@ -1,4 +1,5 @@
-//! A model of the Docker Engine API: containers that are created, listed, started, stopped and removed.
+//! A model of the Docker Engine API: containers that are created, listed, started, stopped and removed, and
+//! one network.
 
 use serde_json::{Value, json};
 
@@ -19,6 +20,8 @@ pub struct Container {
     /// The status with which it ended; `None` while it runs.
     pub exit_status: Option<u8>,
     has_run: bool,
+    /// The id of the network to which it is attached.
+    network: Option<u32>,
 }
 
 /// An engine.
@@ -30,12 +33,14 @@ pub struct Engine {
     pub containers: Vec<Container>,
     /// Number of its volumes: each container gets one.
     pub volumes: usize,
+    /// The id of the network; it changes when the network is made anew.
+    pub network: u32,
     created: usize,
 }
 
 impl Default for Engine {
     fn default() -> Self {
-        Self { oldest_version: "1.12", containers: Vec::new(), volumes: 0, created: 0 }
+        Self { oldest_version: "1.12", containers: Vec::new(), volumes: 0, network: 1, created: 0 }
     }
 }
 
@@ -50,7 +55,14 @@ impl Engine {
         }
         (self.created, self.volumes) = (self.created + 1, self.volumes + 1);
         let (id, name, description) = (format!("{:064x}", self.created), name.to_owned(), description.clone());
-        self.containers.push(Container { id: id.clone(), name, description, exit_status: Some(0), has_run: false });
+        self.containers.push(Container {
+            id: id.clone(),
+            name,
+            description,
+            exit_status: Some(0),
+            has_run: false,
+            network: Some(self.network),
+        });
         Reply::Json(201, json!({ "Id": id, "Warnings": [] }))
     }
 
@@ -78,12 +90,19 @@ impl Service for Engine {
             ("GET", [_, "containers", "json"]) => return self.list(is_set("all")),
             ("POST", [_, "containers", "create"]) => return self.create(&request.query["name"], &request.body),
             ("POST", [_, "containers", id, verb]) => (*id, *verb),
+            ("POST", [_, "networks", _, verb]) => (request.body["Container"].as_str().unwrap_or("none"), *verb),
             ("DELETE", [_, "containers", id]) => (*id, "remove"),
             _ => return Reply::failure(404, "page not found"),
         };
         let Some(place) = self.containers.iter().position(|it| it.id.starts_with(id) || it.name == id) else {
             return Reply::failure(404, "No such container");
         };
+        match (verb, &mut self.containers[place].network) {
+            ("disconnect", network @ Some(_)) => return Reply::Json(200, json!(network.take())),
+            ("connect", network @ None) => return Reply::Json(200, json!(network.insert(self.network))),
+            ("start", network) if *network != Some(self.network) => return Reply::failure(404, "network not found"),
+            _ => {}
+        }
         self.containers[place].has_run |= verb == "start";
         match (verb, &mut self.containers[place].exit_status) {
             ("start", None) | ("stop", Some(_)) => return Reply::Json(304, Value::Null),

@@ -1,4 +1,5 @@
-//! A model of the Kubernetes API: one StatefulSet, its scale and its pods, with the rights of `docker/kubernetes.yaml`.
+//! A model of the Kubernetes API: one StatefulSet, its scale, pods and claims, with
+//! the rights of `docker/kubernetes.yaml`.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +12,9 @@ pub const NAMESPACE: &str = "streams";
 const NAME: &str = "weir-added";
 const SET_PATH: &str = "/apis/apps/v1/namespaces/streams/statefulsets/weir-added";
 const PODS_PATH: &str = "/api/v1/namespaces/streams/pods";
+const CLAIMS_PATH: &str = "/api/v1/namespaces/streams/persistentvolumeclaims";
+/// The time at which the set was made, and everything that it makes.
+const NOW: &str = "2030-01-02T00:00:00Z";
 
 /// An API server with the controller of StatefulSets.
 #[derive(Debug)]
@@ -21,6 +25,10 @@ pub struct Cluster {
     pub spec: Value,
     /// The uids of the pods by their ordinals.
     pub pods: BTreeMap<u64, String>,
+    /// The `metadata` of the namespace's claims, by their names.
+    pub claims: BTreeMap<String, Value>,
+    /// Whether the Role has rights to claims; that of earlier releases has none.
+    pub shows_claims: bool,
     /// Whether pods are neither made nor ended.
     pub is_stuck: bool,
     /// The set's `resourceVersion`.
@@ -35,9 +43,18 @@ impl Cluster {
             "replicas": 0,
             "selector": { "matchLabels": { "app.kubernetes.io/name": NAME } },
             "volumeClaimTemplates": [{ "metadata": { "name": "data" } }],
-            "persistentVolumeClaimRetentionPolicy": { "whenDeleted": "Retain", "whenScaled": "Delete" },
+            "persistentVolumeClaimRetentionPolicy": { "whenDeleted": "Retain", "whenScaled": "Retain" },
         });
-        Self { token: token.to_owned(), spec, pods: BTreeMap::new(), is_stuck: false, version: 1, generation: 1 }
+        Self {
+            token: token.to_owned(),
+            spec,
+            pods: BTreeMap::new(),
+            claims: BTreeMap::new(),
+            shows_claims: true,
+            is_stuck: false,
+            version: 1,
+            generation: 1,
+        }
     }
 
     /// Sets the scale, and lets the pods follow.
@@ -46,14 +63,57 @@ impl Cluster {
         (self.version, self.generation) = (self.version + 1, self.generation + 1);
         if !self.is_stuck {
             self.pods.retain(|ordinal, _| *ordinal < replicas);
+            self.release_claims();
             for ordinal in 0..replicas {
                 self.pods.entry(ordinal).or_insert_with(|| uuid::Uuid::new_v4().to_string());
+                self.claim(&format!("data-{NAME}-{ordinal}"));
             }
         }
     }
 
+    /// The `metadata` of a claim; if there is none, one is made as the set makes its own.
+    pub fn claim(&mut self, name: &str) -> &mut Value {
+        let (uid, labels) = (uuid::Uuid::new_v4().to_string(), &self.spec["selector"]["matchLabels"]);
+        let new =
+            json!({ "name": name, "uid": uid, "resourceVersion": "1", "creationTimestamp": NOW, "labels": labels });
+        self.claims.entry(name.to_owned()).or_insert(new)
+    }
+
+    /// Deletes the claims that no pod uses and that a client or the set's policy has given up.
+    fn release_claims(&mut self) {
+        let deletes = self.spec["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete";
+        let is_used = |name: &str| self.pods.keys().any(|ordinal| name == format!("data-{NAME}-{ordinal}"));
+        self.claims.retain(|name, claim| {
+            let is_given_up = deletes || !claim["deletionTimestamp"].is_null();
+            is_used(name) || !is_given_up || !claim["finalizers"].is_null()
+        });
+    }
+
+    fn answer_about_claims(&mut self, request: &Request, name: &str) -> Reply {
+        let Request { method, body, .. } = request;
+        if name.is_empty() {
+            let items: Vec<_> = self.claims.values().map(|claim| json!({ "metadata": claim })).collect();
+            return Reply::Json(200, json!({ "items": items }));
+        }
+        let Some(claim) = self.claims.get_mut(name) else { return Reply::failure(404, "not found") };
+        let uid = &body["preconditions"]["uid"];
+        match method.as_str() {
+            "PUT" if body["metadata"]["uid"] == claim["uid"] => *claim = body["metadata"].clone(),
+            "DELETE" if uid.is_null() || *uid == claim["uid"] => claim["deletionTimestamp"] = json!(NOW),
+            _ => return Reply::failure(409, "the object has been modified"),
+        }
+        self.release_claims();
+        Reply::Json(200, json!({}))
+    }
+
     fn metadata(&self, name: &str, uid: &str) -> Value {
-        json!({ "name": name, "uid": uid, "resourceVersion": self.version.to_string(), "generation": self.generation })
+        json!({
+            "name": name,
+            "uid": uid,
+            "resourceVersion": self.version.to_string(),
+            "generation": self.generation,
+            "creationTimestamp": NOW,
+        })
     }
 
     fn put_scale(&mut self, scale: &Value) -> Reply {
@@ -74,6 +134,9 @@ impl Service for Cluster {
     fn answer(&mut self, request: &Request) -> Reply {
         if request.token.as_ref() != Some(&self.token) {
             return Reply::failure(401, "Unauthorized");
+        }
+        if let Some(name) = request.path.strip_prefix(CLAIMS_PATH).filter(|_| self.shows_claims) {
+            return self.answer_about_claims(request, name.trim_start_matches('/'));
         }
         match (request.method.as_str(), request.path.strip_prefix(SET_PATH)) {
             ("GET", Some("")) => Reply::Json(200, json!({ "metadata": self.metadata(NAME, "set"), "spec": self.spec })),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use weir_tests::services::docker::IMAGE;
 use weir_tests::services::http::{Reply, Service};
 
-use super::setup::{CLUSTER, docker, fails, order, started};
+use super::setup::{CLUSTER, docker, fails, order, order_again, started};
 
 const NAME: &str = "weir-abcdefgh-5000";
 
@@ -94,6 +94,28 @@ async fn a_container_that_cannot_start_is_removed_only_if_it_has_never_run() {
     }
     let left: Vec<_> = provisioner.list().await.unwrap().into_iter().map(|instance| instance.handle).collect();
     assert_eq!((left, setup.server.state().service.volumes), (vec![with_data.handle], 1));
+}
+
+#[tokio::test]
+async fn a_stopped_container_keeps_its_volume_when_its_network_is_made_anew() {
+    let setup = docker();
+    let provisioner = setup.with(&["serverless.docker.network=streams"]).unwrap();
+    let instance = started(&*provisioner, 5000).await;
+    setup.server.state().service.containers[0].exit_status = Some(0);
+    setup.server.state().service.network += 1;
+    // The first attempt ends between its two steps.
+    setup.server.interfere(|_, request| request.path.ends_with("/connect").then(|| Reply::failure(500, "busy")));
+    fails(provisioner.start(&order_again(5000)).await, &["network streams", "busy"]);
+    setup.server.interfere(|_, _| None);
+    provisioner.start(&order_again(5000)).await.unwrap();
+    assert_eq!(provisioner.list().await.unwrap(), [instance]);
+}
+
+#[tokio::test]
+async fn a_broker_with_replicas_gets_no_new_volume() {
+    let setup = docker();
+    fails(setup.provisioner().start(&order_again(5000)).await, &[NAME, "is gone", "old volume"]);
+    assert_eq!(setup.server.state().service.volumes, 0);
 }
 
 #[tokio::test]

@@ -25,6 +25,7 @@ async fn a_write_that_arrives_after_the_next_pod_was_made_is_refused() {
     setup.server.interfere(|cluster, request| {
         if request.method == "PUT" {
             cluster.scale(0);
+            cluster.claims.clear();
             cluster.scale(1);
         }
         None
@@ -61,8 +62,8 @@ async fn a_start_waits_for_the_end_of_the_removed_pod() {
     let mut requests = 0;
     setup.server.interfere(move |cluster, _| {
         requests += 1;
-        // The first look takes two requests.
-        if requests == 3 {
+        // The first look takes three requests.
+        if requests == 4 {
             assert_eq!(cluster.spec["replicas"], 0);
             cluster.is_stuck = false;
             cluster.scale(0);
@@ -88,7 +89,6 @@ async fn a_pod_that_cannot_be_made_has_a_handle_of_its_own() {
 #[tokio::test]
 async fn a_set_that_does_not_fit_is_not_scaled() {
     for (field, value, words) in [
-        ("persistentVolumeClaimRetentionPolicy", json!({ "whenScaled": "Retain" }), "whenScaled to Delete"),
         ("ordinals", json!({ "start": 3 }), "begin at 0"),
         ("replicas", json!(60_000), "over 4096"),
         ("replicas", json!(-1), "JSON of its protocol"),

@@ -79,7 +79,12 @@ impl<S> Setup<S> {
 
 pub(super) fn order(id: i32, settings: &[(&str, &str)]) -> Order {
     let settings = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    Order { broker: BrokerId(id), zone: Some("zone-a".into()), settings }
+    Order { broker: BrokerId(id), zone: Some("zone-a".into()), has_replicas: false, settings }
+}
+
+/// The order for a broker that has replicas.
+pub(super) fn order_again(id: i32) -> Order {
+    Order { has_replicas: true, ..order(id, &[]) }
 }
 
 /// Starts a broker, and returns its instance.

@@ -4,7 +4,7 @@ use serde_json::json;
 use weir_tests::services::http::{Reply, Server};
 use weir_tests::services::webhook::Hook;
 
-use super::setup::{CLUSTER, fails, order, webhook};
+use super::setup::{CLUSTER, fails, order, order_again, webhook};
 
 #[tokio::test]
 async fn a_start_names_secret_settings_and_does_not_send_them() {
@@ -21,6 +21,8 @@ async fn a_start_names_secret_settings_and_does_not_send_them() {
         "withheld": [jaas, "ssl.keystore.password"],
     });
     assert_eq!(setup.server.state().requests[0].body, expected);
+    setup.provisioner().start(&order_again(5000)).await.unwrap();
+    assert_eq!(setup.server.state().requests[1].body["has_replicas"], true);
 }
 
 #[tokio::test]

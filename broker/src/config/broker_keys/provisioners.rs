@@ -28,7 +28,8 @@ pub(super) static KEYS: &[Definition] = &[
     key("serverless.kubernetes.url", String, None, ReadOnly,
         "Address of the API server, as https://host:port; by default that of the cluster in which this pod runs."),
     key("serverless.process.dir", String, None, ReadOnly,
-        "Folder for the data of added processes; by default that of the metadata log with -brokers behind its name."),
+        "Folder for the data of added processes; by default that of the metadata log with -brokers behind its name, or \
+         added-brokers in the first log directory where that would lie outside the volume."),
     key("serverless.webhook.adds.disks", Boolean, Some("true"), ReadOnly,
         "Whether each broker of the webhook brings a disk of its own, so that more brokers store more."),
     key("serverless.webhook.ca.file", String, Some(""), ReadOnly,

@@ -2,7 +2,8 @@
 //!
 //! Sees only containers with this cluster's label. A broker's disk is its container's anonymous volume. The handle is
 //! the container's id, which the engine never gives twice; a name serves only to refuse a second container for one
-//! broker. The engine restarts nothing, and containers outlive this node.
+//! broker. The engine restarts nothing, and containers outlive this node. A broker with replicas never gets a new
+//! container, whose volume would be empty.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -90,6 +91,26 @@ impl Engine<'_> {
         let (major, minor) = self.version;
         self.api.send(method, &format!("/v{major}.{minor}/containers/{path}"), body).await
     }
+
+    /// Starts a container, unless it runs.
+    async fn start(&self, id: &str, name: &str) -> Result<(), String> {
+        let answer = self.send(Method::POST, &format!("{id}/start"), None).await?;
+        match answer.status {
+            StatusCode::NOT_MODIFIED => Ok(()),
+            _ => answer.check(&format!("start container {name}")),
+        }
+    }
+
+    /// Attaches a stopped container to the network that has this name now. A container remembers the id of its network,
+    /// and `docker compose down` and `up` make one with another id.
+    async fn attach_again(&self, id: &str, name: &str, network: &str) -> Result<(), String> {
+        let (major, minor) = self.version;
+        let path = |verb| format!("/v{major}.{minor}/networks/{}/{verb}", escaped(network));
+        // This is refused if an earlier call has detached it already.
+        self.api.send(Method::POST, &path("disconnect"), Some(json!({ "Container": id, "Force": true }))).await?;
+        let answer = self.api.send(Method::POST, &path("connect"), Some(json!({ "Container": id }))).await?;
+        answer.check(&format!("attach container {name} to network {network}"))
+    }
 }
 
 impl Docker {
@@ -165,6 +186,25 @@ impl Docker {
         created.map(|Created { id }| id)
     }
 
+    /// Starts a container that does not run, and removes what keeps it from starting if that costs no data.
+    async fn run(&self, engine: &Engine<'_>, order: &Order, id: &str) -> Result<(), String> {
+        let name = self.name(order.broker);
+        let Err(error) = engine.start(id, &name).await else { return Ok(()) };
+        let container = self.container(engine, order.broker).await?;
+        match container.filter(|it| it.id.0 == id).as_ref().map(|it| it.state.as_str()) {
+            // A container that has never run has no data, and would keep the settings that stop it.
+            Some("created") if !order.has_replicas => {
+                engine.send(Method::DELETE, &format!("{id}?v=true"), None).await?;
+                Err(error)
+            }
+            Some("exited") if self.network != "host" => {
+                engine.attach_again(id, &name, &self.network).await?;
+                engine.start(id, &name).await
+            }
+            _ => Err(error),
+        }
+    }
+
     /// The body of the request that creates a broker's container.
     fn description(&self, order: &Order) -> Result<Value, String> {
         let mut settings = order.settings.clone();
@@ -204,19 +244,16 @@ impl Provisioner for Docker {
             let (failure, ContainerId(id)) = match self.container(&engine, order.broker).await? {
                 Some(container) if container.is_running() => return Ok(()),
                 Some(container) => (container.failure(), container.id),
+                None if order.has_replicas => {
+                    return Err(format!(
+                        "it has replicas, and its container {name} is gone, so a new one would have an empty volume; check \
+                         that serverless.docker.socket is that of its engine, or start it on its old volume as \
+                         docs/provisioners.md says"
+                    ));
+                }
                 None => (None, self.create(&engine, order).await?),
             };
-            let answer = engine.send(Method::POST, &format!("{id}/start"), None).await?;
-            if answer.status != StatusCode::NOT_MODIFIED
-                && let Err(error) = answer.check(&format!("start container {name}"))
-            {
-                // A container that has never run has no data, and would keep the settings that stop it.
-                let container = self.container(&engine, order.broker).await?;
-                if container.is_some_and(|it| it.id.0 == id && it.state == "created") {
-                    engine.send(Method::DELETE, &format!("{id}?v=true"), None).await?;
-                }
-                return Err(format!("{error}; check {NETWORK} and {MOUNTS}"));
-            }
+            self.run(&engine, order, &id).await.map_err(|error| format!("{error}; check {NETWORK} and {MOUNTS}"))?;
             failure.map_or(Ok(()), |status| {
                 Err(format!(
                     "container {name} ended with status {status} and was started again; `docker logs {name}` tells \

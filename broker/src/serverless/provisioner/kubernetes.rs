@@ -1,23 +1,28 @@
 //! The `kubernetes` provisioner: sets the scale of a StatefulSet, and lowers it one pod at a time.
 //!
 //! A pod's `node.id` is the first id plus its ordinal. Its settings and its zone come from the set's template, not from
-//! the order. Kubernetes restarts pods, and deletes the disks of those that the scale leaves out.
+//! the order. Kubernetes restarts pods and retains their claims, so a scale that others lower costs no record: the starts
+//! of the brokers put it back. Only a removal deletes a claim, and only one of this cluster (`view`).
 //!
 //! Each write names the `resourceVersion` of the set as it was read before the pods. So the server refuses a write that
-//! arrives after any other change of the scale, and a late removal cannot hit a later pod.
+//! arrives after any other change of the scale, and a late removal cannot hit a later pod. The deletion of a claim names its
+//! uid, to the same end.
 
-use std::collections::BTreeMap;
+mod view;
+
 use std::time::Duration;
 
 use hyper::{Method, StatusCode};
-use serde::Deserialize;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::troubles::Trouble;
 
 use super::json_api::{Answer, JsonApi, escaped, read_word, wrong};
-use super::{Call, Customer, Instance, Order, Provisioner};
+use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::{ConfigError, Settings};
+use view::{Claim, Items, Metadata, OWNER, StatefulSet, View};
 
 const URL: &str = "serverless.kubernetes.url";
 const SET: &str = "serverless.kubernetes.statefulset";
@@ -25,11 +30,12 @@ const NAMESPACE: &str = "serverless.kubernetes.namespace";
 const NAMESPACE_FILE: &str = "serverless.kubernetes.namespace.file";
 /// The largest scale that is believed: several times the highest ceiling.
 const MAX_REPLICAS: u16 = 4096;
+const ROLE: &str = "bind this node's account to the Role of docker/kubernetes.yaml";
 /// Refused writes after which a call fails. A change of the set's status is enough to refuse one.
 const MAX_CONFLICTS: u32 = 5;
-/// The longest wait of a start for the end of the last pod with its ordinal.
+/// The longest wait of a start for the end of the last pod and claim with its ordinal.
 const END_PATIENCE: Duration = Duration::from_secs(20);
-/// Time between two looks at that pod.
+/// Time between two looks at them.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// A StatefulSet of added brokers.
@@ -37,75 +43,18 @@ pub(super) struct Kubernetes {
     api: JsonApi,
     namespace: String,
     name: String,
-    first_id: BrokerId,
-}
-
-#[derive(Deserialize)]
-struct StatefulSet {
-    metadata: Metadata,
-    spec: Spec,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Metadata {
-    name: String,
-    uid: String,
-    resource_version: String,
-    #[serde(default)]
-    generation: u64,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Spec {
-    replicas: u16,
-    selector: Selector,
-    #[serde(default)]
-    ordinals: Value,
-    #[serde(default)]
-    volume_claim_templates: Vec<Value>,
-    #[serde(default)]
-    persistent_volume_claim_retention_policy: Value,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Selector {
-    #[serde(default)]
-    match_labels: BTreeMap<String, String>,
-}
-
-#[derive(Deserialize)]
-struct Pods {
-    items: Vec<Pod>,
-}
-
-#[derive(Deserialize)]
-struct Pod {
-    metadata: Metadata,
-}
-
-/// The set, and the uids of its pods by their ordinals.
-struct View {
-    set: StatefulSet,
-    pods: BTreeMap<u16, String>,
-}
-
-impl View {
-    /// The pod's uid. A pod that cannot be made, as for a quota, is named by the set's generation, which grows with
-    /// each change of the scale.
-    fn handle(&self, ordinal: u16) -> String {
-        let Metadata { uid, generation, .. } = &self.set.metadata;
-        self.pods.get(&ordinal).cloned().unwrap_or_else(|| format!("{uid}/{generation}"))
-    }
+    customer: Customer,
+    roster: Mutex<Roster>,
+    /// The warning about the set, as it was last read.
+    warning: Mutex<Option<Trouble>>,
 }
 
 /// The next step of a call.
 enum Step {
     Done,
     Scale(u16),
-    AwaitEnd(u16),
+    /// Waits for the end of an object, which is named in words.
+    AwaitEnd(String),
 }
 
 impl Kubernetes {
@@ -119,18 +68,29 @@ impl Kubernetes {
         };
         let namespace = namespace.and_then(object_name).map_err(|reason| wrong(settings, key, reason))?;
         let name = object_name(settings.text(SET).to_owned()).map_err(|reason| wrong(settings, SET, reason))?;
-        Ok(Self { api, namespace, name, first_id: customer.first_id })
+        Ok(Self {
+            api,
+            namespace,
+            name,
+            customer: customer.clone(),
+            roster: Mutex::default(),
+            warning: Mutex::default(),
+        })
     }
 
     fn set_path(&self) -> String {
         format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", self.namespace, self.name)
     }
 
+    fn claims_path(&self) -> String {
+        format!("/api/v1/namespaces/{}/persistentvolumeclaims", self.namespace)
+    }
+
     /// Sends a request; the statuses with a known way out are errors.
     async fn send(&self, method: Method, path: &str, body: Option<Value>, action: &str) -> Result<Answer<'_>, String> {
         let answer = self.api.send(method, path, body).await?;
         let way_out = match answer.status {
-            StatusCode::FORBIDDEN => "bind this node's account to the Role of docker/kubernetes.yaml".to_owned(),
+            StatusCode::FORBIDDEN => ROLE.to_owned(),
             StatusCode::NOT_FOUND => format!("create it as in docker/kubernetes.yaml, or check {SET} and {NAMESPACE}"),
             _ => return Ok(answer),
         };
@@ -154,32 +114,38 @@ impl Kubernetes {
         let labels: Vec<_> = set.spec.selector.match_labels.iter().map(|(key, it)| format!("{key}={it}")).collect();
         let path = format!("/api/v1/namespaces/{namespace}/pods?labelSelector={}", escaped(&labels.join(",")));
         let action = format!("list the pods of {namespace}/{name}");
-        let Pods { items } = self.send(Method::GET, &path, None, &action).await?.read(&action)?;
-        let ordinal = |pod: &str| pod.strip_prefix(name)?.strip_prefix('-')?.parse().ok();
-        let pods = items.into_iter().filter_map(|Pod { metadata }| Some((ordinal(&metadata.name)?, metadata.uid)));
-        Ok(View { set, pods: pods.collect() })
+        let Items { items: pods } = self.send(Method::GET, &path, None, &action).await?.read(&action)?;
+        // Without a selector: the set takes a claim by its name, also one that was restored without labels.
+        let answer = self.api.send(Method::GET, &self.claims_path(), None).await?;
+        let claims = match answer.status {
+            // The Role of earlier releases has no right to claims.
+            StatusCode::FORBIDDEN => None,
+            _ => Some(answer.read::<Items<Claim>>(&format!("list the claims of {namespace}"))?.items),
+        };
+        let view = View::new(set, pods, claims, &self.customer.cluster_id);
+        *self.warning.lock() = view.warning();
+        Ok(view)
     }
 
-    /// Takes the step that `decide` gives for the present state, and looks again if another write came first.
-    async fn change(&self, decide: impl Fn(&View) -> Result<Step, String>) -> Result<(), String> {
+    /// Takes the step that `decide` gives for the present state, and looks again if another write came first. Returns the
+    /// state on which the step was taken.
+    async fn change(&self, decide: impl Fn(&View) -> Result<Step, String>) -> Result<View, String> {
         let Self { namespace, name, .. } = self;
         let (deadline, mut conflicts) = (Instant::now() + END_PATIENCE, 0);
         loop {
             let view = self.view().await?;
             let replicas = match decide(&view)? {
-                Step::Done => return Ok(()),
+                Step::Done => return Ok(view),
                 Step::Scale(replicas) => replicas,
-                Step::AwaitEnd(ordinal) if Instant::now() >= deadline => {
-                    return Err(format!(
-                        "the removed pod {name}-{ordinal} has not ended; see its events, and its node"
-                    ));
+                Step::AwaitEnd(object) if Instant::now() >= deadline => {
+                    return Err(format!("the removed {object} has not ended; see its events, and its node"));
                 }
                 Step::AwaitEnd(_) => {
                     sleep(LOOK_EVERY).await;
                     continue;
                 }
             };
-            let Metadata { uid, resource_version, .. } = view.set.metadata;
+            let Metadata { uid, resource_version, .. } = &view.set.metadata;
             let scale = json!({
                 "apiVersion": "autoscaling/v1",
                 "kind": "Scale",
@@ -190,48 +156,80 @@ impl Kubernetes {
             let answer = self.send(Method::PUT, &format!("{}/scale", self.set_path()), Some(scale), &action).await?;
             conflicts += 1;
             if answer.status != StatusCode::CONFLICT || conflicts == MAX_CONFLICTS {
-                return answer.check(&action);
+                return answer.check(&action).map(|()| view);
             }
         }
     }
 
     fn ordinal(&self, broker: BrokerId) -> Option<u16> {
-        broker.0.checked_sub(self.first_id.0)?.try_into().ok()
+        broker.0.checked_sub(self.customer.first_id.0)?.try_into().ok()
     }
 
-    fn step_to_start(&self, view: &View, broker: BrokerId) -> Result<Step, String> {
-        let (name, spec) = (&self.name, &view.set.spec);
+    fn step_to_start(&self, view: &View, order: &Order) -> Result<Step, String> {
+        let (name, broker, replicas) = (&self.name, order.broker, view.set.spec.replicas);
         let Some(ordinal) = self.ordinal(broker).filter(|ordinal| *ordinal < MAX_REPLICAS) else {
             return Err(format!(
                 "StatefulSet {name} has no ordinal for broker {broker}; check serverless.broker.id.base"
             ));
         };
-        if ordinal < spec.replicas {
-            return Ok(Step::Done);
-        }
-        let releases_disks = spec.persistent_volume_claim_retention_policy["whenScaled"] == "Delete";
-        if !spec.volume_claim_templates.is_empty() && !releases_disks {
+        if let Some((claim, cluster)) = view.claim_of_other_cluster(ordinal) {
             return Err(format!(
-                "StatefulSet {name} would keep the disks of removed brokers: set \
-                 spec.persistentVolumeClaimRetentionPolicy.whenScaled to Delete"
+                "claim {claim} has the data of cluster {cluster}; give that cluster's first nodes their volumes back, or \
+                 delete the claim if that cluster is gone for good"
             ));
         }
-        // The controller passes over an id that it is still giving up. That pod starts too, and is surplus.
+        if ordinal < replicas {
+            return Ok(Step::Done);
+        }
+        if order.has_replicas {
+            // Others have lowered the scale. The broker gets its pod back at once, even while the old one still ends.
+            return view.missing_claim(ordinal).map_or(Ok(Step::Scale(ordinal + 1)), |claim| {
+                Err(format!("it has replicas, and its claim {claim} is gone; make that claim anew for its old volume"))
+            });
+        }
+        view.check_release()?;
         // While a removed pod exists, its handle would pass for that of the new instance.
-        let ending = view.pods.range(spec.replicas..=ordinal).next();
-        Ok(ending.map_or(Step::Scale(ordinal + 1), |(ordinal, _)| Step::AwaitEnd(*ordinal)))
+        let ending = (replicas..=ordinal).find_map(|ordinal| view.ending(ordinal));
+        Ok(ending.map_or(Step::Scale(ordinal + 1), Step::AwaitEnd))
     }
 
-    fn step_to_remove(&self, view: &View, instance: &Instance) -> Result<Step, String> {
+    fn step_to_remove(&self, view: &View, ordinal: u16, handle: &str) -> Result<Step, String> {
         let (name, replicas) = (&self.name, view.set.spec.replicas);
-        let ordinal = self.ordinal(instance.broker).filter(|it| *it < replicas && view.handle(*it) == instance.handle);
-        match ordinal {
-            None => Ok(Step::Done),
-            Some(ordinal) if ordinal + 1 == replicas => Ok(Step::Scale(ordinal)),
-            Some(ordinal) => Err(format!(
+        view.check_release()?;
+        if ordinal >= replicas || view.handle(ordinal) != handle {
+            Ok(Step::Done)
+        } else if ordinal + 1 == replicas {
+            Ok(Step::Scale(ordinal))
+        } else {
+            Err(format!(
                 "pod {name}-{ordinal} stays until those above it are removed, for a StatefulSet loses only its highest \
                  pod; if it is broken, delete it and its volume claim, and Kubernetes makes both anew"
-            )),
+            ))
+        }
+    }
+
+    /// Writes this cluster's id on a claim. A failure is only logged: the next list tries again.
+    async fn mark(&self, claim: &Claim) {
+        let (name, body) = (&claim.metadata.name, claim.marked(&self.customer.cluster_id));
+        let answer = self.api.send(Method::PUT, &format!("{}/{name}", self.claims_path()), Some(body)).await;
+        let action = format!("annotate claim {name} with {OWNER}");
+        let outcome = answer.and_then(|it| if it.status == StatusCode::CONFLICT { Ok(()) } else { it.check(&action) });
+        if let Err(error) = outcome {
+            tracing::warn!("{error}; {ROLE}");
+        }
+    }
+
+    /// Deletes this very claim. Kubernetes keeps it until its pod has ended.
+    async fn delete(&self, claim: &Claim) -> Result<(), String> {
+        let Metadata { name, uid, .. } = &claim.metadata;
+        let options = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": uid } });
+        let answer = self.api.send(Method::DELETE, &format!("{}/{name}", self.claims_path()), Some(options)).await?;
+        let action = format!("delete claim {name}");
+        match answer.status {
+            // It is gone, or a later one has its name.
+            StatusCode::NOT_FOUND | StatusCode::CONFLICT => Ok(()),
+            StatusCode::FORBIDDEN => answer.check(&action).map_err(|error| format!("{error}; {ROLE}")),
+            _ => answer.check(&action),
         }
     }
 }
@@ -239,23 +237,54 @@ impl Kubernetes {
 impl Provisioner for Kubernetes {
     fn list(&self) -> Call<'_, Vec<Instance>> {
         Box::pin(async move {
-            let view = self.view().await?;
-            // Kubernetes keeps every pod within the scale on its way to run.
+            let Roster { added, registered } = self.roster.lock().clone();
+            let mut view = self.view().await?;
+            let proven: Vec<_> = registered.into_iter().filter_map(|broker| self.ordinal(broker)).collect();
+            if proven.iter().any(|ordinal| view.unmarked_claims(*ordinal).next().is_some()) {
+                for ordinal in proven {
+                    for claim in view.unmarked_claims(ordinal) {
+                        self.mark(claim).await;
+                    }
+                }
+                view = self.view().await?;
+            }
+            let replicas = view.set.spec.replicas;
+            // Beyond the scale only added brokers count. Any other claim there would be taken for surplus, and deleted.
+            let beyond = added.into_iter().filter_map(|broker| self.ordinal(broker));
+            let beyond = beyond.filter(|ordinal| *ordinal >= replicas && view.has_remains(*ordinal));
             let instance = |ordinal| Instance {
-                broker: BrokerId(self.first_id.0 + i32::from(ordinal)),
+                broker: BrokerId(self.customer.first_id.0 + i32::from(ordinal)),
                 handle: view.handle(ordinal),
-                is_running: true,
+                // Kubernetes keeps every pod within the scale on its way to run.
+                is_running: ordinal < replicas,
             };
-            Ok((0..view.set.spec.replicas).map(instance).collect())
+            Ok((0..replicas).chain(beyond).map(instance).collect())
         })
     }
 
     fn start<'a>(&'a self, order: &'a Order) -> Call<'a, ()> {
-        Box::pin(self.change(|view| self.step_to_start(view, order.broker)))
+        Box::pin(async move { self.change(|view| self.step_to_start(view, order)).await.map(drop) })
     }
 
     fn remove<'a>(&'a self, instance: &'a Instance) -> Call<'a, ()> {
-        Box::pin(self.change(|view| self.step_to_remove(view, instance)))
+        Box::pin(async move {
+            let Some(ordinal) = self.ordinal(instance.broker) else { return Ok(()) };
+            let view = self.change(|view| self.step_to_remove(view, ordinal, &instance.handle)).await?;
+            if view.handle(ordinal) == instance.handle {
+                for claim in view.own_claims(ordinal) {
+                    self.delete(claim).await?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn follow(&self, roster: Roster) {
+        *self.roster.lock() = roster;
+    }
+
+    fn warning(&self) -> Option<Trouble> {
+        self.warning.lock().clone()
     }
 
     fn adds_disks(&self) -> bool {

@@ -10,12 +10,13 @@ mod kubernetes;
 mod process;
 mod webhook;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::Arc;
 
 pub use weir_controller::autoscale::Instance;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::troubles::Trouble;
 
 use crate::config::{BrokerConfig, ConfigError};
 
@@ -28,6 +29,7 @@ pub trait Provisioner: Send + Sync {
     fn list(&self) -> Call<'_, Vec<Instance>>;
 
     /// Starts a broker, with its old disk if it has one. Does nothing if it runs. Need not wait until it serves.
+    /// Fails if the broker [has replicas](Order::has_replicas) and its disk is gone.
     fn start<'a>(&'a self, order: &'a Order) -> Call<'a, ()>;
 
     /// Stops an instance and releases its disk. Does nothing if it is gone. Never touches another instance.
@@ -35,6 +37,14 @@ pub trait Provisioner: Send + Sync {
 
     /// Whether each broker brings a disk of its own, so that more brokers store more.
     fn adds_disks(&self) -> bool;
+
+    /// Called before each call, with the added brokers that the metadata know.
+    fn follow(&self, _roster: Roster) {}
+
+    /// A way in which the set-up can lose records, as far as the calls so far have shown one.
+    fn warning(&self) -> Option<Trouble> {
+        None
+    }
 
     /// Called when this node stops. Instances that cannot outlive it are stopped, and keep their disks.
     fn close(&self) {}
@@ -63,6 +73,15 @@ pub struct Customer {
     pub first_id: BrokerId,
 }
 
+/// The added brokers in the metadata.
+#[derive(Clone, Debug, Default)]
+pub struct Roster {
+    /// All of them, in whatever stage.
+    pub added: BTreeSet<BrokerId>,
+    /// Those that have registered, which proves that their disks are this cluster's.
+    pub registered: BTreeSet<BrokerId>,
+}
+
 /// A broker to start. It may hold secrets, so it has no `Debug`.
 #[derive(Clone)]
 pub struct Order {
@@ -70,6 +89,8 @@ pub struct Order {
     pub broker: BrokerId,
     /// Its zone.
     pub zone: Option<Arc<str>>,
+    /// Whether the metadata place replicas on it. It must not get a new disk then.
+    pub has_replicas: bool,
     /// Its settings: those of this node, made fit for a broker on the same host, with listeners on free ports.
     /// `log.dirs` is left to the provisioner.
     pub settings: BTreeMap<String, String>,

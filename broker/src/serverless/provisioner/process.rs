@@ -1,15 +1,17 @@
 //! Brokers as processes of this machine.
 //!
 //! ```text
-//! <serverless.process.dir>/<cluster id>/<node id>/data       its log directory
-//!                                                 log        its standard error
-//!                                                 instance   a random name: the handle
-//!                                                 lock       its process id; locked for as long as it runs
+//! <a place of `folders`>/<cluster id>/<node id>/data       its log directory
+//!                                               log        its standard error
+//!                                               instance   a random name: the handle
+//!                                               lock       its process id; locked for as long as it runs
 //! ```
 //!
 //! The lock is the process's standard output, so the kernel releases it however the process ends. Its standard input is a
 //! pipe from this node, and it stops when that closes: no broker outlives the node that started it. Settings go through
 //! the environment, because they may hold passwords.
+
+mod folders;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -22,10 +24,12 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::troubles::Trouble;
 
 use super::{Call, Customer, Instance, Order, Provisioner};
 use crate::config::settings::environment_variable;
 use crate::config::{BrokerConfig, ConfigError, ENVIRONMENT_PREFIX};
+use folders::{DATA, Folders};
 
 /// Time that a broker gets to stop before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +41,7 @@ const MAX_LOG_BYTES: u64 = 10 << 20;
 /// The provisioner.
 pub(super) struct Processes {
     program: PathBuf,
-    dir: PathBuf,
+    folders: Folders,
     children: Mutex<BTreeMap<BrokerId, Child>>,
 }
 
@@ -48,37 +52,20 @@ impl Processes {
             return Err(wrong("Added processes copy this node's listeners, so it must be a broker too".to_owned()));
         }
         let program = std::env::current_exe().map_err(|error| wrong(format!("This program is not found: {error}")))?;
-        let dir = config
-            .settings
-            .set("serverless.process.dir")
-            .map_or_else(|| beside(&config.metadata_log_dir), PathBuf::from);
-        // The id is an operator's text.
-        let name = customer.cluster_id.replace(|letter: char| !letter.is_alphanumeric() && letter != '-', "_");
-        Ok(Self { program, dir: dir.join(name), children: Mutex::default() })
-    }
-
-    fn folder(&self, broker: BrokerId) -> PathBuf {
-        self.dir.join(broker.to_string())
+        Ok(Self { program, folders: Folders::new(config, &customer.cluster_id)?, children: Mutex::default() })
     }
 
     fn instances(&self) -> io::Result<Vec<Instance>> {
-        let entries = match fs::read_dir(&self.dir) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            entries => entries?,
+        let instance = |broker| {
+            let folder = self.folders.of(broker);
+            Ok(Instance { broker, handle: handle(&folder), is_running: lock(&folder)?.is_none() })
         };
-        let mut instances = Vec::new();
-        for entry in entries {
-            let (name, folder) = entry.map(|entry| (entry.file_name(), entry.path()))?;
-            if let Some(broker) = name.to_str().and_then(|name| name.parse().ok()).map(BrokerId) {
-                instances.push(Instance { broker, handle: handle(&folder), is_running: lock(&folder)?.is_none() });
-            }
-        }
-        Ok(instances)
+        self.folders.brokers()?.into_iter().map(instance).collect()
     }
 
     /// Starts the broker unless it runs. Returns the last words of its last process, if that failed.
     fn spawn(&self, order: &Order) -> io::Result<Option<String>> {
-        let folder = self.folder(order.broker);
+        let folder = self.folders.of(order.broker);
         fs::create_dir_all(&folder)?;
         let Some(mut lock) = lock(&folder)? else { return Ok(None) };
         lock.set_len(0)?;
@@ -97,7 +84,7 @@ impl Processes {
             command.env_remove(name);
         }
         command.envs(order.settings.iter().map(|(key, value)| (environment_variable(key), value)));
-        command.env(environment_variable("log.dirs"), folder.join("data"));
+        command.env(environment_variable("log.dirs"), folder.join(DATA));
         // In a group of its own, Ctrl-C reaches it only through this node, which is still there to let it go.
         command.args(["serve", "--until-input-ends"]).process_group(0);
         let child = command.stdin(Stdio::piped()).stdout(lock.try_clone()?).stderr(log).spawn()?;
@@ -114,7 +101,7 @@ impl Processes {
     }
 
     async fn stop_and_delete(&self, instance: &Instance) -> io::Result<()> {
-        let (folder, began) = (self.folder(instance.broker), Instant::now());
+        let (folder, began) = (self.folders.of(instance.broker), Instant::now());
         let mut sent = None;
         let _lock = loop {
             if !folder.exists() || handle(&folder) != instance.handle {
@@ -138,7 +125,7 @@ impl Processes {
     }
 
     fn failure(&self, error: &io::Error) -> String {
-        format!("{}: {error}; serverless.process.dir names another folder", self.dir.display())
+        format!("{}: {error}; serverless.process.dir names another folder", self.folders.home().display())
     }
 }
 
@@ -149,6 +136,9 @@ impl Provisioner for Processes {
 
     fn start<'a>(&'a self, order: &'a Order) -> Call<'a, ()> {
         Box::pin(async {
+            if order.has_replicas {
+                self.folders.check_data(order.broker)?;
+            }
             match self.spawn(order).map_err(|error| self.failure(&error))? {
                 Some(last_words) => Err(format!("its last process ended with: {last_words}")),
                 None => Ok(()),
@@ -164,6 +154,10 @@ impl Provisioner for Processes {
         false
     }
 
+    fn warning(&self) -> Option<Trouble> {
+        self.folders.warning()
+    }
+
     fn close(&self) {
         let mut children: Vec<_> = std::mem::take(&mut *self.children.lock()).into_values().collect();
         children.iter_mut().for_each(|child| drop(child.stdin.take()));
@@ -173,13 +167,6 @@ impl Provisioner for Processes {
             std::thread::sleep(STOP_POLL);
         }
     }
-}
-
-/// The folder for added brokers beside a node's own directory, which may hold nothing but logs.
-fn beside(dir: &Path) -> PathBuf {
-    let mut name = dir.canonicalize().unwrap_or_else(|_| dir.to_owned()).into_os_string();
-    name.push("-brokers");
-    name.into()
 }
 
 /// Takes a broker's lock; `None` while the broker runs.

@@ -83,13 +83,16 @@ impl Provisioner for Webhook {
         Box::pin(async move {
             let (settings, secrets): (BTreeMap<_, _>, BTreeMap<_, _>) =
                 order.settings.iter().partition(|(key, value)| shown_value(key, value) == *value);
-            let body = json!({
+            let mut body = json!({
                 "action": "start",
                 "node_id": order.broker.0,
                 "zone": order.zone,
                 "settings": settings,
                 "withheld": secrets.keys().collect::<Vec<_>>(),
             });
+            if order.has_replicas {
+                body["has_replicas"] = json!(true);
+            }
             self.post(body).await?.check(&format!("start broker {}", order.broker))
         })
     }

@@ -25,10 +25,11 @@ const TOKEN: &str = "token-of-the-suite";
 
 type Scenario = fn(&Engine, &Path, &mut Verdict) -> Result<(), AnyError>;
 
-const SCENARIOS: [(&str, Scenario); 6] = [
+const SCENARIOS: [(&str, Scenario); 7] = [
     ("host", on_host),
     ("gigabyte", with_a_gigabyte),
     ("network", in_network),
+    ("processes", processes_in_container),
     ("mistakes", mistakes),
     ("kubernetes", kubernetes),
     ("webhook", webhook),
@@ -132,10 +133,12 @@ fn in_network(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), An
     let file = paths::tests_dir().join("../docker/serverless.yaml");
     engine.compose_file(&file, &["up", "--detach"])?;
     let containers = Containers::of(engine)?;
-    let outcome = stages_in_network(&containers, engine.compose_file(&file, &["ps", "--quiet"])?.trim());
-    verdict.holds("in a network of its own the cluster grows, heals and shrinks", outcome.is_ok(), || {
-        format!("{outcome:?}\n{}", engine.compose_file(&file, &["logs", "--tail", "40"]).unwrap_or_default())
-    });
+    let outcome = stages_in_network(&containers, &file);
+    verdict.holds(
+        "in a network of its own the cluster grows, heals, outlasts `down` and shrinks",
+        outcome.is_ok(),
+        || format!("{outcome:?}\n{}", engine.compose_file(&file, &["logs", "--tail", "40"]).unwrap_or_default()),
+    );
     engine.compose_file(&file, &["stop"])?;
     containers.clear()?;
     engine.compose_file(&file, &["down", "--volumes", "--timeout", "5"])?;
@@ -143,15 +146,16 @@ fn in_network(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), An
 }
 
 /// Only containers can look up the brokers' names, so `weir` in the first node's container is the client.
-fn stages_in_network(containers: &Containers<'_>, first: &str) -> Result<(), AnyError> {
+fn stages_in_network(containers: &Containers<'_>, file: &Path) -> Result<(), AnyError> {
     const WRITE: &str = "n=0; until [ -e /tmp/stop ]; do printf '%0500d\\n' $(seq $((n + 1)) $((n + 80))); n=$((n + 80)); sleep 0.1; \
                          echo $n >/tmp/sent; done | weir produce numbers && mv /tmp/sent /tmp/acknowledged";
     let engine = containers.engine;
-    let inside = |line: &str| engine.docker(&["exec", first, "sh", "-c", line]);
+    let first = || engine.compose_file(file, &["ps", "--quiet"]).map(|id| id.trim().to_owned());
+    let inside = |line: &str| engine.docker(&["exec", &first()?, "sh", "-c", line]);
     engine.retry(START_PATIENCE, || inside("weir topic create numbers --partitions 12"))?;
     // This producer sends nothing while a broker is away, which must not end the cluster's growth.
     inside(&format!("weir config set brokers {}", CAPACITY.join(" ")))?;
-    engine.docker(&["exec", "--detach", first, "sh", "-c", WRITE])?;
+    engine.docker(&["exec", "--detach", &first()?, "sh", "-c", WRITE])?;
     let leaders = || {
         let topics: serde_json::Value = serde_json::from_str(&inside("weir topic describe numbers --output json")?)?;
         let partitions = topics[0]["partitions"].as_array().into_iter().flatten();
@@ -165,6 +169,17 @@ fn stages_in_network(containers: &Containers<'_>, first: &str) -> Result<(), Any
 
     inside("touch /tmp/stop")?;
     let count: u64 = engine.retry(START_PATIENCE, || inside("cat /tmp/acknowledged"))?.trim().parse()?;
+    engine.compose_file(file, &["stop"])?;
+    for id in containers.ids("label=weir.node.id")?.lines() {
+        engine.docker(&["stop", id])?;
+    }
+    engine.compose_file(file, &["down"])?;
+    engine.compose_file(file, &["up", "--detach"])?;
+    until(
+        "all are healthy in the new network",
+        || Ok(containers.ids("health=healthy")?),
+        |ids| ids.lines().count() == 3,
+    )?;
     inside(&format!("weir config set brokers {QUICK_SCALE_IN}"))?;
     until("containers and volumes are gone", || Ok(containers.remains()?), String::is_empty)?;
     let read = inside("weir consume numbers --from earliest --exit-at-end")?;
@@ -172,6 +187,31 @@ fn stages_in_network(containers: &Containers<'_>, first: &str) -> Result<(), Any
     read.sort_unstable();
     println!("container: network: {count} acknowledged, {} read", read.len());
     if read.into_iter().eq(1..=count) { Ok(()) } else { Err("records are lost or doubled".into()) }
+}
+
+/// The default provisioner in the image, with a volume where an image of Kafka has it: a new container has every record.
+fn processes_in_container(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    const NAME: &str = "with-processes";
+    let volume = format!("{NAME}:/var/lib/kafka/data");
+    let run = ["run", "--detach", "--name", NAME, "--volume", &volume, IMAGE, "serve", "--mode", "serverless"];
+    let inside = |line: &str| engine.retry(START_PATIENCE, || engine.docker(&["exec", NAME, "sh", "-c", line]));
+    let count = || {
+        engine.docker(&run)?;
+        inside("weir config set brokers serverless.brokers.min=2 && weir health | grep '2 brokers in service'")?;
+        inside("weir topic create numbers --partitions 6")?;
+        inside("seq 600 | sed 's/.*/&:&/' | weir produce numbers --key-separator :")?;
+        engine.docker(&["stop", NAME])?;
+        engine.docker(&["rm", "--volumes", NAME])?;
+        engine.docker(&run)?;
+        inside("weir health")?;
+        inside("weir consume numbers --from earliest --exit-at-end").map(|read| read.lines().count())
+    };
+    let count = count();
+    verdict
+        .holds("added processes keep their records in the volume", matches!(count, Ok(600)), || format!("{count:?}"));
+    engine.docker(&["rm", "--force", "--volumes", NAME])?;
+    engine.docker(&["volume", "rm", NAME])?;
+    Ok(())
 }
 
 /// The log of a first node names the way out of each usual mistake.

@@ -1,0 +1,236 @@
+//! A StatefulSet with its pods and claims, as one look at the API server found them. Pure.
+//!
+//! Claims outlive sets and clusters, so their names do not tell whose data they hold:
+//!
+//! | a claim with a name of the set | is this cluster's to delete |
+//! |---|---|
+//! | has the annotation [`OWNER`], which it gets once its broker has registered | if that is this cluster's id |
+//! | has none, and this set has made it | yes: no broker has served from it |
+//! | has none, and is older than the set or lacks its labels | no |
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+use weir_protocol::troubles::{Severity, Trouble};
+
+use super::ROLE;
+
+/// The annotation with the id of the cluster whose data a claim holds.
+pub(super) const OWNER: &str = "weir.cluster.id";
+
+#[derive(Deserialize)]
+pub(super) struct StatefulSet {
+    pub(super) metadata: Metadata,
+    pub(super) spec: Spec,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Metadata {
+    pub(super) name: String,
+    pub(super) uid: String,
+    pub(super) resource_version: String,
+    #[serde(default)]
+    generation: u64,
+    /// RFC 3339 in UTC and whole seconds, so the order of the texts is that of the times.
+    #[serde(default)]
+    creation_timestamp: Option<String>,
+    #[serde(default)]
+    deletion_timestamp: Option<String>,
+    #[serde(default)]
+    labels: BTreeMap<String, String>,
+    #[serde(default)]
+    annotations: BTreeMap<String, String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Spec {
+    pub(super) replicas: u16,
+    pub(super) selector: Selector,
+    #[serde(default)]
+    pub(super) ordinals: Value,
+    #[serde(default)]
+    volume_claim_templates: Vec<Value>,
+    #[serde(default)]
+    persistent_volume_claim_retention_policy: Value,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Selector {
+    #[serde(default)]
+    pub(super) match_labels: BTreeMap<String, String>,
+}
+
+/// The answer to a request for a list.
+#[derive(Deserialize)]
+pub(super) struct Items<T> {
+    pub(super) items: Vec<T>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Pod {
+    metadata: Metadata,
+}
+
+#[derive(Deserialize)]
+#[serde(try_from = "Value")]
+pub(super) struct Claim {
+    pub(super) metadata: Metadata,
+    /// The object as it was read: an update must send all of it back.
+    whole: Value,
+}
+
+impl TryFrom<Value> for Claim {
+    type Error = serde_json::Error;
+
+    fn try_from(whole: Value) -> Result<Self, Self::Error> {
+        Ok(Self { metadata: Metadata::deserialize(&whole["metadata"])?, whole })
+    }
+}
+
+impl Claim {
+    fn owner(&self) -> Option<&str> {
+        self.metadata.annotations.get(OWNER).map(String::as_str)
+    }
+
+    fn is_ending(&self) -> bool {
+        self.metadata.deletion_timestamp.is_some()
+    }
+
+    /// The body of the update that gives the claim to a cluster.
+    pub(super) fn marked(&self, cluster_id: &str) -> Value {
+        let mut annotations = self.metadata.annotations.clone();
+        annotations.insert(OWNER.to_owned(), cluster_id.to_owned());
+        let mut whole = self.whole.clone();
+        (whole["apiVersion"], whole["kind"]) = (json!("v1"), json!("PersistentVolumeClaim"));
+        whole["metadata"]["annotations"] = json!(annotations);
+        whole
+    }
+}
+
+/// The set, its pods, and the claims of its namespace.
+pub(super) struct View {
+    pub(super) set: StatefulSet,
+    /// The uids of the pods, by their names.
+    pods: BTreeMap<String, String>,
+    /// By their names; `None` without the right to list them.
+    claims: Option<BTreeMap<String, Claim>>,
+    cluster_id: String,
+}
+
+impl View {
+    pub(super) fn new(set: StatefulSet, pods: Vec<Pod>, claims: Option<Vec<Claim>>, cluster_id: &str) -> Self {
+        let pods = pods.into_iter().map(|Pod { metadata }| (metadata.name, metadata.uid)).collect();
+        let claims = claims.map(|claims| claims.into_iter().map(|it| (it.metadata.name.clone(), it)).collect());
+        Self { set, pods, claims, cluster_id: cluster_id.to_owned() }
+    }
+
+    /// The uids of the instance's claims, or without any that of its pod. A pod that cannot be made, as for a quota, is
+    /// named by the set's generation, which grows with each change of the scale.
+    pub(super) fn handle(&self, ordinal: u16) -> String {
+        let claims: Vec<_> = self.own_claims(ordinal).map(|claim| claim.metadata.uid.as_str()).collect();
+        if !claims.is_empty() {
+            return claims.join(",");
+        }
+        let Metadata { uid, generation, .. } = &self.set.metadata;
+        self.pods.get(&self.pod_name(ordinal)).cloned().unwrap_or_else(|| format!("{uid}/{generation}"))
+    }
+
+    /// The claims of an ordinal that this cluster may delete.
+    pub(super) fn own_claims(&self, ordinal: u16) -> impl Iterator<Item = &Claim> {
+        let StatefulSet { metadata: set, spec } = &self.set;
+        let is_made_by_set = move |claim: &Metadata| {
+            let has_labels = spec.selector.match_labels.iter().all(|(key, value)| claim.labels.get(key) == Some(value));
+            has_labels && claim.creation_timestamp >= set.creation_timestamp
+        };
+        self.claims(ordinal).filter(move |claim| match claim.owner() {
+            Some(owner) => owner == self.cluster_id,
+            None => is_made_by_set(&claim.metadata),
+        })
+    }
+
+    pub(super) fn unmarked_claims(&self, ordinal: u16) -> impl Iterator<Item = &Claim> {
+        self.claims(ordinal).filter(|claim| claim.owner().is_none() && !claim.is_ending())
+    }
+
+    /// The name of a claim of this ordinal that another cluster has marked, and that cluster's id.
+    pub(super) fn claim_of_other_cluster(&self, ordinal: u16) -> Option<(&str, &str)> {
+        let mut marked = self.claims(ordinal).filter_map(|claim| Some((claim.metadata.name.as_str(), claim.owner()?)));
+        marked.find(|(_, owner)| *owner != self.cluster_id)
+    }
+
+    /// The name of a claim that Kubernetes would make anew for this ordinal.
+    pub(super) fn missing_claim(&self, ordinal: u16) -> Option<String> {
+        let claims = self.claims.as_ref()?;
+        self.claim_names(ordinal).find(|name| claims.get(name).is_none_or(Claim::is_ending))
+    }
+
+    /// Whether an ordinal beyond the scale still has a pod or a claim, or may have one that cannot be seen.
+    pub(super) fn has_remains(&self, ordinal: u16) -> bool {
+        let has_pod = self.pods.contains_key(&self.pod_name(ordinal));
+        has_pod || self.own_claims(ordinal).next().is_some() || self.hides_retained_claims()
+    }
+
+    /// The pod or claim of an ordinal beyond the scale that has yet to end, in words.
+    pub(super) fn ending(&self, ordinal: u16) -> Option<String> {
+        let pod = self.pod_name(ordinal);
+        if self.pods.contains_key(&pod) {
+            return Some(format!("pod {pod}"));
+        }
+        self.claims(ordinal).find(|claim| claim.is_ending()).map(|claim| format!("claim {}", claim.metadata.name))
+    }
+
+    /// Fails if neither Kubernetes nor this node would delete the claim of a removed broker.
+    pub(super) fn check_release(&self) -> Result<(), String> {
+        if self.hides_retained_claims() {
+            let name = &self.set.metadata.name;
+            return Err(format!("StatefulSet {name} retains its claims, and this node may not list them; {ROLE}"));
+        }
+        Ok(())
+    }
+
+    /// The warning about a set whose claims Kubernetes deletes, whatever they hold.
+    pub(super) fn warning(&self) -> Option<Trouble> {
+        let (name, field) =
+            (&self.set.metadata.name, ["whenScaled", "whenDeleted"].into_iter().find(|it| self.deletes(it))?);
+        Some(Trouble {
+            severity: Severity::Note,
+            what: format!(
+                "StatefulSet {name} has persistentVolumeClaimRetentionPolicy.{field}: Delete, and needs Retain"
+            ),
+            effect:
+                "A command such as `kubectl replace` or `helm upgrade --force` deletes the disks of added brokers, \
+                     with their records."
+                    .to_owned(),
+            next: format!(
+                "set {field} to Retain, and let the Role list, update and delete persistentvolumeclaims: `kubectl apply` \
+                 of this release's docker/kubernetes.yaml does both"
+            ),
+        })
+    }
+
+    fn deletes(&self, field: &str) -> bool {
+        let spec = &self.set.spec;
+        !spec.volume_claim_templates.is_empty() && spec.persistent_volume_claim_retention_policy[field] == "Delete"
+    }
+
+    fn hides_retained_claims(&self) -> bool {
+        self.claims.is_none() && !self.set.spec.volume_claim_templates.is_empty() && !self.deletes("whenScaled")
+    }
+
+    fn pod_name(&self, ordinal: u16) -> String {
+        format!("{}-{ordinal}", self.set.metadata.name)
+    }
+
+    fn claim_names(&self, ordinal: u16) -> impl Iterator<Item = String> {
+        let templates = self.set.spec.volume_claim_templates.iter().filter_map(|it| it["metadata"]["name"].as_str());
+        templates.map(move |template| format!("{template}-{}", self.pod_name(ordinal)))
+    }
+
+    fn claims(&self, ordinal: u16) -> impl Iterator<Item = &Claim> {
+        self.claim_names(ordinal).filter_map(move |name| self.claims.as_ref()?.get(&name))
+    }
+}
