@@ -26,6 +26,7 @@ mod lifecycle;
 mod limits;
 mod log_dir_moves;
 pub mod logging;
+mod lost_logs;
 pub mod metrics;
 pub mod net;
 mod own_batch;

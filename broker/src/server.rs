@@ -45,6 +45,7 @@ use crate::gate::Gate;
 use crate::http::{self, HttpServer};
 use crate::lifecycle::{self, Lifecycle};
 use crate::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
+use crate::lost_logs;
 use crate::metrics::Exposition;
 use crate::net::{self, BoundNetwork, ListenerSecurity, Network, NetworkConfig};
 use crate::partition::{LocalBroker, PartitionTable, Throttles};
@@ -493,7 +494,10 @@ fn load(broker: &Broker) {
             _ => Assignment::Stray,
         }
     };
-    let summary = broker.logs.load(&assign, &|_| {});
+    let directory_of =
+        |name: &TopicPartition| image.partition_by_name(&name.topic, name.partition)?.directory_of(broker.id());
+    lost_logs::report(&broker.administration.troubles, &broker.logs, &image, broker.id());
+    let summary = broker.logs.load_registered(&assign, &directory_of, &|_| {});
     broker.set_loaded();
     broker.logs.acknowledge_last_stop();
     broker.moves.resume(broker.partitions.all().into_iter());

@@ -11,13 +11,25 @@ use parking_lot::Mutex;
 use weir_protocol::troubles::{Severity, Trouble};
 
 /// A handle of the node's list.
-#[derive(Clone, Debug, Default)]
-pub struct Troubles(Arc<Mutex<BTreeMap<String, Trouble>>>);
+#[derive(Clone, Default)]
+pub struct Troubles(Arc<Mutex<List>>);
+
+#[derive(Default)]
+struct List {
+    raised: BTreeMap<String, Trouble>,
+    checks: Vec<Arc<dyn Fn() -> Option<Trouble> + Send + Sync>>,
+}
+
+impl std::fmt::Debug for Troubles {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Troubles").finish_non_exhaustive()
+    }
+}
 
 impl Troubles {
     /// Puts a trouble on the list, in the place of an earlier one with this key. Logs it unless it was there already.
     pub fn raise(&self, key: &str, trouble: Trouble) {
-        if self.0.lock().insert(key.to_owned(), trouble.clone()).as_ref() == Some(&trouble) {
+        if self.0.lock().raised.insert(key.to_owned(), trouble.clone()).as_ref() == Some(&trouble) {
             return;
         }
         let Trouble { severity, what, effect, next } = trouble;
@@ -29,11 +41,20 @@ impl Troubles {
 
     /// Takes the trouble with this key off the list, if there is one.
     pub fn clear(&self, key: &str) {
-        self.0.lock().remove(key);
+        self.0.lock().raised.remove(key);
     }
 
-    /// All troubles, in the order of their keys.
+    /// Adds a check that runs whenever the list is asked for, for a trouble that no event announces.
+    pub fn watch(&self, check: impl Fn() -> Option<Trouble> + Send + Sync + 'static) {
+        self.0.lock().checks.push(Arc::new(check));
+    }
+
+    /// The raised troubles in the order of their keys, and those that the checks find. A check may wait for a disk.
     pub fn all(&self) -> Vec<Trouble> {
-        self.0.lock().values().cloned().collect()
+        let list = self.0.lock();
+        let (mut all, checks): (Vec<_>, _) = (list.raised.values().cloned().collect(), list.checks.clone());
+        drop(list);
+        all.extend(checks.iter().filter_map(|check| check()));
+        all
     }
 }

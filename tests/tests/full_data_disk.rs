@@ -229,6 +229,9 @@ fn a_node_that_is_alone_starts_on_a_full_disk_and_goes_on_once_a_topic_is_delete
     }
     let loads = begin(&cluster, 1, Duration::from_millis(1));
     disks[0].fill();
+    // Another program takes the space that the node gives up.
+    until_full(&watch, cluster.node(0), true);
+    disks[0].fill();
     cluster.node(0).kill().expect("killed");
     cluster.node(0).start(PATIENCE).expect("it starts on a full disk");
     until_full(&watch, cluster.node(0), true);

@@ -13,10 +13,12 @@ use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
+use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use kafka_protocol::messages::{
     AddOffsetsToTxnRequest, CreateTopicsRequest, FindCoordinatorRequest, GroupId, ListTransactionsRequest,
-    OffsetFetchRequest, ProduceRequest, TopicName, TxnOffsetCommitRequest, WriteTxnMarkersRequest,
+    OffsetFetchRequest, ProduceRequest, TopicName, TxnOffsetCommitRequest, UpdateFeaturesRequest,
+    WriteTxnMarkersRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
@@ -404,6 +406,26 @@ fn leaders_abort_a_transaction_that_its_coordinator_has_lost_and_no_other() {
     for partition in 0..3 {
         let settled = eventually(|| Some(committed(&mut leader(partition), partition)).filter(|it| it.1));
         assert_eq!(settled.0, ["known"]);
+    }
+}
+
+#[test]
+fn the_coordinators_topic_alone_does_not_turn_transactions_on() {
+    let dir = TempDir::new().unwrap();
+    let options = WeirOptions::new(dir.path()).unwrap().with_setting("auto.finalize.features.enable=false");
+    let mut world = World::with(options, dir);
+    world.wire.create_topics(&[NewTopic { name: "__transaction_state".into(), partitions: 1, configs: &[] }]).unwrap();
+    let find = FindCoordinatorRequest::default().with_key_type(1).with_key(StrBytes::from_static_str("app"));
+    let refused = ErrorCode::TransactionalIdAuthorizationFailed.code();
+    assert_eq!(world.wire.call(&find, 3).unwrap().error_code, refused);
+
+    // Once they were on, level 0 stands for version 1, as in Kafka.
+    for (level, upgrade_type) in [(2, 1), (0, 2)] {
+        let update = FeatureUpdateKey::default().with_feature(StrBytes::from_static_str("transaction.version"));
+        let update = update.with_max_version_level(level).with_upgrade_type(upgrade_type);
+        let request = UpdateFeaturesRequest::default().with_timeout_ms(30_000).with_feature_updates(vec![update]);
+        assert_eq!(world.wire.call(&request, 1).unwrap().error_code, 0);
+        eventually(|| (world.wire.call(&find, 3).unwrap().error_code == 0).then_some(()));
     }
 }
 

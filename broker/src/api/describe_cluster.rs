@@ -36,7 +36,7 @@ pub(super) fn handle(call: Call<Administration>, request: DescribeClusterRequest
         return call.ready(&wrong_endpoint(asked, told_name));
     }
     if request.unknown_tagged_fields.contains_key(&TROUBLES_TAG) {
-        return call.ready(&troubles(&call));
+        return troubles(call);
     }
     let image = call.image();
     let (controller, nodes) = match call.listener_kind {
@@ -58,12 +58,17 @@ pub(super) fn handle(call: Call<Administration>, request: DescribeClusterRequest
     call.ready(&response)
 }
 
-fn troubles(call: &Call<Administration>) -> DescribeClusterResponse {
+fn troubles(call: Call<Administration>) -> Dispatch {
     if let Err(code) = call.authorise(Operation::Describe, Resource::Cluster) {
-        return refused(code, code.message().to_owned());
+        return call.ready(&refused(code, code.message().to_owned()));
     }
-    let field = serde_json::to_vec(&call.node.troubles.all()).unwrap_or_default();
-    DescribeClusterResponse::default().with_unknown_tagged_field(TROUBLES_TAG, field.into())
+    call.later(async move |call| {
+        let troubles = call.node.troubles.clone();
+        match tokio::task::spawn_blocking(move || serde_json::to_vec(&troubles.all())).await {
+            Ok(Ok(field)) => DescribeClusterResponse::default().with_unknown_tagged_field(TROUBLES_TAG, field.into()),
+            _ => refused(ErrorCode::UnknownServerError, "The broker's checks have failed.".to_owned()),
+        }
+    })
 }
 
 /// Uses Kafka's wording, from which its clients tell that they were given the wrong addresses.

@@ -27,6 +27,7 @@ pub(super) fn registration(
         min_supported_level: feature.min,
         max_supported_level: feature.max,
     });
+    let is_intact = logs.vanished_logs().is_empty() && logs.last_stop() != LastStop::Unclean;
     RegisterBrokerRequest {
         broker: config.node_id,
         cluster_id: cluster_id.clone(),
@@ -36,14 +37,8 @@ pub(super) fn registration(
         rack: config.rack.as_deref().map(Arc::from),
         log_dirs: logs.online_directories(),
         fenced: true,
-        log_state: match logs.last_stop() {
-            LastStop::Unclean => LogState::TailsMayBeLost,
-            LastStop::New | LastStop::Clean(_) | LastStop::SameBoot => LogState::Intact,
-        },
-        previous_broker_epoch: match logs.last_stop() {
-            LastStop::Clean(epoch) => epoch,
-            LastStop::New | LastStop::SameBoot | LastStop::Unclean => None,
-        },
+        log_state: if is_intact { LogState::Intact } else { LogState::TailsMayBeLost },
+        previous_broker_epoch: logs.oldest_clean_stop(),
         // The controller fills this in.
         earlier_session_open: false,
     }

@@ -9,6 +9,7 @@
 mod mover;
 mod rate;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
@@ -25,6 +26,9 @@ use crate::partition::{Partition, PartitionError};
 
 /// The setting that limits the copy rate; without it there is no limit.
 const COPY_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+
+/// Time that a request waits for the last step of an earlier move of the replica. After that the client has to repeat it.
+const TURN_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The copy rate in the current settings, in bytes a second.
 pub(crate) fn copy_bytes_per_second(layers: Layers<'_>) -> u64 {
@@ -56,7 +60,8 @@ struct Mover {
 
 #[derive(Default)]
 struct Queue {
-    partitions: Vec<Arc<Partition>>,
+    /// The replicas that wait, without the one that is being copied.
+    partitions: VecDeque<Arc<Partition>>,
     /// Set when the thread has found the queue empty and ends.
     ended: bool,
 }
@@ -83,7 +88,9 @@ impl LogDirMoves {
         // A move needs an existing log.
         partition.log()?;
         let name = partition.topic_partition();
-        match self.shared.logs.begin_move(&name, to) {
+        let begun = partition.change_move(TURN_PATIENCE, || self.shared.logs.begin_move(&name, to));
+        let busy = || PartitionError::new(ErrorCode::ReplicaNotAvailable, "the replica is being replaced or deleted");
+        match begun.ok_or_else(busy)? {
             Ok(Moving::Stays) => Ok(()),
             Ok(Moving::To(_)) => {
                 tracing::info!(partition = %name, %to, "a replica moves to another log directory");
@@ -113,14 +120,15 @@ impl LogDirMoves {
             let mut queue = mover.queue.lock();
             if !queue.ended {
                 if !queue.partitions.iter().any(|waiting| Arc::ptr_eq(waiting, partition)) {
-                    queue.partitions.push(Arc::clone(partition));
+                    queue.partitions.push_back(Arc::clone(partition));
                 }
                 return;
             }
         }
-        let queue = Arc::new(Mutex::new(Queue { partitions: vec![Arc::clone(partition)], ended: false }));
+        let queue = Arc::new(Mutex::new(Queue { partitions: [Arc::clone(partition)].into(), ended: false }));
         let (shared, to_copy) = (Arc::clone(&self.shared), Arc::clone(&queue));
-        let thread = std::thread::Builder::new().name("weir-move".into()).spawn(move || mover::run(&shared, &to_copy));
+        let thread =
+            std::thread::Builder::new().name("weir-move".into()).spawn(move || mover::run(&shared, to, &to_copy));
         match thread {
             Ok(thread) => drop(movers.insert(to, Mover { queue, thread })),
             Err(error) => {

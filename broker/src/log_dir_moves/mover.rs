@@ -11,12 +11,13 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use uuid::Uuid;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{AppendError, Log, ReadError, ReadUpperBound, StorageError};
 use weir_storage::manager::MoveError;
 
 use super::rate::Rate;
-use super::{Queue, Shared};
+use super::{Queue, Shared, TURN_PATIENCE};
 use crate::clock::now_ms;
 use crate::partition::Partition;
 
@@ -45,7 +46,7 @@ pub(crate) enum CopyError {
     Storage(#[from] StorageError),
     #[error(transparent)]
     Move(#[from] MoveError),
-    #[error("an append does not end")]
+    #[error("an append or a request does not end")]
     Busy,
 }
 
@@ -58,35 +59,35 @@ enum Copied {
 }
 
 /// Copies the queued replicas one after the other, until the queue is empty.
-pub(super) fn run(shared: &Shared, queue: &Mutex<Queue>) {
+pub(super) fn run(shared: &Shared, to: Uuid, queue: &Mutex<Queue>) {
     loop {
         let next = {
             let mut queue = queue.lock();
-            queue.ended = queue.partitions.is_empty() || shared.stops();
-            if queue.ended {
-                return;
-            }
-            Arc::clone(&queue.partitions[0])
+            let next = queue.partitions.pop_front().filter(|_| !shared.stops());
+            queue.ended = next.is_none();
+            next
         };
-        move_replica(shared, &next);
-        queue.lock().partitions.retain(|waiting| !Arc::ptr_eq(waiting, &next));
+        let Some(next) = next else { return };
+        move_replica(shared, &next, to);
     }
 }
 
 /// Copies one replica until it has moved, the move is cancelled, or the broker stops.
-fn move_replica(shared: &Shared, partition: &Arc<Partition>) {
+fn move_replica(shared: &Shared, partition: &Arc<Partition>, to: Uuid) {
     let began = Instant::now();
     let mut rate = Rate::new(began);
     let mut retry = FIRST_RETRY;
-    while !shared.stops() {
-        let outcome = shared.logs.moving(&partition.topic_partition()).map_err(CopyError::from).and_then(|future| {
-            // The move was cancelled, or the replica is no longer here.
-            let Some(future) = future.filter(|_| !partition.is_gone()) else { return Ok(true) };
-            copy(shared, partition, &future, &mut rate)
-        });
-        match outcome {
+    let copy_here = || -> Result<_, CopyError> {
+        let moving = partition.change_move(TURN_PATIENCE, || shared.logs.moving(&partition.topic_partition()));
+        // A copy in another directory belongs to the thread of that directory.
+        Ok(moving.ok_or(CopyError::Busy)??.filter(|future| shared.logs.directory_id(future) == Some(to)))
+    };
+    while !shared.stops() && !partition.is_gone() {
+        match copy_here().and_then(|future| future.map_or(Ok(true), |it| copy(shared, partition, &it, &mut rate))) {
             Ok(true) => return,
             Ok(false) => retry = FIRST_RETRY,
+            // The move was cancelled, which is no failure.
+            Err(_) if matches!(copy_here(), Ok(None)) => return,
             Err(error) => {
                 tracing::warn!(partition = %partition.topic_partition(), %error, "a replica cannot be moved yet; trying again");
                 shared.pause(retry);
@@ -106,7 +107,7 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
         }
         let bytes_per_second = shared.bytes_per_second.load(Ordering::Relaxed);
         let chunk = u32::try_from(bytes_per_second).unwrap_or(u32::MAX).clamp(1, CHUNK_BYTES);
-        match copy_chunk(partition, future, chunk)? {
+        match copy_chunk(shared, partition, future, chunk)? {
             Copied::Bytes(bytes) => {
                 unflushed += bytes;
                 let wait = rate.copied(Instant::now(), bytes, bytes_per_second);
@@ -128,7 +129,7 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
     shared.logs.prepare_move(&name, future)?;
     let replaced = partition.replace_log(REPLACE_PATIENCE, |original| {
         let mut left = 0;
-        while let Copied::Bytes(bytes) = copy_chunk(partition, future, CHUNK_BYTES)? {
+        while let Copied::Bytes(bytes) = copy_chunk(shared, partition, future, CHUNK_BYTES)? {
             left += bytes;
             if left > LAST_STRETCH_BYTES {
                 // Too many records arrived meanwhile.
@@ -149,14 +150,11 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
 }
 
 /// Copies the next batches.
-fn copy_chunk(partition: &Partition, future: &Log, max_bytes: u32) -> Result<Copied, CopyError> {
+fn copy_chunk(shared: &Shared, partition: &Partition, future: &Arc<Log>, max_bytes: u32) -> Result<Copied, CopyError> {
     let Some(original) = partition.opened_log() else { return Ok(Copied::All) };
     // Read before the truncation is, so that it covers no record that the copy has still to lose.
     let high_watermark = original.high_watermark();
-    if let Some(cut) = partition.take_truncation().filter(|cut| *cut < future.log_end_offset()) {
-        // While its disk does not answer, the copy cannot be truncated: the truncation is noted again for later.
-        future.truncate_to(cut, now_ms()).inspect_err(|_| partition.note_truncation(cut))?;
-    }
+    shared.logs.follow_truncation(original.topic_partition(), future)?;
     let start = original.log_start_offset();
     if future.log_end_offset() <= start && future.log_start_offset() < start {
         // All records of the copy, and those up to `start`, have been deleted from the original.

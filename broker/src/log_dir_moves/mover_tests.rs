@@ -53,7 +53,7 @@ fn a_copy_of_which_everything_was_deleted_goes_on_within_a_batch() {
         world.produce(1, records).unwrap();
     }
     let future = begin(&world);
-    assert!(matches!(copy_chunk(&world.partition(1), &future, CHUNK_BYTES), Ok(Copied::Bytes(_))));
+    assert!(matches!(copy_chunk(&moves.shared, &world.partition(1), &future, CHUNK_BYTES), Ok(Copied::Bytes(_))));
     assert_eq!(range(&future), (0, 5));
     world.produce(1, 10).unwrap();
     world.partition(1).delete_records(Offset(8)).unwrap();
@@ -63,14 +63,49 @@ fn a_copy_of_which_everything_was_deleted_goes_on_within_a_batch() {
 
 #[test]
 fn a_cut_that_the_copy_could_not_take_is_not_forgotten() {
-    let (world, _) = world();
+    let (world, moves) = world();
+    world.produce(1, 3).unwrap();
+    let (future, partition, logs) = (begin(&world), world.partition(1), &world.broker(1).logs);
+    assert!(matches!(copy_chunk(&moves.shared, &partition, &future, CHUNK_BYTES), Ok(Copied::Bytes(_))));
+    logs.truncate(&partition.log().unwrap(), Offset(0)).unwrap();
+    future.context().take_offline("a write", &io::Error::from_raw_os_error(5));
+    for _ in 0..2 {
+        assert!(copy_chunk(&moves.shared, &partition, &future, CHUNK_BYTES).is_err());
+    }
+}
+
+#[test]
+fn the_thread_of_a_cancelled_move_takes_no_cut_away_from_the_next_move() {
+    let (world, moves) = world();
+    let (partition, logs) = (world.partition(1), &world.broker(1).logs);
+    world.produce(1, 3).unwrap();
+    let cancelled = begin(&world);
+    moves.begin(&partition, logs.directory_id(&partition.log().unwrap()).unwrap()).unwrap();
+    let future = begin(&world);
+    copy_chunk(&moves.shared, &partition, &future, CHUNK_BYTES).unwrap();
+    logs.truncate(&partition.log().unwrap(), Offset(0)).unwrap();
+    assert!(copy_chunk(&moves.shared, &partition, &cancelled, CHUNK_BYTES).is_err());
+    copy_chunk(&moves.shared, &partition, &future, CHUNK_BYTES).unwrap();
+    assert_eq!(range(&future), (0, 0));
+}
+
+#[test]
+fn a_thread_leaves_a_copy_in_another_directory_alone() {
+    let (world, moves) = world();
     world.produce(1, 3).unwrap();
     let (future, partition) = (begin(&world), world.partition(1));
-    assert!(matches!(copy_chunk(&partition, &future, CHUNK_BYTES), Ok(Copied::Bytes(_))));
-    partition.note_truncation(Offset(0));
-    future.context().take_offline("a write", &io::Error::from_raw_os_error(5));
-    assert!(copy_chunk(&partition, &future, CHUNK_BYTES).is_err());
-    assert_eq!(partition.take_truncation(), Some(Offset(0)));
+    move_replica(&moves.shared, &partition, Uuid::from_u128(1_000));
+    assert_eq!(range(&future), (0, 0));
+}
+
+#[test]
+fn a_move_is_not_changed_while_its_last_step_runs() {
+    let (world, _) = world();
+    let partition = world.partition(1);
+    partition.log().unwrap();
+    let step = |_: &Log| partition.change_move(Duration::ZERO, || ()).map_or(Ok(None), Err);
+    assert_eq!(partition.replace_log(REPLACE_PATIENCE, step), Some(Ok(false)));
+    assert_eq!(partition.change_move(Duration::ZERO, || ()), Some(()));
 }
 
 fn finish(world: &World, moves: &LogDirMoves, future: &Arc<Log>) {
@@ -98,7 +133,7 @@ fn open_and_aborted_transactions_move_with_their_replica() {
     let ((world, moves), aborted, open) = (world(), Producer::new(7, 0), Producer::new(8, 0));
     write(&world, aborted, 0, &Admission::Unchecked).unwrap();
     let future = begin(&world);
-    copy_chunk(&world.partition(1), &future, CHUNK_BYTES).unwrap();
+    copy_chunk(&moves.shared, &world.partition(1), &future, CHUNK_BYTES).unwrap();
     write(&world, open, 0, &Admission::Unchecked).unwrap();
     abort(&world, aborted);
     finish(&world, &moves, &future);
@@ -113,11 +148,11 @@ fn open_and_aborted_transactions_move_with_their_replica() {
 
 #[test]
 fn a_copy_lets_go_of_each_transaction_once_it_has_its_marker() {
-    let ((world, _), producer) = (world(), Producer::new(7, 0));
+    let ((world, moves), producer) = (world(), Producer::new(7, 0));
     write(&world, producer, 0, &Admission::Unchecked).unwrap();
     abort(&world, producer);
     let future = begin(&world);
-    while let Copied::Bytes(_) = copy_chunk(&world.partition(1), &future, CHUNK_BYTES).unwrap() {}
+    while let Copied::Bytes(_) = copy_chunk(&moves.shared, &world.partition(1), &future, CHUNK_BYTES).unwrap() {}
     assert_eq!(future.last_stable_offset(), Offset(2));
 }
 

@@ -1,14 +1,15 @@
 //! Following: the changes that a follower makes to its log on its leader's behalf.
 //!
-//! Every operation names the leader epoch of the fetch that caused it, and does nothing once that epoch is over.
+//! Every operation names the fetch that caused it, and does nothing once that leader epoch is over or the log ends elsewhere.
 
 use std::sync::Arc;
 
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{AppendError, AppendInfo, Log, ReadError, StorageError};
 
+use super::replica::Held;
 use super::{Partition, PartitionError};
-use crate::replication::{EpochEnd, LocalLog, Role};
+use crate::replication::{EpochEnd, LocalLog, Role, has_gap};
 
 /// The reason why a leader's answer was not applied.
 #[derive(Debug, thiserror::Error)]
@@ -16,6 +17,9 @@ pub enum FollowError {
     /// This broker no longer follows in that epoch.
     #[error("the leader epoch is over")]
     Over,
+    /// The answer of another fetch has changed the log since, or is being applied.
+    #[error("another answer came first")]
+    Overtaken,
     /// The log cannot be opened.
     #[error("the log cannot be opened: {}", reason(.0))]
     Log(PartitionError),
@@ -29,6 +33,22 @@ pub enum FollowError {
 
 fn reason(error: &PartitionError) -> String {
     error.message.clone().unwrap_or_else(|| format!("{:?}", error.code))
+}
+
+/// The fetch that an answer belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fetched {
+    /// The epoch of the leader that was asked.
+    pub leader_epoch: LeaderEpoch,
+    /// The log end offset at that time.
+    pub fetch_offset: Offset,
+}
+
+/// State of a follower that outlasts leader epochs.
+#[derive(Debug, Default)]
+pub(super) struct Following {
+    /// The log was found on disk, and has not been in sync since: see [`has_gap`].
+    pub(super) may_be_stale: bool,
 }
 
 /// The result of applying a leader's answer.
@@ -96,22 +116,31 @@ impl Partition {
         self.copied_to.get().copied().unwrap_or(Offset(0))
     }
 
-    /// Appends the records that the leader of `leader_epoch` sent, and takes over its high watermark and log start
-    /// offset.
+    /// Appends the records that the leader sent, and takes over its high watermark and log start offset. A log that may
+    /// be stale starts over instead, if the records have a gap.
     pub fn append_as_follower(
         self: &Arc<Self>,
-        leader_epoch: LeaderEpoch,
+        fetched: Fetched,
         records: &[u8],
         high_watermark: Offset,
         log_start_offset: Offset,
         now_ms: i64,
     ) -> Result<FollowerAppend, FollowError> {
-        self.as_follower(leader_epoch, |log| {
-            let mut appended = FollowerAppend { bytes: 0, flush_to: None };
+        self.as_follower(fetched, |held, following| {
+            let (log, mut appended) = (held.log(), FollowerAppend { bytes: 0, flush_to: None });
+            if following.may_be_stale && has_gap(fetched.fetch_offset, records) {
+                tracing::info!(partition = %self.topic_partition(), log_end = %log.log_end_offset(), "the leader has compacted records that this replica lacks: it is copied anew");
+                self.local.logs.start_over(log, log_start_offset.min(log.log_start_offset()))?;
+                following.may_be_stale = false;
+                return Ok(appended);
+            }
             if !records.is_empty() {
-                let info = self.append_fetched(log, records, leader_epoch, now_ms)?;
+                let info = self.append_fetched(log, records, fetched.leader_epoch, now_ms)?;
                 appended.bytes = info.bytes;
                 appended.flush_to = info.needs_fsync.then_some(info.log_end_offset);
+            }
+            if following.may_be_stale && log.log_end_offset() >= high_watermark {
+                following.may_be_stale = !held.tenure().registration().isr.contains(&self.local.id());
             }
             // The leader's high watermark may lie beyond the records received so far.
             self.advance_high_watermark(log, Some(high_watermark.min(log.log_end_offset())));
@@ -144,40 +173,45 @@ impl Partition {
         Ok(log.append_as_follower(records, leader_epoch, now_ms)?)
     }
 
-    /// Truncates the log at the offset where it diverges from that of the leader of `leader_epoch`.
-    pub fn truncate(self: &Arc<Self>, leader_epoch: LeaderEpoch, to: Offset) -> Result<(), FollowError> {
-        self.as_follower(leader_epoch, |log| {
+    /// Truncates the log at the offset where it diverges from the leader's.
+    pub fn truncate(self: &Arc<Self>, fetched: Fetched, to: Offset) -> Result<(), FollowError> {
+        self.as_follower(fetched, |held, _| {
+            let log = held.log();
             let high_watermark = log.high_watermark();
             if to < high_watermark {
                 // Happens only after an unclean election, or a power cut that took unflushed records.
                 tracing::warn!(partition = %self.topic_partition(), %to, %high_watermark, "the leader lacks records that were committed: they are cut here too");
             }
-            let log_end = self.local.logs.truncate(log, to)?;
-            self.note_truncation(log_end);
+            self.local.logs.truncate(log, to)?;
             Ok(())
         })
     }
 
-    /// Drops all records and restarts the log at the start offset of the leader of `leader_epoch`.
-    pub fn start_over(self: &Arc<Self>, leader_epoch: LeaderEpoch, at: Offset) -> Result<(), FollowError> {
-        self.as_follower(leader_epoch, |log| {
+    /// Drops all records and restarts the log at the leader's start offset.
+    pub fn start_over(self: &Arc<Self>, fetched: Fetched, at: Offset) -> Result<(), FollowError> {
+        self.as_follower(fetched, |held, following| {
+            let log = held.log();
             tracing::warn!(partition = %self.topic_partition(), %at, log_end = %log.log_end_offset(), "the leader has deleted what this replica lacks: it starts over");
             self.local.logs.start_over(log, at)?;
-            self.note_truncation(at);
+            following.may_be_stale = false;
             Ok(())
         })
     }
 
     fn as_follower<T>(
         &self,
-        leader_epoch: LeaderEpoch,
-        act: impl FnOnce(&Arc<Log>) -> Result<T, FollowError>,
+        fetched: Fetched,
+        act: impl FnOnce(&Held<'_>, &mut Following) -> Result<T, FollowError>,
     ) -> Result<T, FollowError> {
         let held = self.hold().map_err(FollowError::Log)?;
         let tenure = held.tenure();
-        if tenure.role() != Role::Follower || tenure.registration().leader_epoch != leader_epoch {
+        if tenure.role() != Role::Follower || tenure.registration().leader_epoch != fetched.leader_epoch {
             return Err(FollowError::Over);
         }
-        act(held.log())
+        let mut following = self.following.try_lock().ok_or(FollowError::Overtaken)?;
+        if held.log().log_end_offset() != fetched.fetch_offset {
+            return Err(FollowError::Overtaken);
+        }
+        act(&held, &mut following)
     }
 }

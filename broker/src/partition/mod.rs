@@ -24,7 +24,7 @@ mod tenure;
 mod throttles;
 mod traffic;
 
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ use crate::replication::{Role, RoleHolder};
 
 pub use append::{Appended, ProduceOrigin};
 pub use errors::{PartitionError, append_error, read_error};
-pub use follow::{FollowError, FollowerAppend, FollowerLog};
+pub use follow::{Fetched, FollowError, FollowerAppend, FollowerLog};
 pub use local::LocalBroker;
 pub use log_ref::LogRef;
 pub use read::{Isolation, Read, ReadFailure, Reader};
@@ -52,6 +52,7 @@ pub use table::{PartitionTable, Placement, TableChange};
 pub use throttles::{ReplicaSide, Throttles};
 pub use traffic::{Traffic, Volume};
 
+use follow::Following;
 use refusals::{Refusals, Unconfirmed};
 use replica::Replica;
 use tenure::Tenure;
@@ -80,12 +81,12 @@ pub struct Partition {
     index: PartitionIndex,
     local: Arc<LocalBroker>,
     replica: Replica,
-    /// The lowest offset at which the log was truncated since a move last looked; `i64::MAX` if it was not.
-    truncated_to: AtomicI64,
+    /// Held while a leader's answer is applied. Two fetchers may have one while the partition changes its lane.
+    following: Mutex<Following>,
     /// The end of the log when this replica first had all committed records, if a move added it; else 0.
     copied_to: OnceLock<Offset>,
-    /// Held while the log is opened, so that other callers wait for it instead of being refused, and while it is
-    /// deleted.
+    /// Held while the log is opened, so that other callers wait for it instead of being refused, while it is deleted
+    /// or replaced, and while a move begins or is cancelled.
     files: Mutex<Files>,
     /// Set once the replica is no longer here: code that still holds this partition must not create a log for it.
     gone: AtomicBool,
@@ -116,7 +117,7 @@ impl Partition {
             topic,
             index,
             replica: Replica::new(Tenure::new(registration, holder)),
-            truncated_to: AtomicI64::new(i64::MAX),
+            following: Mutex::default(),
             copied_to: OnceLock::new(),
             files: Mutex::new(Files { deleted: false, before }),
             gone: AtomicBool::new(false),
@@ -187,6 +188,7 @@ impl Partition {
         }
         let log = self.open_log()?;
         self.report_directory(&log);
+        self.following.lock().may_be_stale = log.log_end_offset() > log.log_start_offset();
         self.replica.open(log);
         self.opened_log().ok_or_else(|| ErrorCode::NotLeaderOrFollower.into()).and_then(available)
     }

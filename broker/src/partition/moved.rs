@@ -1,10 +1,8 @@
 //! Replaces a partition's log by its copy in another directory of this broker (KIP-113).
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use weir_protocol::ids::Offset;
 use weir_storage::log::Log;
 
 use super::Partition;
@@ -28,14 +26,10 @@ impl Partition {
         Some(replaced.map(|replacement| replacement.is_some()))
     }
 
-    /// Notes that the log was truncated here: a copy of it must be truncated too.
-    pub(crate) fn note_truncation(&self, to: Offset) {
-        self.truncated_to.fetch_min(to.get(), Ordering::AcqRel);
-    }
-
-    /// The lowest offset at which the log was truncated since the last call, if it was.
-    pub(crate) fn take_truncation(&self) -> Option<Offset> {
-        let cut = self.truncated_to.swap(i64::MAX, Ordering::AcqRel);
-        (cut != i64::MAX).then_some(Offset(cut))
+    /// Calls `change`, which begins, continues or cancels a move, while the log is neither replaced nor deleted. Returns
+    /// `None` if the replica is no longer here, or if a replacement or another change lasts longer than `patience`.
+    pub(crate) fn change_move<T>(&self, patience: Duration, change: impl FnOnce() -> T) -> Option<T> {
+        let _files = self.files.try_lock_for(patience)?;
+        (!self.is_gone()).then(change)
     }
 }

@@ -20,7 +20,7 @@ use super::fetcher::Fetcher;
 use super::followed::Followed;
 use super::{Lane, Task};
 use crate::clock::now_ms;
-use crate::partition::{FollowError, FollowerLog, Partition, PartitionKey, ReplicaSide};
+use crate::partition::{Fetched, FollowError, FollowerLog, Partition, PartitionKey, ReplicaSide};
 use crate::replication::{EpochEnd, FetchedPartition, FollowerStep, Restart};
 
 /// ListOffsets timestamps that ask for the log end offset and the log start offset.
@@ -78,7 +78,7 @@ impl Fetcher {
             records_bytes: records.len(),
         };
         let step = followed.state.on_answer(now_ms, &answer, &FollowerLog(&log));
-        let outcome = followed.perform(step, &records);
+        let outcome = followed.perform(step, sent.fetch_offset, &records);
         match outcome {
             Ok(Done::Nothing) => {}
             Ok(Done::Appended { bytes, flush_to }) => {
@@ -102,8 +102,7 @@ impl Fetcher {
             // Storage has logged it. The next fetch asks for no records.
             Err(FollowError::Append(AppendError::DiskFull { .. })) => drop(followed.state.on_failure(now_ms)),
             // The fetcher of the lane that the partition has just left was quicker. The next fetch goes on at once.
-            Err(FollowError::Append(AppendError::OffsetsOutOfOrder { .. }))
-                if log.log_end_offset() > sent.fetch_offset => {}
+            Err(FollowError::Overtaken) => {}
             Err(error) => {
                 tracing::warn!(partition = %followed.partition.topic_partition(), %error, "the leader's answer could not be applied");
                 followed.state.on_failure(now_ms);
@@ -149,7 +148,7 @@ impl Fetcher {
             };
             match outcome {
                 Ok(true) => {}
-                Ok(false) => drop(followed.state.on_failure(now_ms)),
+                Ok(false) | Err(FollowError::Overtaken) => drop(followed.state.on_failure(now_ms)),
                 Err(error) => {
                     tracing::warn!(partition = %followed.partition.topic_partition(), %error, "a replica cannot start over");
                     followed.state.on_failure(now_ms);
@@ -220,16 +219,16 @@ impl Followed {
         }
     }
 
-    fn perform(&mut self, step: FollowerStep, records: &[u8]) -> Result<Done, FollowError> {
-        let epoch = self.state.leader_epoch();
+    fn perform(&mut self, step: FollowerStep, fetch_offset: Offset, records: &[u8]) -> Result<Done, FollowError> {
+        let fetched = Fetched { leader_epoch: self.state.leader_epoch(), fetch_offset };
         match step {
             FollowerStep::Append { high_watermark, log_start_offset } => {
                 let appended =
-                    self.partition.append_as_follower(epoch, records, high_watermark, log_start_offset, now_ms())?;
+                    self.partition.append_as_follower(fetched, records, high_watermark, log_start_offset, now_ms())?;
                 Ok(Done::Appended { bytes: appended.bytes, flush_to: appended.flush_to })
             }
             FollowerStep::Truncate(truncation) => {
-                self.partition.truncate(epoch, truncation.to)?;
+                self.partition.truncate(fetched, truncation.to)?;
                 Ok(Done::Truncated)
             }
             FollowerStep::AskForRange => Ok(Done::AskForRange),
@@ -239,11 +238,13 @@ impl Followed {
 
     /// Restarts the log within the leader's range. Returns true if the partition can be fetched again at once.
     fn restart(&mut self, start: Offset, end: Offset) -> Result<bool, FollowError> {
-        let epoch = self.state.leader_epoch();
         let Some(log) = self.partition.opened_log() else { return Ok(false) };
+        // The range says nothing about records that another fetcher has appended since this one asked.
+        let Some(sent) = self.sent_position else { return Ok(false) };
+        let fetched = Fetched { leader_epoch: self.state.leader_epoch(), fetch_offset: sent.fetch_offset };
         match self.state.restart_at(start, end, &FollowerLog(&log)) {
-            Restart::TruncateTo(to) => self.partition.truncate(epoch, to).map(|()| true),
-            Restart::StartOverAt(at) => self.partition.start_over(epoch, at).map(|()| true),
+            Restart::TruncateTo(to) => self.partition.truncate(fetched, to).map(|()| true),
+            Restart::StartOverAt(at) => self.partition.start_over(fetched, at).map(|()| true),
             Restart::FetchAgain => Ok(false),
         }
     }

@@ -245,7 +245,6 @@ fn owes_flush(log: &Log, copied_to: Offset) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use weir_protocol::ids::LeaderEpoch;
     use weir_storage::config::LogConfig;
 
     use super::*;
@@ -281,7 +280,7 @@ mod tests {
             let end = partition.log().unwrap().log_end_offset();
             let mut records = batch(3, None);
             records[..8].copy_from_slice(&end.get().to_be_bytes());
-            partition.append_as_follower(LeaderEpoch(0), &records, Offset(0), Offset(0), 1).unwrap();
+            partition.append_as_follower(fetched_at(end.get()), &records, Offset(0), Offset(0), 1).unwrap();
             partition.on_caught_up(Offset(end.get() + 3));
             Followed::new(partition.clone(), FollowerState::new(&partition.registration()), true)
         };
@@ -302,7 +301,7 @@ mod tests {
         let partition = world.partition(2);
         partition.log().unwrap();
         // Another fetcher has appended the batch.
-        partition.append_as_follower(LeaderEpoch(0), &batch(3, None), Offset(0), Offset(0), 1).unwrap();
+        partition.append_as_follower(fetched_at(0), &batch(3, None), Offset(0), Offset(0), 1).unwrap();
         let state = FollowerState::new(&partition.registration());
         let mut followed = Followed::new(partition, state, true);
         for now_ms in [0, 1_000] {

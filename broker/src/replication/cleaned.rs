@@ -10,7 +10,7 @@
 //!
 //! A broker whose metadata does not contain its present registration tells nothing: it may have known more before it
 //! was restarted. A replica that was taken away no longer counts, so if its broker gets it back, the old log does not
-//! count either ([`is_outdated`]).
+//! count either ([`is_outdated`]). `stale.rs` deals with older logs that the metadata does not show.
 
 use weir_controller::image::{DIRECTORY_UNASSIGNED, PartitionRegistration};
 use weir_protocol::ids::{BrokerId, Offset, PartitionEpoch};

@@ -12,6 +12,7 @@ mod follower_progress;
 mod in_sync;
 mod leader;
 mod role;
+mod stale;
 mod throttle;
 mod truncation;
 
@@ -23,5 +24,6 @@ pub use follower_progress::{FollowerFetch, FollowerProgress, RollCall, StaleFetc
 pub use in_sync::{InSyncReplicas, IsrProposal, ProposalOutcome};
 pub use leader::{Candidate, FetchEffects, FetchRefusal, LeaderSettings, LeaderState, LogAtElection};
 pub use role::{Role, RoleChange, RoleHolder, TakenRole};
+pub use stale::has_gap;
 pub use throttle::Throttle;
 pub use truncation::{EpochEnd, NoCommonEpoch, Truncation, divergence, truncation};

@@ -29,6 +29,7 @@ mod peers;
 mod record;
 pub mod shard;
 
+use weir_controller::decide::is_held;
 use weir_controller::image::{MetadataImage, TRANSACTION_VERSION_FEATURE};
 
 pub use coordinator::{Decided, ProducerIdSource, TransactionCoordinator};
@@ -48,9 +49,11 @@ pub(crate) const NOT_OFFERED: &str =
 
 /// Whether the cluster offers transactions. The level itself matters to clients alone, which choose their protocol by it.
 ///
-/// In Kafka level 0 stands for version 1, so a cluster that has had transactions keeps them when it is lowered to 0.
+/// In Kafka level 0 stands for version 1, so a cluster that has had transactions keeps them when an operator lowers it
+/// to 0. The topic alone does not show that: it may have been created by hand, or by a release without transactions.
 pub(crate) fn is_offered(image: &MetadataImage) -> bool {
     image.feature_level(TRANSACTION_VERSION_FEATURE) > 0
-        || image.topic_by_name(TRANSACTION_STATE.name).is_some()
+        || is_held(image, TRANSACTION_VERSION_FEATURE)
+            && image.topic_by_name(TRANSACTION_STATE.name).is_some()
             && image.brokers().all(|broker| broker.features.contains_key(TRANSACTION_VERSION_FEATURE))
 }

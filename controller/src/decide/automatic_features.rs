@@ -59,6 +59,11 @@ pub(super) fn note_holds(
     Some(config_changes::record(&ConfigResource::default_broker(), &HELD_FEATURES.into(), value).into())
 }
 
+/// Whether an operator has turned this automatic feature off, or lowered it.
+pub fn is_held(image: &MetadataImage, feature: &str) -> bool {
+    held_features(image).contains(feature)
+}
+
 fn held_features(image: &MetadataImage) -> BTreeSet<&str> {
     let list = image.configs(&ConfigResource::default_broker()).and_then(|configs| configs.get(HELD_FEATURES));
     list.into_iter().flat_map(|list| list.split(',')).map(str::trim).filter(|name| !name.is_empty()).collect()

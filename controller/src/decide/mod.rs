@@ -82,7 +82,7 @@ pub use api_error::ApiError;
 pub use assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, MAX_ASSIGNMENTS_PER_REQUEST, ReplicaDirectory,
 };
-pub use automatic_features::{HELD_FEATURES, first_feature_levels, pending_features};
+pub use automatic_features::{HELD_FEATURES, first_feature_levels, is_held, pending_features};
 pub use broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerState};
 pub use catalog::{AnyConfig, ConfigCatalog};
 pub use config_changes::{AlterConfigsResponse, ResourceResult};

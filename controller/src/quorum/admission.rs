@@ -195,6 +195,9 @@ impl Admission {
         loop {
             if !self.settled(rounds) || !self.accepted.load(Ordering::Relaxed) {
                 self.round(rounds).await;
+            } else if rounds.is_report_due() {
+                let applied = self.raft.metrics().borrow_watched().last_applied.map(|applied| applied.index());
+                tracing::info!(applied, "waiting for the active controller: it has yet to send the latest metadata");
             }
             match rounds.refusal.take() {
                 Some(error) => {

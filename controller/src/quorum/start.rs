@@ -344,7 +344,9 @@ fn raft_config(timing: QuorumTiming) -> Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: ENTRIES_KEPT_BEHIND_SNAPSHOT,
         api_channel_size: Some(RAFT_API_QUEUE),
-        allow_log_reversion: Some(false),
+        // A member that comes back from a backup is sent the entries that it lacks. Otherwise it would wait for them until
+        // the next election.
+        allow_log_reversion: Some(true),
         // A restart begins a new term, so that entries of this process cannot be mistaken for those of the last one.
         enable_leader_restore: Some(false),
         ..Config::default()

@@ -4,9 +4,14 @@
 //! ids at the next open mean that only the process died. The file is not fsynced: a power cut may bring back the id of
 //! an older boot, which also differs from the current one. A directory that has failed loses the file, because a failed
 //! fsync may have dropped data as a power cut would. Kafka has no such file and ignores it.
+//!
+//! A backup that was taken while the node ran has the file too, and may be restored under the same boot. So
+//! `.weir-boot-inode` describes the very file that was written: format version 1, device, the kernel's sequence number of
+//! the disk, inode, and time of the inode's last change. In a copy, or on another disk, one of these differs.
 
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use crate::absent::if_there;
@@ -15,23 +20,44 @@ use crate::faults::{self, Operation};
 /// The file's name in a log directory.
 pub const BOOT_ID_FILE: &str = ".weir-boot-id";
 
+const INODE_FILE: &str = ".weir-boot-inode";
+
 /// The boot id of the running operating system, `None` where there is none.
 pub fn current_boot_id() -> Option<String> {
     let id = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
     Some(id.trim().to_owned()).filter(|id| !id.is_empty())
 }
 
+/// The recorded boot id; `None` if there is none, or if the directory is a copy.
 pub(super) fn read(dir: &Path) -> io::Result<Option<String>> {
-    let bytes = if_there(fs::read(dir.join(BOOT_ID_FILE)))?;
-    Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned()))
+    let Some(boot_id) = read_line(&dir.join(BOOT_ID_FILE))? else { return Ok(None) };
+    // Earlier releases wrote no description.
+    let Some(described) = read_line(&dir.join(INODE_FILE))? else { return Ok(Some(boot_id)) };
+    Ok((described == describe(dir)?).then_some(boot_id))
+}
+
+fn read_line(file: &Path) -> io::Result<Option<String>> {
+    Ok(if_there(fs::read(file))?.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned()))
+}
+
+/// The line of [`INODE_FILE`] for the present file of the boot id.
+fn describe(dir: &Path) -> io::Result<String> {
+    let file = fs::metadata(dir.join(BOOT_ID_FILE))?;
+    let device = format!("{}:{}", rustix::fs::major(file.dev()), rustix::fs::minor(file.dev()));
+    // A disk that is attached in the place of another gets its device number, but not its sequence number. A partition has
+    // that of its disk.
+    let sequence = |file| read_line(Path::new(&format!("/sys/dev/block/{device}/{file}"))).ok().flatten();
+    let disk = ["diskseq", "../diskseq"].into_iter().find_map(sequence).unwrap_or_else(|| "-".to_owned());
+    Ok(format!("1 {device} {disk} {} {}.{:09}", file.ino(), file.ctime(), file.ctime_nsec()))
 }
 
 pub(super) fn record(dir: &Path, boot_id: &str) -> io::Result<()> {
-    if read(dir)?.as_deref() == Some(boot_id) {
+    if read(dir)?.as_deref() == Some(boot_id) && dir.join(INODE_FILE).exists() {
         return Ok(());
     }
     faults::meet(Operation::Write)?;
-    fs::write(dir.join(BOOT_ID_FILE), format!("{boot_id}\n"))
+    fs::write(dir.join(BOOT_ID_FILE), format!("{boot_id}\n"))?;
+    fs::write(dir.join(INODE_FILE), format!("{}\n", describe(dir)?))
 }
 
 /// Removes the file, because data written here may be lost although the operating system has not stopped. Only an open

@@ -1,6 +1,6 @@
 //! Identity of a log directory: its owner, and the state in which its last process left it.
 //!
-//! Owns `meta.properties`, `.lock`, `.kafka_cleanshutdown` and `.weir-boot-id`. Opening a directory reads these files
+//! Owns `meta.properties`, `.lock`, `.kafka_cleanshutdown` and `.weir-boot-*`. Opening a directory reads these files
 //! and at most the names of others, so it takes milliseconds whatever the directory holds. Never looks into partitions.
 //! Invariants: while a [`DirectoryIdentity`] exists, no other process uses the directory; a directory of another
 //! cluster, another node, another program or a newer release keeps every byte, and the error says in one sentence what
@@ -44,7 +44,8 @@ pub enum LastStop {
     Clean(Option<BrokerEpoch>),
     /// The process died, but the operating system has run since: the page cache still has what the process wrote.
     SameBoot,
-    /// Unflushed data may be lost: the operating system went down, or a write or an fsync in this directory failed.
+    /// Unflushed data may be lost: the operating system went down, a write or an fsync in this directory failed,
+    /// or the directory is a copy that was taken while a process used it.
     Unclean,
 }
 

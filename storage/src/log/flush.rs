@@ -162,6 +162,17 @@ impl Log {
         Ok(())
     }
 
+    /// The reason why the log can keep no records, if it is closed or its folder has been removed.
+    pub(crate) fn defect(&self) -> Option<String> {
+        let state = self.lock_as_it_is().ok()?;
+        let (is_closed, dir) = (state.closed, Arc::clone(&state.dir));
+        drop(state);
+        if is_closed {
+            return Some("its log is closed".to_owned());
+        }
+        matches!(dir.try_exists(), Ok(false)).then(|| format!("its folder {} is gone", dir.display()))
+    }
+
     /// Closes every open file. Files are opened again when they are needed.
     pub fn close_handles(&self) {
         let state = self.state.lock();

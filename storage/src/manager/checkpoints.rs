@@ -48,6 +48,14 @@ pub(super) struct FoundOffsets {
     pub(super) horizon: Option<Offset>,
 }
 
+impl FoundOffsets {
+    /// The offsets that the next start needs of a log that goes out of service. It then counts as never cleaned.
+    pub(super) fn of(log: &Log) -> Self {
+        let (recovery_point, log_start) = (Some(log.recovery_point()), Some(log.log_start_offset()));
+        Self { recovery_point, log_start, high_watermark: Some(log.high_watermark()), ..Self::default() }
+    }
+}
+
 /// Writes all files.
 pub(super) fn write_all(directory: &Directory, logs: &[Arc<Log>]) -> io::Result<u64> {
     Ok(write_flushed(directory, logs)? + write_high_watermarks(directory, logs)?)

@@ -145,6 +145,12 @@ impl Directory {
         self.retired.lock().insert(partition.clone());
     }
 
+    /// Makes the names of the folders durable. Opens no file, so no shortage can keep it from that.
+    pub(super) fn sync(&self) -> io::Result<()> {
+        faults::meet(Operation::Sync)?;
+        self.handle.sync_all()
+    }
+
     pub(super) fn set_recovery_points_known(&self, known: bool) {
         self.recovery_points_known.store(known, Ordering::Release);
     }

@@ -23,7 +23,7 @@ pub(super) const LEAST_ROOM_BYTES: u64 = 1 << 20;
 
 /// Free space at which a disk without room counts as having some again, so that it does not run out at once. More than
 /// what a full disk is given by [`super::spare_room`].
-const SOME_ROOM_BYTES: u64 = 2 * SPARE_BYTES;
+const SOME_ROOM_BYTES: u64 = 3 * SPARE_BYTES;
 
 /// The size of a disk and the free space on it, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

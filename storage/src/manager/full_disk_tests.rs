@@ -203,3 +203,27 @@ fn a_shortage_at_any_moment_costs_a_repetition_and_no_record() {
         }
     }
 }
+
+#[test]
+fn a_disk_that_fails_at_any_fsync_of_a_move_to_it_takes_no_record_with_it() {
+    const EIO: i32 = 5;
+    let filled = || {
+        let node = Node::new();
+        assert!(node.create() && node.append_some() && node.flush());
+        node
+    };
+    let node = filled();
+    let fsyncs = count(Operation::Sync, || assert!(node.change_directory()));
+    for after in 0..fsyncs {
+        let node = filled();
+        let end = node.log().log_end_offset();
+        during(&[Trouble { operation: Operation::Sync, os_error: EIO, after }], || node.change_directory());
+        let Node { manager, mut config, _root, .. } = node;
+        // The operator removes the disk.
+        if manager.dirs()[1].offline.is_some() {
+            config.dirs.pop();
+        }
+        drop(manager);
+        assert_eq!(start(&config).get(&partition()).map(|log| log.log_end_offset()), Some(end), "fsync {after}");
+    }
+}

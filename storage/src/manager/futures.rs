@@ -8,6 +8,8 @@
 //! its end in a power cut, and then grown again. Only one replica at a time is copied into a directory, so no more than
 //! that is copied twice.
 //!
+//! Invariant: the original is given up only after its copy is durable under its final name, and in service.
+//!
 //! ```text
 //! current     orders-0                      orders-0                      orders-0.{id}-delete
 //! future      orders-0.{id}-future   -->    orders-0 with moved-from  --> orders-0
@@ -23,6 +25,7 @@ use std::sync::atomic::Ordering;
 use uuid::Uuid;
 use weir_protocol::ids::{Offset, TopicPartition};
 
+use super::checkpoints::FoundOffsets;
 use super::directory::Directory;
 use super::error::MoveError;
 use super::state::{DueFolder, Shared, Slot};
@@ -30,6 +33,7 @@ use super::{partition_dir, partition_metadata};
 use crate::absent::if_there;
 use crate::checkpoint::sync_dir;
 use crate::faults::{self, Operation};
+use crate::hold_point;
 use crate::identity::{format_uuid, parse_uuid};
 use crate::log::{CleanedMark, Log, SegmentsKept};
 
@@ -42,6 +46,14 @@ pub(super) struct FutureReplica {
     pub(super) copy: Copy,
     /// The original is not cleaned while it is copied.
     original: SegmentsKept,
+    /// The lowest offset at which the original was truncated, until the copy is truncated too.
+    truncated_to: Option<Offset>,
+}
+
+impl FutureReplica {
+    fn has_copy(&self, future: &Arc<Log>) -> bool {
+        matches!(&self.copy, Copy::Open(log) if Arc::ptr_eq(log, future))
+    }
 }
 
 /// State of a copy.
@@ -80,7 +92,7 @@ pub(super) fn begin(shared: &Shared, partition: &TopicPartition, to: Uuid) -> Re
     let original = log.keep_segments();
     let future = make(shared, partition, directory, &log)?;
     let copy = Copy::Open(Arc::clone(&future));
-    let copy = FutureReplica { directory: directory.index, copy, original };
+    let copy = FutureReplica { directory: directory.index, copy, original, truncated_to: None };
     shared.futures.lock().insert(partition.clone(), copy);
     directory.partitions.fetch_add(1, Ordering::Relaxed);
     Ok(Moving::To(future))
@@ -171,6 +183,30 @@ pub(super) fn open(shared: &Shared, partition: &TopicPartition) -> Result<Option
     Ok(log)
 }
 
+/// Notes for the copy of a partition, if it has one, that the original was truncated at `to`.
+pub(super) fn note_truncation(shared: &Shared, partition: &TopicPartition, to: Offset) {
+    if let Some(future) = shared.futures.lock().get_mut(partition) {
+        future.truncated_to = Some(future.truncated_to.map_or(to, |earlier| earlier.min(to)));
+    }
+}
+
+/// Truncates a copy as its original was truncated.
+pub(super) fn follow_truncation(
+    shared: &Shared,
+    partition: &TopicPartition,
+    future: &Arc<Log>,
+) -> Result<(), MoveError> {
+    let cut = match shared.futures.lock().get_mut(partition) {
+        Some(replica) if replica.has_copy(future) => replica.truncated_to.take(),
+        _ => return Err(MoveError::Absent(partition.clone())),
+    };
+    if let Some(cut) = cut.filter(|cut| *cut < future.log_end_offset()) {
+        // While its disk does not answer, the copy cannot be truncated: the truncation is noted again for later.
+        future.truncate_to(cut, shared.now_ms()).inspect_err(|_| note_truncation(shared, partition, cut))?;
+    }
+    Ok(())
+}
+
 /// Prepares a complete copy to replace the original, which may still grow. From here on a start knows which of the two
 /// folders to use.
 pub(super) fn prepare(shared: &Shared, partition: &TopicPartition, future: &Log) -> Result<(), MoveError> {
@@ -187,8 +223,7 @@ pub(super) fn finish(shared: &Shared, partition: &TopicPartition, future: &Arc<L
     let (lies_in, original) = current(shared, partition)?;
     let absent = || MoveError::Absent(partition.clone());
     let to = shared.directory_of(future).ok_or_else(absent)?;
-    let is_under_way = |copy: &mut FutureReplica| matches!(&copy.copy, Copy::Open(log) if Arc::ptr_eq(log, future));
-    if !shared.futures.lock().get_mut(partition).is_some_and(is_under_way) {
+    if !shared.futures.lock().get(partition).is_some_and(|replica| replica.has_copy(future)) {
         return Err(absent());
     }
     let from = &shared.directories[lies_in];
@@ -200,17 +235,30 @@ pub(super) fn finish(shared: &Shared, partition: &TopicPartition, future: &Arc<L
     let failed = |source| MoveError::Io { partition: partition.clone(), source };
     super::relief::clear_the_name(shared, to, partition).map_err(failed)?;
     super::relief::keep_offsets_of_copy(shared, to, future).map_err(failed)?;
+    hold_point::reach("move-dir-before-rename");
     future.rename_to(&to.path.join(partition_dir::name(partition))).map_err(failed)?;
-    let durable = sync_dir(&to.path);
+    hold_point::reach("move-dir-after-rename");
+    let durable = to.sync();
     {
         let mut logs = shared.logs.write();
+        let replica = shared.futures.lock().remove(partition);
+        assert!(
+            replica.is_some_and(|it| it.has_copy(future)),
+            "the move of {partition} was cancelled in its last step"
+        );
+        // These may have changed while the copy was being created.
+        future.set_config(original.config());
+        future.set_producer_id_expiration_ms(shared.producer_id_expiration_ms.load(Ordering::Relaxed));
+        if durable.is_err() {
+            from.found.lock().insert(partition.clone(), FoundOffsets::of(&original));
+        }
         logs.insert(partition.clone(), Slot::Online { directory: to.index, log: Arc::clone(future) });
-        shared.futures.lock().remove(partition);
     }
-    if let Err(error) = durable {
-        to.context.fail("making the move of a partition durable", &error);
+    match durable {
+        Ok(()) => give_up(shared, from, partition, &original),
+        // The failed disk may or may not have the renamed folder. Neither log serves, and the next start chooses.
+        Err(error) => to.context.take_offline("making the move of a partition durable", &error),
     }
-    give_up(shared, from, partition, &original);
     from.partitions.fetch_sub(1, Ordering::Relaxed);
     for directory in [from, to] {
         directory.flushes.ask(|round| round.checkpoint = true);
@@ -224,10 +272,11 @@ pub(super) fn finish(shared: &Shared, partition: &TopicPartition, future: &Arc<L
 fn give_up(shared: &Shared, from: &Directory, partition: &TopicPartition, original: &Log) {
     let renamed = from.path.join(partition_dir::deleted_name(partition, (shared.config.new_id)()));
     from.forget(partition);
-    match original.abandon_to(&renamed) {
-        Ok(()) => remove_later(shared, renamed),
-        Err(error) => tracing::warn!(%partition, %error, "a partition has moved, and its old folder is still there"),
+    if let Err(error) = original.abandon_to(&renamed) {
+        tracing::warn!(%partition, %error, "a partition has moved, and its old folder is still there");
+        return;
     }
+    remove_later(shared, renamed);
     let _ = sync_dir(&from.path).and_then(|()| match current(shared, partition) {
         // No lock on the other partitions is held here: the disk may not answer.
         Ok((_, log)) => clear_moved_from(&log.dir()),
@@ -284,7 +333,10 @@ pub(super) fn settle_found(shared: &Shared, found: Vec<(Arc<Directory>, TopicPar
                 tracing::info!(%partition, to = %directory.path.display(), "a move between log directories starts over");
                 directory.partitions.fetch_add(1, Ordering::Relaxed);
                 let copy = Copy::Found(dir);
-                futures.insert(partition, FutureReplica { directory: directory.index, copy, original });
+                futures.insert(
+                    partition,
+                    FutureReplica { directory: directory.index, copy, original, truncated_to: None },
+                );
             }
             // The process ended after it had created a new copy, and before it had removed the one found by an earlier
             // start.

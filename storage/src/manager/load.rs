@@ -13,15 +13,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use uuid::Uuid;
 use weir_protocol::ids::{Offset, TopicId, TopicPartition};
 
 use super::checkpoints::FoundOffsets;
 use super::directory::Directory;
 use super::disk_space::{DiskSpace, Reserve};
-use super::futures;
 use super::partition_dir::{self, Folder};
 use super::partition_metadata;
 use super::state::{DueFolder, Shared, Slot};
+use super::{duplicates, futures};
 use crate::checkpoint::{
     self, CLEANER_HORIZON_FILE, CLEANER_OFFSET_FILE, HIGH_WATERMARK_FILE, LOG_START_FILE, RECOVERY_POINT_FILE,
 };
@@ -70,11 +71,20 @@ struct Found {
 
 /// Decides whether a partition belongs to this node, given the topic id in its folder.
 pub(super) type Assign<'a> = &'a (dyn Fn(&TopicPartition, Option<TopicId>) -> Assignment + Sync);
+/// What the cluster's metadata says of the partitions that are found.
+#[derive(Clone, Copy)]
+pub(super) struct Metadata<'a> {
+    pub(super) assign: Assign<'a>,
+    /// The id of the directory that is registered for this node's replica.
+    pub(super) directory_of: &'a dyn Fn(&TopicPartition) -> Option<Uuid>,
+}
+
 /// Called with each log as it comes into service.
 pub(super) type OnReady<'a> = &'a (dyn Fn(&Arc<Log>) + Sync);
 
-pub(super) fn load(shared: &Shared, assign: Assign<'_>, on_ready: OnReady<'_>) -> LoadSummary {
-    let found: Vec<_> = shared.directories.iter().filter_map(|directory| survey(shared, directory)).collect();
+pub(super) fn load(shared: &Shared, metadata: Metadata<'_>, on_ready: OnReady<'_>) -> LoadSummary {
+    let assign = metadata.assign;
+    let found: Vec<_> = shared.directories.iter().filter_map(|directory| survey(shared, directory, metadata)).collect();
     shared.surveyed.store(true, Ordering::Release);
     let threads = shared.config.recovery_threads_per_dir.max(1);
     std::thread::scope(|scope| {
@@ -122,7 +132,7 @@ pub(super) fn load(shared: &Shared, assign: Assign<'_>, on_ready: OnReady<'_>) -
 
 /// Registers a directory's partitions by the names of their folders, and reads its checkpoints. An unreadable directory
 /// goes offline.
-fn survey(shared: &Shared, directory: &Arc<Directory>) -> Option<Found> {
+fn survey(shared: &Shared, directory: &Arc<Directory>, metadata: Metadata<'_>) -> Option<Found> {
     let prepared = directory.identity.lock().clear_clean_shutdown().and_then(|()| folders(&directory.path));
     if directory.context.is_offline() {
         // The directory failed after it was opened, so the boot id that was just written must not stay.
@@ -141,7 +151,7 @@ fn survey(shared: &Shared, directory: &Arc<Directory>) -> Option<Found> {
         match folder {
             Folder::Partition(partition) if &*partition.topic == CLUSTER_METADATA_TOPIC => {}
             Folder::Partition(partition) => {
-                if register(shared, directory, &partition) {
+                if register(shared, directory, &partition, metadata) {
                     partitions.push(partition);
                 }
             }
@@ -198,7 +208,7 @@ fn fail_unreachable(shared: &Shared) {
     }
 }
 
-fn folders(dir: &Path) -> io::Result<Vec<(String, Folder)>> {
+pub(super) fn folders(dir: &Path) -> io::Result<Vec<(String, Folder)>> {
     let mut folders = Vec::new();
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
@@ -212,14 +222,13 @@ fn folders(dir: &Path) -> io::Result<Vec<(String, Folder)>> {
     Ok(folders)
 }
 
-/// Puts a found partition into the map; `false` if its folder was removed, because the partition had moved to another
-/// directory. A partition that is in two directories is opened from neither, unless it was just moved from one to the
-/// other. Both then keep its checkpointed offsets.
-fn register(shared: &Shared, directory: &Directory, partition: &TopicPartition) -> bool {
+/// Puts a found partition into the map; `false` if another directory has the folder that is used. If neither of two folders
+/// is used, both directories keep the partition's checkpointed offsets.
+fn register(shared: &Shared, directory: &Directory, partition: &TopicPartition, metadata: Metadata<'_>) -> bool {
     let mut logs = shared.logs.write();
     if let Some(slot) = logs.get_mut(partition) {
         let other = Arc::clone(&shared.directories[slot.directory()]);
-        if let Some(believed) = settle_moved(shared, [&other, directory], partition) {
+        if let Some(believed) = duplicates::settle(shared, [&other, directory], partition, metadata) {
             *slot = Slot::Loading { directory: believed.index };
             other.partitions.fetch_sub(1, Ordering::Relaxed);
             believed.partitions.fetch_add(1, Ordering::Relaxed);
@@ -234,32 +243,6 @@ fn register(shared: &Shared, directory: &Directory, partition: &TopicPartition) 
     logs.insert(partition.clone(), Slot::Loading { directory: directory.index });
     directory.partitions.fetch_add(1, Ordering::Relaxed);
     true
-}
-
-/// Handles a partition that has a folder in each of two directories, because the process ended during a move between
-/// them. Keeps the folder that the partition was moved to and removes the other. `None` if there was no such move.
-fn settle_moved<'a>(
-    shared: &Shared,
-    directories: [&'a Directory; 2],
-    partition: &TopicPartition,
-) -> Option<&'a Directory> {
-    let folder = |directory: &Directory| directory.path.join(partition_dir::name(partition));
-    let came_from = |here: &Directory, there: &Directory| futures::moved_from(&folder(here)) == Some(there.id);
-    let [first, second] = directories;
-    let (believed, left) = match (came_from(first, second), came_from(second, first)) {
-        (true, false) => (first, second),
-        (false, true) => (second, first),
-        _ => return None,
-    };
-    let renamed = left.path.join(partition_dir::deleted_name(partition, (shared.config.new_id)()));
-    if let Err(error) = fs::rename(folder(left), &renamed) {
-        left.context.take_offline("removing what a move left", &error);
-        return None;
-    }
-    left.forget(partition);
-    shared.deletions.lock().push(DueFolder { due_ms: i64::MIN, path: renamed });
-    tracing::info!(%partition, from = %left.path.display(), to = %believed.path.display(), "a move between log directories was complete: the old folder is removed");
-    Some(believed)
 }
 
 /// Reads a checkpoint; `None` if it is missing or unreadable. As in Kafka, a start goes on without it: it reads more

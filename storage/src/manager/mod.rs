@@ -21,12 +21,14 @@ mod close;
 mod config;
 mod directory;
 mod disk_space;
+mod duplicates;
 mod error;
 mod flusher;
 mod forecast;
 mod futures;
 mod housekeeping;
 mod load;
+mod lost_logs;
 mod metadata_log_record;
 mod metrics;
 mod partition_dir;
@@ -40,14 +42,14 @@ mod watcher;
 use std::collections::HashMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 use uuid::Uuid;
-use weir_protocol::ids::{Offset, TopicId, TopicPartition};
+use weir_protocol::ids::{BrokerEpoch, Offset, TopicId, TopicPartition};
 
 pub use cleaning::{CleanerState, CleaningStatus, LastPass, NextPass};
 pub use config::{
@@ -81,6 +83,7 @@ pub struct LogManager {
     shared: Arc<Shared>,
     /// Held while loading, so that a stop waits for it.
     loading: Mutex<()>,
+    vanished: OnceLock<Vec<TopicPartition>>,
     schedule: Arc<Mutex<Schedule>>,
     housekeeper: Mutex<Option<JoinHandle<()>>>,
     flushers: Mutex<Vec<JoinHandle<()>>>,
@@ -191,6 +194,7 @@ impl LogManager {
         let manager = Self {
             shared,
             loading: Mutex::default(),
+            vanished: OnceLock::new(),
             schedule,
             housekeeper: Mutex::default(),
             flushers: Mutex::default(),
@@ -255,6 +259,13 @@ impl LogManager {
         stops.max_by_key(severity).unwrap_or(LastStop::New)
     }
 
+    /// The oldest broker epoch in which a directory was last closed cleanly. A directory that was restored from a backup
+    /// has an older one than the others.
+    pub fn oldest_clean_stop(&self) -> Option<BrokerEpoch> {
+        let epoch = |stop| if let LastStop::Clean(epoch) = stop { epoch } else { None };
+        self.shared.directories.iter().filter_map(|directory| epoch(directory.last_stop)).min()
+    }
+
     /// Notes that the controller knows how this node stopped: see [`DirectoryIdentity::record_boot_id`]. A directory
     /// where a log could not be opened keeps the state of its last stop, because a power cut may have damaged that log.
     /// So does a directory that has failed.
@@ -270,8 +281,29 @@ impl LogManager {
         assign: &(dyn Fn(&TopicPartition, Option<TopicId>) -> Assignment + Sync),
         on_ready: &(dyn Fn(&Arc<Log>) + Sync),
     ) -> LoadSummary {
+        self.load_registered(assign, &|_| None, on_ready)
+    }
+
+    /// Like [`Self::load`]. `directory_of` returns the directory that the metadata registers for a partition, which helps to
+    /// choose between two folders of it.
+    pub fn load_registered(
+        &self,
+        assign: &(dyn Fn(&TopicPartition, Option<TopicId>) -> Assignment + Sync),
+        directory_of: &dyn Fn(&TopicPartition) -> Option<Uuid>,
+        on_ready: &(dyn Fn(&Arc<Log>) + Sync),
+    ) -> LoadSummary {
         let _loading = self.loading.lock();
-        load::load(&self.shared, assign, on_ready)
+        load::load(&self.shared, load::Metadata { assign, directory_of }, on_ready)
+    }
+
+    /// Partitions that had records at the last clean stop, and whose folders are gone. The first call must precede the load.
+    pub fn vanished_logs(&self) -> &[TopicPartition] {
+        self.vanished.get_or_init(|| lost_logs::vanished(&self.shared))
+    }
+
+    /// Partitions without a usable log in a directory that works, each with the reason. Looks at the disks.
+    pub fn broken_logs(&self) -> Vec<(TopicPartition, String)> {
+        lost_logs::broken(&self.shared)
     }
 
     /// The log of a partition, if it is in service.
@@ -319,6 +351,8 @@ impl LogManager {
 
     /// Starts or continues the move of a partition to the directory with this id. Cancels a move to any other
     /// directory. A partition that is already in the directory stays there.
+    ///
+    /// For one partition, the caller lets this, [`Self::moving`], [`Self::finish_move`] and [`Self::delete`] take turns.
     pub fn begin_move(&self, partition: &TopicPartition, to: Uuid) -> Result<Moving, MoveError> {
         futures::begin(&self.shared, partition, to)
     }
@@ -336,6 +370,11 @@ impl LogManager {
         futures.iter().map(|(partition, future)| (partition.clone(), id(future))).collect()
     }
 
+    /// Truncates the copy of a move as its original was truncated since the last call. Fails if the move has ended.
+    pub fn follow_truncation(&self, partition: &TopicPartition, future: &Arc<Log>) -> Result<(), MoveError> {
+        futures::follow_truncation(&self.shared, partition, future)
+    }
+
     /// Prepares a copy, which must be durable and nearly complete, to replace the original.
     pub fn prepare_move(&self, partition: &TopicPartition, future: &Log) -> Result<(), MoveError> {
         futures::prepare(&self.shared, partition, future)
@@ -349,14 +388,19 @@ impl LogManager {
 
     /// Does [`Log::truncate_to`] and requests the checkpoint that must follow.
     pub fn truncate(&self, log: &Log, offset: Offset) -> Result<Offset, StorageError> {
-        let log_end = log.truncate_to(offset, self.shared.now_ms())?;
+        let truncated = log.truncate_to(offset, self.shared.now_ms());
+        // A truncation that fails may have removed records too.
+        futures::note_truncation(&self.shared, log.topic_partition(), log.log_end_offset().min(offset));
+        let log_end = truncated?;
         self.checkpoint_soon(log);
         Ok(log_end)
     }
 
     /// Does [`Log::truncate_fully_and_start_at`] and requests the checkpoint that must follow.
     pub fn start_over(&self, log: &Log, offset: Offset) -> Result<(), StorageError> {
-        log.truncate_fully_and_start_at(offset, self.shared.now_ms())?;
+        let truncated = log.truncate_fully_and_start_at(offset, self.shared.now_ms());
+        futures::note_truncation(&self.shared, log.topic_partition(), offset);
+        truncated?;
         self.checkpoint_soon(log);
         Ok(())
     }
@@ -371,9 +415,13 @@ impl LogManager {
 
     /// Changes the settings of a partition in service.
     pub fn set_config(&self, partition: &TopicPartition, config: Arc<LogConfig>) {
-        if let Some(log) = self.get(partition) {
+        let changed = match self.shared.logs.read().get(partition) {
+            // Set under the lock of the map, under which the last step of a move passes the settings on.
+            Some(Slot::Online { log, .. }) => Some(Arc::clone(log)).inspect(|log| log.set_config(Arc::clone(&config))),
+            _ => None,
+        };
+        if let Some(log) = changed {
             self.shared.note_flush_ms(config.flush_ms);
-            log.set_config(Arc::clone(&config));
             self.shared.cleaning.note_change();
             if log.unflushed_bytes() > 0 {
                 // A new `flush.ms` also applies to records that were written before.
@@ -608,7 +656,7 @@ impl LogManager {
     /// Stops the manager. With `clean`, flushes and checkpoints every log, and writes `.kafka_cleanshutdown` with this
     /// broker epoch for the next start; a load that is under way is stopped first. Without `clean`, leaves the disk as
     /// it is.
-    pub fn close(&self, clean: bool, broker_epoch: weir_protocol::ids::BrokerEpoch) {
+    pub fn close(&self, clean: bool, broker_epoch: BrokerEpoch) {
         if self.stop_threads() && clean {
             let _loading = self.loading.lock();
             close::write_down(&self.shared, broker_epoch);

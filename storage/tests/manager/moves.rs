@@ -1,6 +1,8 @@
 //! Moves of partitions between directories, and starts after a crash during a move.
 
 use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
 
 use weir_storage::identity::format_uuid;
 use weir_storage::log::ReadUpperBound;
@@ -197,6 +199,69 @@ fn the_folder_that_was_moved_to_is_still_believed_when_a_failed_disk_is_back_wit
         let manager = start(&node);
         assert_eq!(end_in(&manager, &name), (Some(directory(&manager, 1)), Offset(10)));
     }
+}
+
+/// Sets the time of the last write to a partition's records an hour back.
+fn age(folder: &Path) {
+    let segment = fs::File::open(folder.join("00000000000000000000.log")).unwrap();
+    segment.set_modified(SystemTime::now() - Duration::from_secs(3_600)).unwrap();
+}
+
+/// Starts with metadata that registers this directory, and knows only the topic id `TOPIC`.
+fn start_registered(node: &Node, index: usize) -> LogManager {
+    let (manager, config) = (node.open(), Arc::new(LogConfig::default()));
+    let ours = Assignment::Ours { topic_id: TOPIC, config };
+    let assign = |_: &TopicPartition, id| if id == Some(TOPIC) { ours.clone() } else { Assignment::Stray };
+    let registered = directory(&manager, index);
+    manager.load_registered(&assign, &|_| Some(registered), &|_| {});
+    manager
+}
+
+fn has_stray(node: &Node, dir: usize) -> bool {
+    matches!(&node.folders(dir)[..], [only] if only.ends_with("-stray"))
+}
+
+#[test]
+fn an_original_that_has_served_again_is_not_replaced_by_its_old_copy() {
+    let (node, manager, name) = node();
+    interrupt_move(&node, manager, &name, 1);
+    age(&node.path(1).join("orders-0"));
+    let manager = start_registered(&node, 0);
+    assert_eq!(end_in(&manager, &name), (Some(directory(&manager, 0)), Offset(10)));
+    assert!(has_stray(&node, 1), "{:?}", node.folders(1));
+}
+
+#[test]
+fn a_folder_from_before_a_move_is_set_aside_only_if_the_metadata_names_the_newer_one() {
+    for registered in [0, 1] {
+        let (node, manager, name) = node();
+        interrupt_move(&node, manager, &name, 1);
+        // As if the move had ended long ago, and the first directory were restored from a backup.
+        fs::remove_file(node.path(1).join("orders-0/moved-from")).unwrap();
+        age(&node.path(0).join("orders-0"));
+        let manager = start_registered(&node, registered);
+        let is_settled = registered == 1;
+        assert_eq!((has_stray(&node, 0), manager.broken_logs().is_empty()), (is_settled, is_settled));
+        assert_eq!(manager.get(&name).is_some(), is_settled);
+    }
+}
+
+#[test]
+fn a_folder_of_an_earlier_topic_does_not_keep_its_namesake_out_of_service() {
+    let node = Node::new(2);
+    let (manager, name) = (node.start(), partition("orders", 0));
+    let first = Some(directory(&manager, 0));
+    manager.create(&name, Uuid::from_u128(0x6001), Arc::default(), first).unwrap();
+    drop(manager);
+    let aside = node.dirs[0].path().join("aside");
+    fs::rename(node.path(0).join("orders-0"), &aside).unwrap();
+    let manager = node.start();
+    manager.create(&name, TOPIC, Arc::default(), Some(directory(&manager, 1))).unwrap();
+    drop(manager);
+    fs::rename(aside, node.path(0).join("orders-0")).unwrap();
+    let manager = start_registered(&node, 0);
+    assert_eq!(end_in(&manager, &name).0, Some(directory(&manager, 1)));
+    assert!(has_stray(&node, 0), "{:?}", node.folders(0));
 }
 
 #[test]

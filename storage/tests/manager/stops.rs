@@ -185,3 +185,43 @@ fn a_start_waits_for_the_removal_of_deleted_segments_only_on_a_full_disk() {
         assert!(!deleted.exists());
     }
 }
+
+#[test]
+fn a_copy_of_a_directory_in_use_counts_as_unclean_under_the_same_boot() {
+    let node = Node::new(1);
+    drop(node.start());
+    assert_eq!(node.open().last_stop(), LastStop::SameBoot);
+    let (file, copy) = (node.path(0).join(".weir-boot-id"), node.path(0).join(".copy"));
+    fs::copy(&file, &copy).unwrap();
+    fs::rename(copy, file).unwrap();
+    assert_eq!(node.open().last_stop(), LastStop::Unclean);
+    fs::remove_file(node.path(0).join(".weir-boot-inode")).unwrap();
+    assert_eq!(node.open().last_stop(), LastStop::SameBoot, "as an earlier release leaves it");
+}
+
+#[test]
+fn the_oldest_clean_stop_of_any_directory_counts() {
+    for restored in [0, 1] {
+        let node = Node::new(2);
+        let marker = node.path(restored).join(".kafka_cleanshutdown");
+        node.start().close(true, BrokerEpoch(1));
+        let old = fs::read(&marker).unwrap();
+        node.start().close(true, BrokerEpoch(2));
+        fs::write(marker, old).unwrap();
+        assert_eq!(node.open().oldest_clean_stop(), Some(BrokerEpoch(1)));
+    }
+}
+
+#[test]
+fn a_folder_with_records_that_is_removed_after_a_clean_stop_has_vanished() {
+    let node = Node::new(1);
+    let manager = node.start();
+    for (topic, records) in [("removed", 1), ("kept", 1), ("deleted", 1), ("empty", 0)] {
+        append_times(&create(&manager, &partition(topic, 0)), records, 10);
+    }
+    manager.delete(&partition("deleted", 0), TOPIC).unwrap();
+    manager.close(true, BrokerEpoch(1));
+    drop(manager);
+    ["removed-0", "empty-0"].iter().for_each(|folder| fs::remove_dir_all(node.path(0).join(folder)).unwrap());
+    assert_eq!(node.open().vanished_logs(), [partition("removed", 0)]);
+}

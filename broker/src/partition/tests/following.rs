@@ -115,7 +115,24 @@ fn nothing_is_taken_in_for_an_epoch_that_is_over() {
     let mut world = World::new();
     let follower = world.partition(2);
     world.elect(3, &[1, 2, 3]);
-    let late = follower.append_as_follower(LeaderEpoch(0), &batch(1, None), Offset(1), Offset(0), 1);
+    let late = follower.append_as_follower(fetched_at(0), &batch(1, None), Offset(1), Offset(0), 1);
     assert!(matches!(late, Err(FollowError::Over)), "{late:?}");
-    assert!(matches!(follower.truncate(LeaderEpoch(0), Offset(0)), Err(FollowError::Over)));
+    assert!(matches!(follower.truncate(fetched_at(0), Offset(0)), Err(FollowError::Over)));
+}
+
+#[test]
+fn the_answer_of_a_second_fetcher_changes_nothing_once_the_log_ends_elsewhere() {
+    let world = World::new();
+    let follower = world.partition(2);
+    let at = |offset: i64| {
+        let mut records = batch(3, None);
+        records[..8].copy_from_slice(&offset.to_be_bytes());
+        follower.append_as_follower(fetched_at(offset), &records, Offset(0), Offset(0), 1)
+    };
+    at(0).unwrap();
+    assert!(matches!(at(0), Err(FollowError::Overtaken)), "the same records again");
+    assert!(matches!(follower.truncate(fetched_at(0), Offset(0)), Err(FollowError::Overtaken)));
+    follower.start_over(fetched_at(3), Offset(0)).unwrap();
+    assert!(matches!(at(3), Err(FollowError::Overtaken)), "it would leave a gap");
+    assert_eq!(world.log_end(2), 0);
 }

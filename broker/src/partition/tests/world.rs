@@ -18,7 +18,8 @@ use weir_storage::manager::{Assignment, LogManager, LogManagerConfig};
 
 use crate::config::TopicConfig;
 use crate::partition::{
-    Appended, FollowerLog, LocalBroker, Partition, PartitionError, PartitionTable, ProduceOrigin, Reader, Throttles,
+    Appended, Fetched, FollowerLog, LocalBroker, Partition, PartitionError, PartitionTable, ProduceOrigin, Reader,
+    Throttles,
 };
 use crate::replication::{FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Restart, RoleChange, RollCall};
 
@@ -38,6 +39,11 @@ pub(crate) struct TestBroker {
     pub(crate) logs: Arc<LogManager>,
     pub(crate) table: PartitionTable,
     pub(crate) deleted: Vec<Arc<Partition>>,
+}
+
+/// A fetch in the first leader epoch.
+pub(crate) fn fetched_at(offset: i64) -> Fetched {
+    Fetched { leader_epoch: LeaderEpoch(0), fetch_offset: Offset(offset) }
 }
 
 impl World {
@@ -134,24 +140,24 @@ impl World {
         };
         let (answer, records) = self.answer(registration.leader.get(), &fetch);
         let step = state.on_answer(0, &answer, &FollowerLog(&log));
-        let epoch = next.current_leader_epoch;
+        let fetched = Fetched { leader_epoch: next.current_leader_epoch, fetch_offset: next.fetch_offset };
         match step {
             FollowerStep::Append { high_watermark, log_start_offset } => {
                 let taken =
-                    here.append_as_follower(epoch, &records, high_watermark, log_start_offset, 1).expect("taken in");
+                    here.append_as_follower(fetched, &records, high_watermark, log_start_offset, 1).expect("taken in");
                 if let Some(up_to) = taken.flush_to {
                     here.flush_then(up_to, |outcome| outcome.expect("flushed"));
                     self.broker(follower).logs.flush_waiting();
                 }
             }
-            FollowerStep::Truncate(truncation) => here.truncate(epoch, truncation.to).expect("cut"),
+            FollowerStep::Truncate(truncation) => here.truncate(fetched, truncation.to).expect("cut"),
             FollowerStep::AskForRange => {
                 let leader = self.partition(registration.leader.get());
                 let end = leader.readable_end(Reader::Follower).expect("an end");
                 let start = leader.log().expect("a log").log_start_offset();
                 match state.restart_at(start, end, &FollowerLog(&log)) {
-                    Restart::TruncateTo(to) => here.truncate(epoch, to).expect("cut"),
-                    Restart::StartOverAt(at) => here.start_over(epoch, at).expect("started over"),
+                    Restart::TruncateTo(to) => here.truncate(fetched, to).expect("cut"),
+                    Restart::StartOverAt(at) => here.start_over(fetched, at).expect("started over"),
                     Restart::FetchAgain => {}
                 }
             }

@@ -1,0 +1,63 @@
+//! Finds the partitions that have no usable log although their directory works.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use weir_protocol::ids::{Offset, TopicPartition};
+
+use super::load::folders;
+use super::partition_dir::Folder;
+use super::state::{Shared, Slot};
+use crate::checkpoint::{self, RECOVERY_POINT_FILE};
+use crate::identity::LastStop;
+use crate::log::Log;
+
+/// Partitions that had records at the last clean stop, and have no folder now. After another kind of stop the checkpoint may
+/// still name deleted partitions, so it proves nothing.
+pub(super) fn vanished(shared: &Shared) -> Vec<TopicPartition> {
+    let closed = shared.directories.iter().filter(|directory| matches!(directory.last_stop, LastStop::Clean(_)));
+    let offsets =
+        closed.filter_map(|directory| checkpoint::read_offsets(&directory.path.join(RECOVERY_POINT_FILE)).ok());
+    let mut expected: HashSet<_> =
+        offsets.flatten().filter(|(_, end)| *end > Offset(0)).map(|(name, _)| name).collect();
+    for directory in &shared.directories {
+        if expected.is_empty() {
+            break;
+        }
+        // The load reports a directory that cannot be listed.
+        let Ok(folders) = folders(&directory.path) else { return Vec::new() };
+        for (_, folder) in folders {
+            if let Folder::Partition(partition) = folder {
+                expected.remove(&partition);
+            }
+        }
+    }
+    let mut vanished = Vec::from_iter(expected);
+    vanished.sort();
+    vanished
+}
+
+/// Partitions whose log could not be opened, is closed, or has lost its folder, each with the reason.
+pub(super) fn broken(shared: &Shared) -> Vec<(TopicPartition, String)> {
+    let slots: Vec<_> = shared.logs.read().iter().map(|(name, slot)| (name.clone(), slot.clone())).collect();
+    let reason = |(partition, slot): (TopicPartition, Slot)| {
+        if shared.is_closed() || !shared.directories[slot.directory()].context.is_available() {
+            return None;
+        }
+        let reason = match slot {
+            Slot::Loading { .. } => return None,
+            Slot::Failed { reason, .. } => reason.to_string(),
+            // A deletion or a move takes the log out of the map before it closes it.
+            Slot::Online { log, .. } => log.defect().filter(|_| is_in_service(shared, &log))?,
+        };
+        Some((partition, reason))
+    };
+    let mut broken: Vec<_> = slots.into_iter().filter_map(reason).collect();
+    broken.sort();
+    broken
+}
+
+fn is_in_service(shared: &Shared, log: &Arc<Log>) -> bool {
+    let logs = shared.logs.read();
+    matches!(logs.get(log.topic_partition()), Some(Slot::Online { log: current, .. }) if Arc::ptr_eq(current, log))
+}
