@@ -3,10 +3,15 @@
 //! Kafka's `AclBinding` and `AclBindingFilter` (KIP-11, KIP-140, KIP-290). Decides no access: a broker's authoriser does.
 //! Names are compared byte by byte, so two normal forms of one Unicode name are two names.
 
+mod address_range;
+
 use std::fmt;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+
+pub use address_range::{AddressRange, InvalidRange};
 
 /// The name of the one resource of type [`ResourceType::Cluster`].
 pub const CLUSTER_NAME: &str = "kafka-cluster";
@@ -168,7 +173,7 @@ pub struct Acl {
     pub name: Arc<str>,
     /// `Type:name`, or [`WILDCARD_PRINCIPAL`].
     pub principal: Arc<str>,
-    /// A client's IP address as Java prints it, or [`WILDCARD`].
+    /// A client's IP address as Java prints it, an [`AddressRange`], or [`WILDCARD`].
     pub host: Arc<str>,
     /// The operation.
     pub operation: Operation,
@@ -183,6 +188,19 @@ impl Acl {
             PatternType::Literal => *self.name == *name || *self.name == *WILDCARD,
             PatternType::Prefixed => name.starts_with(&*self.name),
         }
+    }
+
+    /// Whether the host matches a client at `address`. Kafka compares the text of a single address; here every spelling
+    /// counts.
+    pub fn covers_host(&self, address: IpAddr) -> bool {
+        *self.host == *WILDCARD
+            || self.host.parse::<IpAddr>().is_ok_and(|host| host.to_canonical() == address.to_canonical())
+            || self.range().is_some_and(|range| range.contains(address))
+    }
+
+    /// The host, if it is a valid range.
+    pub fn range(&self) -> Option<AddressRange> {
+        self.host.parse().ok()
     }
 }
 

@@ -57,8 +57,13 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeAclsRequest)
 
 pub(super) fn create(call: Call<Administration>, request: CreateAclsRequest) -> Dispatch {
     let admitted = admit(&call, Operation::Alter, "No Authorizer is configured.");
-    let asked: Vec<_> =
-        request.creations.iter().map(|creation| admitted.clone().and_then(|()| acl(creation))).collect();
+    let image = call.image();
+    let checked = |creation: &AclCreation| {
+        let acl = admitted.clone().and_then(|()| acl(creation))?;
+        // An active controller of an earlier release would store any range.
+        decide::check_acl_host(&image, &acl.host).map(|()| acl)
+    };
+    let asked: Vec<_> = request.creations.iter().map(checked).collect();
     call.later(async move |call| {
         let outcomes =
             submit_valid(&asked, async |acls| match call.node.submit(decide::CreateAclsRequest { acls }).await? {

@@ -10,7 +10,6 @@
 //! | otherwise | denied |
 
 use std::collections::HashSet;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use weir_controller::image::{Acls, PatternAcls};
@@ -84,13 +83,10 @@ fn allows_any(acls: &Acls, asker: Asker<'_>, operation: Operation, kind: Resourc
     })
 }
 
-/// The ACLs of a pattern that name the asker's principal and host, or all principals and hosts.
+/// The ACLs of a pattern that name the asker's principal or all, and whose host covers the asker's address.
 fn concerning<'a>(pattern: &'a PatternAcls, asker: Asker<'a>) -> impl Iterator<Item = &'a Acl> {
     let of_principal = pattern.of(asker.principal.as_str()).chain(pattern.of(WILDCARD_PRINCIPAL));
-    // Kafka compares texts. Addresses are compared here, so every spelling of an IPv6 address counts.
-    let is_host =
-        move |host: &str| host.parse::<IpAddr>().is_ok_and(|it| it.to_canonical() == asker.host.to_canonical());
-    of_principal.filter(move |acl| *acl.host == *WILDCARD || is_host(&acl.host))
+    of_principal.filter(move |acl| acl.covers_host(asker.host))
 }
 
 fn names(acl: &Acl, operation: Operation) -> bool {

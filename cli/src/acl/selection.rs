@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use weir_protocol::acl::{
-    Acl, AclFilter, CLUSTER_NAME, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
+    Acl, AclFilter, AddressRange, CLUSTER_NAME, Operation, PatternFilter, PatternType, Permission, ResourceType,
+    WILDCARD,
 };
 
 use crate::acl_words::{operation_word, resource_option};
@@ -46,7 +47,7 @@ pub(super) struct Selection {
     /// The right of a consumer: read, on the topics and groups.
     #[arg(long)]
     consumer: bool,
-    /// The client's IP address; without it, every address.
+    /// The client's IP address, or a range such as 10.0.0.0/8; without it, every address.
     #[arg(long, value_name = "ADDRESS")]
     host: Vec<String>,
 }
@@ -72,13 +73,17 @@ fn words(operations: &[Operation]) -> String {
     operations.iter().map(|it| operation_word(*it)).collect::<Vec<_>>().join(", ")
 }
 
-/// An address as Java prints it, because Kafka compares the texts.
+/// An address as Java prints it, because Kafka compares the texts. A range stays as it is written.
 fn host(text: &str) -> Result<String, String> {
+    if AddressRange::is_meant_by(text) {
+        let range = text.parse::<AddressRange>();
+        return range.map(|_| text.to_owned()).map_err(|reason| format!("--host {text} is no range: {reason}"));
+    }
     match text.parse::<IpAddr>().map(|address| address.to_canonical()) {
         Ok(IpAddr::V4(address)) => Ok(address.to_string()),
         Ok(IpAddr::V6(address)) => Ok(address.segments().map(|it| format!("{it:x}")).join(":")),
         Err(_) if text == WILDCARD => Ok(text.to_owned()),
-        Err(_) => Err(format!("--host {text} is no IP address: ACLs match neither host names nor ranges")),
+        Err(_) => Err(format!("--host {text} is no IP address or range: ACLs match no host names")),
     }
 }
 
@@ -161,7 +166,7 @@ impl Selection {
     }
 
     /// Whether `acl` is among those that the options name. An option that is left out selects all. With `is_wide`, a name
-    /// also selects the prefixes and the wildcard that cover it.
+    /// also selects the prefixes and the wildcard that cover it, and an address the ranges that have it.
     pub(super) fn selects(&self, acl: &Acl, is_wide: bool) -> bool {
         let (resources, operations) = (self.resources(), self.operations());
         let is_on = |&(kind, name): &(ResourceType, &str)| {
@@ -172,7 +177,12 @@ impl Selection {
             AclFilter { resource_type: Some(kind), pattern, name: Some(Arc::from(name)), ..AclFilter::default() }
                 .matches(acl)
         };
-        let is_host = |typed: &String| **typed == *acl.host || host(typed).is_ok_and(|it| Ok(it) == host(&acl.host));
+        let is_host = |typed: &String| {
+            **typed == *acl.host
+                || host(typed).is_ok_and(|it| Ok(it) == host(&acl.host))
+                || acl.range().is_some_and(|range| typed.parse::<AddressRange>() == Ok(range))
+                || (is_wide && typed.parse().is_ok_and(|address| acl.covers_host(address)))
+        };
         let is_resource = match resources.is_empty() {
             true => !self.prefix || acl.pattern_type == PatternType::Prefixed,
             false => resources.iter().any(is_on),
@@ -221,7 +231,8 @@ mod tests {
             ("--producer --topic * --prefix", "only without --prefix"),
             ("--producer --group g", "operations of --group"),
             ("--operation read,cluster-action --topic t", "cluster-action"),
-            ("--producer --topic t --host 10.0.0.0/8", "no IP address"),
+            ("--producer --topic t --host example.com", "no IP address"),
+            ("--producer --topic t --host 10.0.0.0/33", "from 0 to 32"),
         ] {
             assert!(allowed(line).unwrap_err().contains(words), "{line}");
         }
@@ -233,6 +244,15 @@ mod tests {
         let selects = |line, is_wide| selection(line).selects(acl, is_wide);
         assert!(selects("--topic orders", true) && selects("--topic ord --prefix", false) && selects("", false));
         assert!(!selects("--topic orders", false) && !selects("--topic ord", false) && !selects("--producer", true));
+    }
+
+    #[test]
+    fn a_listing_finds_the_ranges_of_an_address_and_a_deletion_does_not() {
+        let acl = &allowed("--consumer --topic t --host 2001:db8::/32").unwrap()[0];
+        assert_eq!(&*acl.host, "2001:db8::/32");
+        let selects = |host, is_wide| selection(&format!("--host {host}")).selects(acl, is_wide);
+        assert!(selects("2001:db8::7", true) && selects("2001:0DB8:0::/32", false));
+        assert!(!selects("2001:db8::7", false) && !selects("2001:db9::7", true) && !selects("2001:db8::/33", false));
     }
 
     #[test]

@@ -8,36 +8,37 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Defaults, FeatureUpdate, FeatureUpdateType, config_changes};
-use crate::image::{ConfigResource, MetadataImage};
+use crate::image::{ConfigResource, MetadataImage, SECURITY_VERSION_FEATURE, SECURITY_VERSION_WITH_RANGES};
 use crate::record::MetadataRecord;
 
 /// The config that lists the automatic features that an operator turned off or lowered.
 pub const HELD_FEATURES: &str = "controller.held.features";
 
-/// The updates that the cluster has yet to make by itself: each automatic feature that is not held, to the highest
-/// level of this build.
+/// The updates that the cluster has yet to make by itself: each automatic feature that is not held, to the level
+/// that it aims at.
 pub fn pending_features(image: &MetadataImage, defaults: &Defaults) -> Vec<FeatureUpdate> {
     if !defaults.auto_finalize_features || image.cluster_id().is_none() {
         return Vec::new();
     }
     let held = held_features(image);
     let updates = defaults.automatic_features.iter().filter(|name| !held.contains(&***name)).map(|name| {
-        FeatureUpdate { name: name.clone(), level: highest(defaults, name), update_type: FeatureUpdateType::Upgrade }
+        let level = aim(defaults, name, image.acls().has_ranges());
+        FeatureUpdate { name: name.clone(), level, update_type: FeatureUpdateType::Upgrade }
     });
     updates.filter(|update| image.feature_level(&update.name) < update.level).collect()
 }
 
-/// The levels that a new cluster starts with: the highest of this build. Other controllers may be of an earlier
+/// The levels that a new cluster starts with: those that it aims at. Other controllers may be of an earlier
 /// release, so with them the automatic features are left to be finalized as in any cluster.
 pub fn first_feature_levels(defaults: &Defaults, has_other_controllers: bool) -> Vec<(Arc<str>, i16)> {
     let takes_automatic = defaults.auto_finalize_features && !has_other_controllers;
     let features = defaults.supported_features.iter();
     let features = features.filter(|(name, _)| takes_automatic || !defaults.automatic_features.contains(*name));
-    features.map(|(name, (_, highest))| (Arc::clone(name), *highest)).collect()
+    features.map(|(name, _)| (Arc::clone(name), aim(defaults, name, false))).collect()
 }
 
 /// Returns the record that notes an operator's `updates`, if they change the held features. A downgrade holds a
-/// feature, even one that is still off. An upgrade to the highest level releases it.
+/// feature, even one that is still off. An upgrade to the level that the cluster aims at releases it.
 pub(super) fn note_holds(
     image: &MetadataImage,
     updates: &[FeatureUpdate],
@@ -46,7 +47,8 @@ pub(super) fn note_holds(
     let before = held_features(image);
     let mut held = before.clone();
     for update in updates.iter().filter(|update| defaults.automatic_features.contains(&update.name)) {
-        match (update.update_type == FeatureUpdateType::Upgrade, update.level == highest(defaults, &update.name)) {
+        let reaches_aim = update.level >= aim(defaults, &update.name, image.acls().has_ranges());
+        match (update.update_type == FeatureUpdateType::Upgrade, reaches_aim) {
             (true, true) => held.remove(&*update.name),
             (false, false) => held.insert(&update.name),
             _ => continue,
@@ -69,6 +71,13 @@ fn held_features(image: &MetadataImage) -> BTreeSet<&str> {
     list.into_iter().flat_map(|list| list.split(',')).map(str::trim).filter(|name| !name.is_empty()).collect()
 }
 
-fn highest(defaults: &Defaults, name: &str) -> i16 {
-    defaults.supported_features.get(name).map_or(0, |(_, highest)| *highest)
+/// The highest level of this build. The level for ranges in ACLs only shuts out the nodes that would ignore a range, so a
+/// cluster without one stays below it, and open to those nodes.
+fn aim(defaults: &Defaults, name: &str, has_ranges: bool) -> i16 {
+    let highest = defaults.supported_features.get(name).map_or(0, |(_, highest)| *highest);
+    if name == SECURITY_VERSION_FEATURE && !has_ranges {
+        highest.min(SECURITY_VERSION_WITH_RANGES - 1)
+    } else {
+        highest
+    }
 }

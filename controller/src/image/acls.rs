@@ -21,6 +21,8 @@ type ByName = OrdMap<Arc<str>, PatternAcls>;
 pub struct Acls {
     by_id: OrdMap<Uuid, Stored>,
     by_pattern: OrdMap<(ResourceType, PatternType), ByName>,
+    /// The number of ACLs whose host is a range.
+    ranges: usize,
 }
 
 /// The ACLs that have one pattern; never none.
@@ -43,6 +45,11 @@ impl Acls {
     /// The number of ACLs.
     pub fn count(&self) -> usize {
         self.by_id.len()
+    }
+
+    /// Whether the host of an ACL is a range of addresses.
+    pub fn has_ranges(&self) -> bool {
+        self.ranges > 0
     }
 
     /// Every ACL with its id, sorted by the ACLs.
@@ -85,6 +92,7 @@ impl Acls {
         let (Ok(position) | Err(position)) = acls.position(acl);
         Arc::make_mut(&mut acls.0).insert(position, stored.clone());
         self.by_id.insert(record.id, stored);
+        self.ranges += usize::from(acl.range().is_some());
         true
     }
 
@@ -92,6 +100,7 @@ impl Acls {
     pub(super) fn remove(&mut self, id: Uuid) -> bool {
         let Some(removed) = self.by_id.remove(&id) else { return false };
         let (acl, kind) = (&removed.acl, (removed.acl.resource_type, removed.acl.pattern_type));
+        self.ranges -= usize::from(acl.range().is_some());
         let by_name = self.by_pattern.entry(kind).or_default();
         if let Some(acls) = by_name.get_mut(&acl.name)
             && let Ok(position) = acls.position(acl)

@@ -54,6 +54,9 @@ pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
 /// The feature whose level 1 allows the records of ACLs, accounts and quotas.
 pub const SECURITY_VERSION_FEATURE: &str = "weir.security.version";
 
+/// The level of [`SECURITY_VERSION_FEATURE`] at which nodes enforce ACLs for ranges of addresses.
+pub const SECURITY_VERSION_WITH_RANGES: i16 = 2;
+
 /// Position up to which the metadata log has been applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AppliedPosition {

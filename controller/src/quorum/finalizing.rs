@@ -1,8 +1,8 @@
 //! Finalizes the automatic features once every node supports them.
 //!
 //! Owns the schedule. `decide::pending_features` chooses the features, and an UpdateFeatures request checks them as it
-//! checks an operator's. A round begins with a term, and after each change of the brokers or of the features. A broker
-//! that lacks a feature needs no timer, because it registers again when it is upgraded. A controller does not register,
+//! checks an operator's. A round begins with a term, and after each change of the brokers or of the features, and
+//! after a new ACL for a range. A broker that lacks a feature needs no timer, because it registers again when it is upgraded. A controller does not register,
 //! so the controllers are asked again and again while one of them holds a feature back. The survey runs beside the
 //! loop, which waits for no other node.
 
@@ -60,6 +60,7 @@ impl Finalizing {
             | MetadataRecord::UnregisterBroker(_)
             | MetadataRecord::FeatureLevel(_) => true,
             MetadataRecord::Config(config) => *config.name == *HELD_FEATURES,
+            MetadataRecord::AccessControlEntry(entry) => entry.acl.range().is_some(),
             _ => false,
         };
         if records.iter().any(matters) {

@@ -5,17 +5,19 @@ use std::sync::Arc;
 use weir_controller::decide::{
     AccessKeyRequest, AlterScramCredentialsRequest, ApiError, CreateAclsRequest, CredentialChange,
     DelegationTokenRequest, DeleteAclsRequest, MAX_RECORDS_PER_REQUEST, StoreFirstCredentialsRequest,
+    first_feature_levels, pending_features,
 };
 use weir_controller::image::{MetadataImage, SECURITY_VERSION_FEATURE};
 use weir_controller::record::{
-    AccessKeyRecord, DelegationTokenRecord, FeatureLevelRecord, MetadataRecord, UserScramCredentialRecord,
+    AccessKeyRecord, BrokerFeature, DelegationTokenRecord, FeatureLevelRecord, MetadataRecord,
+    UserScramCredentialRecord,
 };
 use weir_protocol::acl::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode::{self, *};
 use weir_protocol::sasl::ScramMechanism::{Sha256, Sha512};
 use weir_protocol::sasl::{ScramCredential, Secret};
 
-use crate::cluster::{Cluster, decided};
+use crate::cluster::{Cluster, decided, registration};
 
 fn cluster() -> Cluster {
     let mut cluster = Cluster::of(&[1]);
@@ -103,6 +105,48 @@ fn an_acl_exists_once_and_a_wrong_one_spoils_no_other() {
             (expected_records, vec![None, InvalidRequest, None, InvalidRequest, InvalidRequest])
         );
     }
+}
+
+/// Registers a broker that supports the security feature up to this level.
+fn register(cluster: &mut Cluster, id: i32, max_supported_level: i16) {
+    let mut broker = registration(id, Option::None, true);
+    let name = SECURITY_VERSION_FEATURE.into();
+    broker.features.push(BrokerFeature { name, min_supported_level: 0, max_supported_level });
+    cluster.apply(broker);
+}
+
+fn create_for_hosts(cluster: &mut Cluster, hosts: &[&str]) -> Vec<ErrorCode> {
+    let acls = hosts.iter().map(|host| Acl { host: (*host).into(), ..acl("t", "User:a") }).collect();
+    decided!(cluster, CreateAcls(CreateAclsRequest { acls })).1.unwrap().iter().map(code).collect()
+}
+
+#[test]
+fn a_range_is_stored_only_if_it_is_valid_and_every_broker_enforces_it() {
+    let (mut cluster, hosts) = (cluster(), ["10.0.0.1", "10.0.0.0/8", "10.0.0.0/33", "::ffff:10.0.0.0/104", ""]);
+    register(&mut cluster, 1, 2);
+    for (highest, of_range, stored) in [(1, UnsupportedVersion, 1), (2, None, 2)] {
+        register(&mut cluster, 2, highest);
+        let expected = [None, of_range, InvalidRequest, InvalidRequest, InvalidRequest];
+        assert_eq!(create_for_hosts(&mut cluster, &hosts), expected);
+        assert_eq!(cluster.image.acls().count(), stored);
+    }
+}
+
+#[test]
+fn the_cluster_shuts_out_nodes_that_ignore_ranges_only_once_it_has_a_range() {
+    let mut cluster = cluster();
+    cluster.defaults.supported_features.insert(SECURITY_VERSION_FEATURE.into(), (0, 2));
+    cluster.defaults.automatic_features.insert(SECURITY_VERSION_FEATURE.into());
+    register(&mut cluster, 1, 2);
+    let pending = |cluster: &Cluster| pending_features(&cluster.image, &cluster.defaults).pop().map(|it| it.level);
+    assert!(first_feature_levels(&cluster.defaults, false).contains(&(SECURITY_VERSION_FEATURE.into(), 1)));
+    create_for_hosts(&mut cluster, &["10.0.0.1"]);
+    assert_eq!(pending(&cluster), Option::None);
+    create_for_hosts(&mut cluster, &["10.0.0.0/8"]);
+    assert_eq!(pending(&cluster), Some(2));
+    let filters = vec![AclFilter { host: Some("10.0.0.0/8".into()), ..AclFilter::default() }];
+    decided!(cluster, DeleteAcls(DeleteAclsRequest { filters })).1.unwrap();
+    assert_eq!((pending(&cluster), cluster.image.acls().count()), (Option::None, 1));
 }
 
 #[test]

@@ -84,6 +84,18 @@ fn an_acl_holds_for_its_host_alone() {
 }
 
 #[test]
+fn a_range_allows_and_denies_the_addresses_in_it() {
+    let from = |permission, host: &str| Acl { host: host.into(), ..acl(permission, Write, Literal, "orders") };
+    for (range, has_client) in [("10.0.0.0/29", true), ("10.0.0.8/29", false), ("::/0", false), ("10/8", false)] {
+        for resource in [ORDERS, Resource::AnyTopic] {
+            assert_eq!(World::with([from(Allow, range)]).allows(Write, resource), has_client, "{range}");
+            let denying = World::with([from(Allow, "10.0.0.7"), from(Deny, range)]);
+            assert_eq!(denying.allows(Write, resource), !has_client, "{range}");
+        }
+    }
+}
+
+#[test]
 fn two_normal_forms_of_a_name_are_two_names() {
     let world = World::with([Acl { resource_type: ResourceType::Group, ..acl(Allow, Read, Literal, "caf\u{e9}") }]);
     assert!(world.allows(Read, Resource::Group("caf\u{e9}")) && !world.allows(Read, Resource::Group("cafe\u{301}")));
