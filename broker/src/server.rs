@@ -110,7 +110,7 @@ impl Server {
     /// Starts a broker. Returns once it is registered and answers.
     fn start(config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
         let troubles = Troubles::default();
-        let (security, audit_events) = security_settings::security(&config)?;
+        let (security, audit_events) = security_settings::security(&config, &troubles)?;
         let (security, certificates) = (Arc::new(security), Certificates::new(&config.settings));
         let network = bind(&config, &certificates)?;
         let controllers = controller::bind(&config, &certificates)?;
@@ -147,6 +147,7 @@ impl Server {
                 interrupt,
             )?;
         metadata_logs.iter().chain([&*logs]).try_for_each(|logs| logs.record_cluster_id(controller.cluster_id()))?;
+        security_settings::check_stored_settings(&config, &controller.image())?;
         security_settings::check_broker_principal(&config, &security, &controller.image())?;
         let replica_settings = replica_settings(&config, &certificates)?;
         let client = |purpose| replica_settings.client(format!("broker-{}-{purpose}", config.node_id));

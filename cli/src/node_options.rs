@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use weir_broker::config::kafka_images::{DEFAULTS_VARIABLE, is_image_variable};
+use weir_broker::config::kafka_images::{DEFAULTS_VARIABLE, KAFKA_OPTS, is_image_variable};
 use weir_broker::config::{ENVIRONMENT_PREFIX, Settings, SettingsWarning};
 
 /// The sources of a node's configuration.
@@ -39,5 +39,8 @@ fn environment() -> Result<impl Iterator<Item = (String, String)>, String> {
         Ok(value) => Ok((name, value)),
         Err(_) => Err(format!("the value of the environment variable {name} is not in UTF-8")),
     });
-    Ok(text.collect::<Result<Vec<_>, _>>()?.into_iter())
+    // Outside the image it only causes a warning.
+    let options = std::env::var_os(KAFKA_OPTS).filter(|_| !in_image);
+    let options = options.map(|text| (KAFKA_OPTS.to_owned(), text.to_string_lossy().into_owned()));
+    Ok(text.collect::<Result<Vec<_>, _>>()?.into_iter().chain(options))
 }

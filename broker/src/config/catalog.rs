@@ -66,6 +66,10 @@ impl ConfigCatalog for Catalog {
             ConfigResourceType::Topic => validate_topic(configs, &self.settings),
             ConfigResourceType::Broker => {
                 validate_broker(resource, configs, existing)?;
+                for (key, value) in configs.iter().filter(|(key, value)| existing.get(*key) != Some(value)) {
+                    crate::security_settings::check_changed_setting(&self.settings, key, value)
+                        .map_err(invalid_request)?;
+                }
                 // A broker checks its own settings, because it knows the static ones.
                 if !resource.name.is_empty() {
                     return Ok(());

@@ -23,6 +23,11 @@ pub(crate) fn shown_value<'v>(key: &str, value: &'v str) -> &'v str {
     if is_sensitive || is_key_material(value) { HIDDEN } else { value }
 }
 
+/// `url`, or [`HIDDEN`] if it may hold a password or a key. It need not be a valid URL.
+pub(crate) fn shown_url(url: &str) -> &str {
+    if url.contains(['@', '?']) { HIDDEN } else { url }
+}
+
 /// The name of an unknown setting, or [`HIDDEN`] if it must not be shown.
 pub(super) fn shown_name(key: &str) -> &str {
     if is_name(key) { key } else { HIDDEN }

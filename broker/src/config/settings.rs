@@ -113,6 +113,8 @@ pub enum SettingsWarning {
     Corrected(Vec<(String, i64)>),
     /// Variables of Kafka's container images that set nothing here, by the reason.
     Variables(BTreeMap<&'static str, Vec<String>>),
+    /// Keys that are not set, and that `KAFKA_OPTS` would set in the image.
+    UnreadJavaOptions(Vec<String>),
     /// Keys of other versions and of plugins, which Kafka itself does not list.
     Inapplicable(Vec<String>),
     /// Lines of the file that are not settings. They are not shown, because they may be parts of a secret.
@@ -148,6 +150,12 @@ impl std::fmt::Display for SettingsWarning {
                     reasons.iter().map(|(why, names)| format!("{} ({why})", names.join(", "))).collect();
                 write!(f, "these variables of Kafka's images have no effect: {}", reasons.join("; "))
             }
+            Self::UnreadJavaOptions(keys) => write!(
+                f,
+                "KAFKA_OPTS is read only in the container image, so its JAAS file, proxies and stores have no effect; if \
+                 they are meant for this node, set {}",
+                keys.join(", ")
+            ),
             Self::Inapplicable(keys) => {
                 let names: Vec<_> = keys.iter().map(|key| secrets::shown_name(key)).collect();
                 write!(
@@ -190,6 +198,7 @@ impl Settings {
         let former_data_dir = image
             .data_dir
             .and_then(|dir| FormerDataDir::new(dir, file.map(|file| (file, &from_file)), &environment, overrides));
+        let mut unread = kafka_images::unread_options(&environment);
         let ours = environment.into_iter().filter_map(|(name, value)| Some((environment_key(&name)?, value)));
         let mut pairs: Vec<_> =
             image.defaults.into_iter().chain(from_file).chain(image.variables).chain(ours).collect();
@@ -200,6 +209,8 @@ impl Settings {
         }
         let (mut settings, mut warnings) = Self::from_values(pairs.into_iter().collect())?;
         settings.former_data_dir = former_data_dir;
+        unread.retain(|key| settings.set(key).is_none());
+        warnings.extend((!unread.is_empty()).then_some(SettingsWarning::UnreadJavaOptions(unread)));
         warnings.extend(image.warning.into_iter().chain(no_settings));
         Ok((settings, warnings))
     }

@@ -111,7 +111,12 @@ impl ControllerListener {
 
     fn answer(&self, connection: &ConnectionContext, request: PrivateRequest) -> Result<Dispatch, String> {
         let access = Access { security: &self.security, connection, api: &request.api, client_id: None };
-        if access.authorise(|| self.image(), Operation::ClusterAction, Resource::Cluster).is_err() {
+        // A node probes its own address before it has any metadata. A probe changes nothing, so it is then judged as if
+        // there were no ACL.
+        let probe = (PeerRpcKind::Probe as i16).to_be_bytes();
+        let is_probe = matches!(request.api, PrivateApi::PeerCall) && request.body.starts_with(&probe);
+        let image = || self.image().or_else(|| is_probe.then(Arc::default));
+        if access.authorise(image, Operation::ClusterAction, Resource::Cluster).is_err() {
             return Err(format!(
                 "{} is not a node of this cluster: if it is, add it to super.users",
                 connection.session.principal()

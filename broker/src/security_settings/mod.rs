@@ -3,8 +3,11 @@
 //! | file | settings |
 //! |---|---|
 //! | `authoriser` | `authorizer.class.name`, `super.users`; the check that nodes do not lock each other out |
-//! | `listener` | the `sasl.*` keys of one listener, for its clients and for dialling it |
+//! | `listener` | the mechanisms of one listener, for its clients and for dialling it |
+//! | `keys` | the names under which a `sasl.*` key counts for a listener |
+//! | `tokens` | `sasl.oauthbearer.*` |
 //! | `jaas_file` | the part of a JAAS file for one listener and mechanism |
+//! | `unused_jaas` | JAAS lines and users that no listener takes |
 //! | `first_credentials` | `sasl.scram.first.credentials` |
 //!
 //! All of them are read once, at the start.
@@ -12,7 +15,10 @@
 mod authoriser;
 mod first_credentials;
 mod jaas_file;
+mod keys;
 mod listener;
+mod tokens;
+mod unused_jaas;
 
 use std::io::Read;
 use std::time::Duration;
@@ -28,7 +34,10 @@ use crate::coordinator::is_internal;
 use crate::security::audit::{Audit, AuditSettings, Kind};
 use crate::security::sasl::{Credentials, Logins};
 use crate::security::{DelegationTokens, SealingKey, Security};
-pub(crate) use authoriser::{check_broker_principal, check_controller_principal};
+use crate::troubles::Troubles;
+pub(crate) use authoriser::{
+    check_broker_principal, check_changed_setting, check_controller_principal, check_stored_settings,
+};
 pub(crate) use first_credentials::store_first_credentials;
 pub(crate) use listener::{Dialled, own_login};
 
@@ -36,13 +45,16 @@ pub(crate) use listener::{Dialled, own_login};
 const MAX_KEY_FILE_BYTES: u64 = 1024;
 
 /// The security of a node, and the audit events that its broker writes to a topic.
-pub(crate) fn security(config: &BrokerConfig) -> Result<(Security, Option<Receiver<Bytes>>), ConfigError> {
+pub(crate) fn security(
+    config: &BrokerConfig,
+    troubles: &Troubles,
+) -> Result<(Security, Option<Receiver<Bytes>>), ConfigError> {
     let settings = &config.settings;
     let sealing_key = sealing_key(settings)?;
     let decoy_key = sealing_key.as_ref().map(|key| key.derived("salts of unknown users"));
     let with_sasl = config.all_listeners().filter(|listener| listener.protocol.uses_sasl());
     let listeners =
-        with_sasl.map(|it| Ok((it.name.clone(), listener::logins(config, &it.name, sealing_key.is_some())?)));
+        with_sasl.map(|it| Ok((it.name.clone(), listener::logins(config, &it.name, sealing_key.is_some(), troubles)?)));
     let logins = Logins {
         node: config.node_id,
         listeners: listeners.collect::<Result<_, ConfigError>>()?,
@@ -53,9 +65,10 @@ pub(crate) fn security(config: &BrokerConfig) -> Result<(Security, Option<Receiv
             settings.number("connection.failed.authentication.delay.ms").unsigned_abs(),
         ),
     };
+    unused_jaas::warnings(settings, &logins).iter().for_each(|warning| tracing::warn!("{warning}"));
     let authoriser = match &config.authoriser {
         Some(given) => Some(given.clone()),
-        None => authoriser::read(settings, !logins.listeners.is_empty())?,
+        None => authoriser::read(config, troubles)?,
     };
     let (audit, events) = audit(config)?;
     Ok((Security { authoriser, logins, audit, counters: Default::default() }, events))
@@ -110,8 +123,9 @@ fn non_empty<'a>(settings: &'a Settings, key: &str) -> Option<&'a str> {
 
 /// The error of a setting. The value of a secret one is hidden.
 fn wrong(settings: &Settings, key: &str, reason: impl Into<String>) -> ConfigError {
-    let value = secrets::shown_value(key, settings.text(key)).to_owned();
-    ConfigError { key: key.to_owned(), value, reason: reason.into() }
+    let value = secrets::shown_value(key, settings.text(key));
+    let value = if key.ends_with(".url") { secrets::shown_url(value) } else { value };
+    ConfigError { key: key.to_owned(), value: value.to_owned(), reason: reason.into() }
 }
 
 #[cfg(test)]

@@ -43,7 +43,7 @@ impl ControllerNode {
     /// Starts the node. Returns once its controller leads or follows.
     pub(super) fn start(config: &BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
         let troubles = Troubles::default();
-        let security = Arc::new(security_settings::security(config)?.0);
+        let security = Arc::new(security_settings::security(config, &troubles)?.0);
         let certificates = Certificates::new(&config.settings);
         let bound = controller::bind(config, &certificates)?;
         security_settings::check_controller_principal(config, &security)?;
@@ -56,6 +56,7 @@ impl ControllerNode {
         let RunningController { controller, network, client } =
             controller::start(config, &security, &logs, bound, &certificates, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
+        security_settings::check_stored_settings(config, &controller.image())?;
         let administration = Arc::new(Administration {
             quotas: Quotas::follow(&controller, config.node_id, &config.settings),
             id: config.node_id,

@@ -71,7 +71,8 @@ impl TlsConfig {
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = new;
     }
 
-    pub(super) fn current(&self) -> Arc<rustls::ClientConfig> {
+    /// The settings of rustls, as they are now.
+    pub fn current(&self) -> Arc<rustls::ClientConfig> {
         self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

@@ -2,14 +2,18 @@
 
 mod audit;
 mod one_node;
+mod rights;
 mod three_nodes;
 mod tokens;
 
 use std::io::{self, Read};
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use kafka_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
 use kafka_protocol::protocol::StrBytes;
+use weir_tests::paths;
 use weir_tests::wire::Wire;
 
 /// Longest wait, on a machine that others use too.
@@ -32,4 +36,17 @@ fn is_closed(wire: &mut Wire) -> bool {
         Ok(bytes) => bytes == 0,
         Err(error) => error.kind() == io::ErrorKind::ConnectionReset,
     }
+}
+
+/// Runs a command in `home`, and returns its output. The error is what it has said.
+fn weir(home: &Path, line: &str) -> Result<String, String> {
+    let mut command = Command::new(std::fs::canonicalize(paths::weir_binary()).unwrap());
+    let output = command.args(line.split(' ')).current_dir(home).env_clear().env("HOME", home).output().unwrap();
+    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+    if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
+}
+
+#[track_caller]
+fn assert_fails(outcome: Result<String, String>, words: &str) {
+    assert!(outcome.as_ref().is_err_and(|said| said.contains(words)), "{outcome:?}");
 }

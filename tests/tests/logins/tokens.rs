@@ -1,9 +1,8 @@
 //! Commands that log in with tokens: those of a provider that serves its keys over https, and delegation tokens.
 
 use std::io::{self, BufRead, BufReader, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use std::{fs, thread};
@@ -17,10 +16,10 @@ use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_tests::authority::Authority;
-use weir_tests::paths;
+use weir_tests::ports;
 
 use crate::one_node::Node;
-use crate::{AUTHORISER, PATIENCE, log_in};
+use crate::{AUTHORISER, PATIENCE, assert_fails, log_in, weir};
 
 /// A token provider on 127.0.0.1. Its server ends with the test's process.
 struct Provider {
@@ -32,7 +31,9 @@ impl Provider {
     fn start(authority: &Authority) -> Self {
         let (key, own) = (KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap(), authority.issue("provider").unwrap());
         let x = BASE64_URL_SAFE_NO_PAD.encode(key.public_key_raw());
-        let keys = json!({ "keys": [{ "kid": "one", "kty": "OKP", "crv": "Ed25519", "x": x }] }).to_string();
+        let keys = [("one", "Ed25519"), ("two", "Ed448")]
+            .map(|(id, curve)| json!({ "kid": id, "kty": "OKP", "crv": curve, "x": x }));
+        let keys = json!({ "keys": keys }).to_string();
         let private_key = PrivateKeyDer::from_pem_slice(own.pem.as_bytes()).unwrap();
         let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
         let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
@@ -85,18 +86,6 @@ impl Provider {
     }
 }
 
-/// Runs a command in `home`. The error is what it has said.
-fn weir(home: &Path, line: &str) -> Result<(), String> {
-    let mut command = Command::new(fs::canonicalize(paths::weir_binary()).unwrap());
-    let output = command.args(line.split(' ')).current_dir(home).env_clear().env("HOME", home).output().unwrap();
-    output.status.success().then_some(()).ok_or_else(|| String::from_utf8_lossy(&output.stderr).into_owned())
-}
-
-#[track_caller]
-fn assert_fails(outcome: Result<(), String>, words: &str) {
-    assert!(outcome.as_ref().is_err_and(|said| said.contains(words)), "{outcome:?}");
-}
-
 #[test]
 fn a_token_file_logs_in_as_its_subject_by_keys_from_https() {
     let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
@@ -140,6 +129,49 @@ fn keys_are_not_taken_from_a_server_with_an_unknown_authority_or_another_name() 
         let log = node.weir.process().log_tail(20);
         assert!(log.contains("cannot read the token provider's keys") && log.contains(reason), "{log}");
     }
+}
+
+#[test]
+fn keys_come_through_a_proxy_from_a_server_of_the_named_trust_store() {
+    let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
+    let (home, provider) = (dir.path(), Provider::start(&authority));
+    // Only the proxy knows the provider's real port.
+    let (proxy, port, [closed]) =
+        (TcpListener::bind("127.0.0.1:0").unwrap(), provider.port, ports::free_ports().unwrap());
+    let address = proxy.local_addr().unwrap();
+    thread::spawn(move || -> io::Result<u64> {
+        let (mut client, _) = proxy.accept()?;
+        let head: Vec<_> =
+            BufReader::new(&client).lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
+        assert_eq!(head[0], format!("CONNECT 127.0.0.1:{closed} HTTP/1.1"));
+        let mut server = TcpStream::connect(("127.0.0.1", port))?;
+        client.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
+        let (mut from, mut to) = (client.try_clone()?, server.try_clone()?);
+        thread::spawn(move || io::copy(&mut from, &mut to));
+        io::copy(&mut server, &mut client)
+    });
+    let settings: [&str; 5] = [
+        &format!("sasl.oauthbearer.jwks.endpoint.url=https://127.0.0.1:{closed}/keys?a=b"),
+        &format!("sasl.oauthbearer.jwks.endpoint.truststore.location={}", home.join("ca.pem").display()),
+        &format!("http.client.https.proxy={address}"),
+        "http.client.non.proxy.hosts=",
+        "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=",
+    ];
+    let node = provider.node(home, "127.0.0.1", &authority, &settings);
+    fs::write(home.join("token"), provider.token("alice", "weir")).unwrap();
+    weir(home, &format!("topic create orders --bootstrap {} --token-file token", node.address)).unwrap();
+}
+
+#[test]
+fn a_node_says_which_key_it_leaves_out_and_that_it_takes_any_issuer() {
+    let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
+    let (home, provider) = (dir.path(), Provider::start(&authority));
+    let mut node = provider.node(home, "127.0.0.1", &authority, &[]);
+    fs::write(home.join("token"), provider.token("alice", "weir")).unwrap();
+    let health = weir(home, &format!("health --bootstrap {} --token-file token", node.address)).unwrap();
+    let log = node.weir.process().log_tail(100);
+    assert!([&health, &log].iter().all(|it| it.contains("takes tokens of any issuer")), "{health}\n{log}");
+    assert_eq!(log.matches(r#"key "two" is left out: its curve "Ed448" is not supported"#).count(), 1, "{log}");
 }
 
 #[test]

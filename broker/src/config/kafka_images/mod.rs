@@ -7,11 +7,13 @@
 //! | file | owns |
 //! |---|---|
 //! | `variables` | the names of variables, and the keys that they set |
+//! | `java_options` | the options in `KAFKA_OPTS`, and the keys that they set |
 //! | `key_stores` | keys and certificates where the images expect them |
 //! | `former_data_dir` | the data directory of the first releases of Weir's own image |
 //! | `volumes` | the directories at which the images keep their data |
 
 mod former_data_dir;
+mod java_options;
 mod key_stores;
 mod variables;
 mod volumes;
@@ -21,6 +23,9 @@ use std::path::{Path, PathBuf};
 
 use super::settings::{FileSettings, SettingsError, SettingsWarning, read_file};
 pub(crate) use former_data_dir::FormerDataDir;
+use java_options::JavaOptions;
+pub use java_options::KAFKA_OPTS;
+pub(super) use java_options::unread_options;
 use variables::Meaning;
 pub(crate) use volumes::DATA_DIRS;
 
@@ -85,10 +90,14 @@ impl ImageSettings {
                     variables.push((key.to_owned(), variables::content(root, &key_stores::secret(value))?));
                 }
                 Some(Meaning::SecretPath(key)) => variables.push((key.to_owned(), key_stores::secret(value))),
-                Some(Meaning::JavaOptions) => match variables::jaas_file(value) {
-                    Some(file) => variables.push(("sasl.jaas.location".to_owned(), file.to_owned())),
-                    None => without_effect.entry(variables::NO_JAVA).or_default().push(name.clone()),
-                },
+                Some(Meaning::JavaOptions) => {
+                    let JavaOptions { pairs, ignored } = JavaOptions::read(value);
+                    variables.extend(pairs);
+                    if !ignored.is_empty() {
+                        let options = format!("{} in {name}", ignored.join(" "));
+                        without_effect.entry(variables::NO_JAVA).or_default().push(options);
+                    }
+                }
                 Some(Meaning::Nothing(why)) => without_effect.entry(why).or_default().push(name.clone()),
                 Some(Meaning::Key(_) | Meaning::Implied) | None => {}
             }

@@ -136,7 +136,8 @@ fn the_jaas_file_is_found_among_the_options_of_java() {
     {
         assert_eq!(read(options).variables, [("sasl.jaas.location".to_owned(), "/a.conf".to_owned())]);
     }
-    assert!(read("-Db=c").warning.is_some());
+    let warning = read("-Djava.security.auth.login.config=/a.conf -Db=c").warning.unwrap().to_string();
+    assert!(warning.contains(": -Db in KAFKA_OPTS ("), "{warning}");
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub(super) enum Meaning {
     Secret(&'static str),
     /// Names a file among the secrets whose path is the value of this key.
     SecretPath(&'static str),
-    /// Has options of Java, of which only that of the JAAS file counts.
+    /// Has options of Java, of which some set keys.
     JavaOptions,
     /// Asks for what Weir does anyway, or describes the image.
     Implied,
@@ -43,6 +43,7 @@ pub(super) fn meaning(name: &str) -> Option<Meaning> {
         "CLUSTER_ID" => return Some(Meaning::Key("cluster.id".to_owned())),
         "ALLOW_PLAINTEXT_LISTENER" => return Some(Meaning::Implied),
         "BITNAMI_DEBUG" => return Some(Meaning::Nothing(NO_LOG4J)),
+        "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" | "JDK_JAVA_OPTIONS" => return Some(Meaning::JavaOptions),
         "JMX_PORT" => return Some(Meaning::Nothing(NO_JAVA)),
         _ => {}
     }
@@ -81,13 +82,6 @@ pub(super) fn meaning(name: &str) -> Option<Meaning> {
         _ if name.starts_with("ZOOKEEPER_") => Meaning::Nothing(NO_ZOOKEEPER),
         _ => Meaning::Key(key_of_variable(name)),
     })
-}
-
-/// The JAAS file that these options of Java name. Java takes one or two equals signs before it.
-pub(super) fn jaas_file(options: &str) -> Option<&str> {
-    let mut words = options.split_whitespace().rev().map(|word| word.trim_matches(['"', '\'']));
-    let value = words.find_map(|word| word.strip_prefix("-Djava.security.auth.login.config="))?;
-    Some(value.trim_start_matches(['=', '"', '\'']))
 }
 
 /// Whether an empty value counts as none: the images' scripts test these variables so.

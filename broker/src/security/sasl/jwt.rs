@@ -1,22 +1,23 @@
 //! Checks a signed JSON Web Token (RFC 7515, 7517, 7518, 7519; Kafka's `BrokerJwtValidator`).
 //!
-//! Only algorithms with public keys exist here, and a key serves only the algorithms of its own type. So neither `none`
-//! nor an HMAC that is keyed with a public key can pass. Keys and addresses in a token's header are never used. No claim is
+//! Every algorithm here needs a key, and a key serves only the algorithms of its own type. So neither `none` nor an
+//! HMAC that is keyed with a public key can pass. Keys and addresses in a token's header are never used. No claim is
 //! read before the signature holds.
 
+use aws_lc_rs::hmac;
 use aws_lc_rs::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use super::jwk::{Key, Material};
 use super::{Identity, Refusal};
 
 /// The demands on a token's claims.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct TokenRules {
-    /// `sasl.oauthbearer.expected.audience`. If it is empty, a token must name no audience.
-    pub(crate) audiences: Vec<String>,
+    pub(crate) audience: Audience,
     /// `sasl.oauthbearer.expected.issuer`.
     pub(crate) issuer: Option<String>,
     /// `sasl.oauthbearer.sub.claim.name`.
@@ -25,19 +26,15 @@ pub(crate) struct TokenRules {
     pub(crate) clock_skew_ms: i64,
 }
 
-/// A public key, with the fields of a JSON Web Key. Those that its type lacks are empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub(super) struct Key {
-    kid: Option<String>,
-    kty: String,
-    alg: Option<String>,
-    r#use: Option<String>,
-    crv: String,
-    n: String,
-    e: String,
-    x: String,
-    y: String,
+/// The demand on a token's claim `aud`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Audience {
+    /// `sasl.oauthbearer.expected.audience`.
+    OneOf(Vec<String>),
+    /// A token must name none.
+    Absent,
+    /// `sasl.oauthbearer.allow.unverified.audience`.
+    Any,
 }
 
 #[derive(Debug, Deserialize)]
@@ -51,6 +48,29 @@ enum Algorithm {
     Rsa(&'static RsaParameters),
     /// The name of the curve, and the check.
     Curve(&'static str, &'static dyn VerificationAlgorithm),
+    Hmac(hmac::Algorithm),
+}
+
+impl Algorithm {
+    fn named(name: &str) -> Option<Self> {
+        Some(match name {
+            "RS256" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            "PS384" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            "PS512" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            "ES256" => Self::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED),
+            "ES384" => Self::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED),
+            "ES512" => Self::Curve("P-521", &signature::ECDSA_P521_SHA512_FIXED),
+            "ES256K" => Self::Curve("secp256k1", &signature::ECDSA_P256K1_SHA256_FIXED),
+            "EdDSA" => Self::Curve("Ed25519", &signature::ED25519),
+            "HS256" => Self::Hmac(hmac::HMAC_SHA256),
+            "HS384" => Self::Hmac(hmac::HMAC_SHA384),
+            "HS512" => Self::Hmac(hmac::HMAC_SHA512),
+            _ => return None,
+        })
+    }
 }
 
 /// A token whose signature is not checked yet.
@@ -72,19 +92,8 @@ impl<'a> Token<'a> {
         if header.crit.is_some() {
             return Err(Refusal::new("the token demands extensions (crit)"));
         }
-        let algorithm = match &*header.alg {
-            "RS256" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-            "RS384" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-            "RS512" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-            "PS256" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
-            "PS384" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
-            "PS512" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            "ES256" => Algorithm::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED),
-            "ES384" => Algorithm::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED),
-            "ES512" => Algorithm::Curve("P-521", &signature::ECDSA_P521_SHA512_FIXED),
-            "EdDSA" => Algorithm::Curve("Ed25519", &signature::ED25519),
-            _ => return Err(Refusal::new("the token is not signed with RSA, ECDSA or EdDSA")),
-        };
+        let unsigned = || Refusal::new("the token is not signed with RSA, ECDSA, EdDSA or HMAC");
+        let algorithm = Algorithm::named(&header.alg).ok_or_else(unsigned)?;
         Ok(Self { header, algorithm, signed, claims, signature: bytes(signature).ok_or_else(malformed)? })
     }
 
@@ -98,7 +107,7 @@ impl<'a> Token<'a> {
         if !self.has_key_among(keys) {
             return Err(Refusal::new("no key of the token provider has the token's key id and algorithm"));
         }
-        if !keys.iter().any(|key| self.fits(key) && self.is_signed_by(key).is_some()) {
+        if !keys.iter().any(|key| self.fits(key) && self.is_signed_by(key)) {
             return Err(Refusal::new("the token's signature is wrong"));
         }
         let claims: Map<String, Value> = json(self.claims).ok_or_else(|| Refusal::new("the token has no claims"))?;
@@ -109,34 +118,34 @@ impl<'a> Token<'a> {
     }
 
     fn fits(&self, key: &Key) -> bool {
-        let is_of_type = match self.algorithm {
-            Algorithm::Rsa(_) => key.kty == "RSA",
-            Algorithm::Curve(curve, _) => key.crv == curve,
+        let is_of_type = match (&self.algorithm, &key.material) {
+            (Algorithm::Rsa(_), Material::Rsa { .. }) => true,
+            (Algorithm::Curve(curve, _), Material::Point(of_key, _)) => curve == of_key,
+            (Algorithm::Hmac(hash), Material::Shared(secret)) => {
+                secret.expose().len() >= hash.digest_algorithm().output_len()
+            }
+            _ => false,
         };
+        // A key is bound only by the name of a signature's algorithm. Providers also write "RSA" and the like there.
+        let is_for_algorithm = |name: &String| *name == self.header.alg || Algorithm::named(name).is_none();
         is_of_type
-            && (self.header.kid.is_none() || self.header.kid == key.kid)
-            && key.alg.as_ref().is_none_or(|alg| *alg == self.header.alg)
-            && key.r#use.as_ref().is_none_or(|purpose| purpose == "sig")
+            && (self.header.kid.is_none() || self.header.kid == key.id)
+            && key.algorithm.as_ref().is_none_or(is_for_algorithm)
     }
 
-    fn is_signed_by(&self, key: &Key) -> Option<()> {
-        /// The first byte of a point that has both its coordinates (SEC 1).
-        const UNCOMPRESSED: u8 = 4;
-        let message = self.signed.as_bytes();
-        match self.algorithm {
-            Algorithm::Rsa(parameters) => {
-                // Some providers write the sign byte of Java's numbers.
-                let number = |text| Some(bytes(text)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>());
-                let key = RsaPublicKeyComponents { n: number(&key.n)?, e: number(&key.e)? };
-                key.verify(parameters, message, &self.signature).ok()
+    fn is_signed_by(&self, key: &Key) -> bool {
+        let (message, signature) = (self.signed.as_bytes(), self.signature.as_slice());
+        match (&self.algorithm, &key.material) {
+            (Algorithm::Rsa(parameters), Material::Rsa { modulus, exponent }) => {
+                RsaPublicKeyComponents { n: modulus, e: exponent }.verify(parameters, message, signature).is_ok()
             }
-            Algorithm::Curve(_, algorithm) => {
-                let point = match &*key.kty {
-                    "OKP" => bytes(&key.x)?,
-                    _ => [vec![UNCOMPRESSED], bytes(&key.x)?, bytes(&key.y)?].concat(),
-                };
-                UnparsedPublicKey::new(algorithm, point).verify(message, &self.signature).ok()
+            (Algorithm::Curve(_, algorithm), Material::Point(_, point)) => {
+                UnparsedPublicKey::new(*algorithm, point).verify(message, signature).is_ok()
             }
+            (Algorithm::Hmac(hash), Material::Shared(secret)) => {
+                hmac::verify(&hmac::Key::new(*hash, secret.expose()), message, signature).is_ok()
+            }
+            _ => false,
         }
     }
 }
@@ -158,11 +167,13 @@ impl TokenRules {
         if self.issuer.as_deref().is_some_and(|issuer| claims.get("iss").and_then(Value::as_str) != Some(issuer)) {
             return Err("the token's issuer is not sasl.oauthbearer.expected.issuer");
         }
-        let is_expected = |audience: &Value| self.audiences.iter().any(|expected| audience == expected);
-        let is_for_us = match claims.get("aud") {
-            None => self.audiences.is_empty(),
-            Some(Value::Array(audiences)) => audiences.iter().any(is_expected),
-            Some(audience) => is_expected(audience),
+        let is_for_us = match (&self.audience, claims.get("aud")) {
+            (Audience::Any, _) | (Audience::Absent, None) => true,
+            (Audience::Absent, Some(_)) | (Audience::OneOf(_), None) => false,
+            (Audience::OneOf(expected), Some(claim)) => {
+                let named = claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice);
+                named.iter().any(|audience| expected.iter().any(|expected| audience == expected))
+            }
         };
         if !is_for_us {
             return Err("the token's audience is not in sasl.oauthbearer.expected.audience");

@@ -1,4 +1,4 @@
-//! The public keys of a token provider, from a file or a URL (RFC 7517; Kafka's `RefreshingHttpsJwks`).
+//! The keys of a token provider, from a file or a URL (RFC 7517; Kafka's `RefreshingHttpsJwks`).
 //!
 //! A login has the keys read again if they are old, or if none fits its token. No timer runs, and attempts are spaced
 //! whatever clients send. While the source fails, the last keys stay in use.
@@ -9,31 +9,38 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use axum::body::Body;
-use hyper::header::ACCEPT;
-use hyper::{Request, Uri};
 use parking_lot::Mutex;
-use serde::Deserialize;
+use reqwest::Url;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use weir_protocol::client::TlsConfig;
 
-use super::jwt::Key;
-use crate::http_client::Peer;
+use super::jwk::{Key, Keys, LeftOut, Reason};
+use crate::http_client::{HttpClient, Limits, Proxies};
 
 /// The largest key set.
 const MAX_BYTES: usize = 1 << 20;
-/// The longest time for reading it. A login may wait that long.
-const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// The longest time for reading it, as in Kafka.
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
+/// The longest time that a login waits for that.
+const MAX_LOGIN_WAIT: Duration = Duration::from_secs(5);
 /// Age at which a file is read again, so that a key that is removed from it soon ends.
 const MAX_FILE_AGE: Duration = Duration::from_secs(1);
 
 /// The place of the keys.
-#[derive(Debug)]
 pub(crate) enum KeySource {
     File(PathBuf),
-    /// A URL with a host; with TLS for `https`.
-    Url(Uri, Option<TlsConfig>),
+    Url(Url, Box<HttpClient>),
+}
+
+impl std::fmt::Debug for KeySource {
+    /// Shows only the host of a URL, because the rest may hold a secret.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::File(path) => f.debug_tuple("File").field(path).finish(),
+            Self::Url(url, _) => f.debug_tuple("Url").field(&url.host_str()).finish(),
+        }
+    }
 }
 
 /// The `sasl.oauthbearer.jwks.endpoint.*` intervals.
@@ -50,7 +57,7 @@ pub(crate) struct Refresh {
 pub(crate) struct KeySet {
     source: KeySource,
     refresh: Refresh,
-    keys: ArcSwap<Vec<Key>>,
+    keys: ArcSwap<Keys>,
     schedule: Mutex<Schedule>,
     is_reading: watch::Sender<bool>,
 }
@@ -76,13 +83,19 @@ impl KeySet {
     pub(crate) fn prefetch(self: Arc<Self>) -> std::io::Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let thread = std::thread::Builder::new().name("weir-token-keys".into());
-        thread.spawn(move || drop(runtime.block_on(self.keys(|_| false)))).map(drop)
+        thread.spawn(move || runtime.block_on(self.renew(|_| false))).map(drop)
     }
 
-    /// The keys. They are read again first if they are old or do not `suffice`, unless that was tried a moment ago.
-    pub(super) async fn keys(self: &Arc<Self>, suffice: impl Fn(&[Key]) -> bool) -> Arc<Vec<Key>> {
-        let keys = self.keys.load_full();
-        let lacks_key = !suffice(&keys);
+    /// The keys for a login.
+    pub(super) async fn keys(self: &Arc<Self>, suffice: impl Fn(&[Key]) -> bool) -> Arc<Keys> {
+        // A slower reading goes on, for later logins.
+        let _ = timeout(MAX_LOGIN_WAIT, self.renew(suffice)).await;
+        self.keys.load_full()
+    }
+
+    /// Reads the keys again if they are old or do not `suffice`, unless that was tried a moment ago.
+    async fn renew(self: &Arc<Self>, suffice: impl Fn(&[Key]) -> bool) {
+        let lacks_key = !suffice(&self.keys.load().usable);
         let (begins, waits) = {
             let mut schedule = self.schedule.lock();
             let is_old = schedule.read_at.is_none_or(|at| at.elapsed() >= self.refresh.max_age);
@@ -100,29 +113,29 @@ impl KeySet {
             // A task of its own, so that it goes on when the client hangs up.
             tokio::spawn(self.clone().read_again());
         }
-        if !waits {
-            return keys;
+        if waits {
+            // The sender lives as long as `self`.
+            let _ = self.is_reading.subscribe().wait_for(|is_reading| !is_reading).await;
         }
-        // The sender lives as long as `self`.
-        let _ = self.is_reading.subscribe().wait_for(|is_reading| !is_reading).await;
-        self.keys.load_full()
     }
 
     async fn read_again(self: Arc<Self>) {
-        let read = timeout(READ_TIMEOUT, self.source.read()).await;
-        let read = read.unwrap_or_else(|_| Err(format!("no answer within {READ_TIMEOUT:?}")));
+        let read = self.source.read().await;
         let mut schedule = self.schedule.lock();
         schedule.attempted_at = Some(Instant::now());
         match read {
             Ok(keys) => {
                 schedule.read_at = schedule.attempted_at;
-                if *self.keys.swap(Arc::new(keys)) != **self.keys.load() {
+                let before = self.keys.load_full();
+                if keys.usable != before.usable {
                     schedule.pause = self.refresh.first_pause;
                 }
+                keys.left_out.iter().filter(|key| !before.left_out.contains(key)).for_each(explain);
+                self.keys.store(Arc::new(keys));
             }
             Err(reason) => tracing::warn!(
                 reason,
-                keys_in_use = self.keys.load().len(),
+                keys_in_use = self.keys.load().usable.len(),
                 "cannot read the token provider's keys from sasl.oauthbearer.jwks.endpoint.url"
             ),
         }
@@ -131,51 +144,48 @@ impl KeySet {
 }
 
 impl KeySource {
+    pub(crate) fn at_url(url: Url, tls: Option<TlsConfig>, proxies: Proxies) -> Self {
+        let limits = Limits { max_body_bytes: MAX_BYTES, timeout: READ_TIMEOUT };
+        Self::Url(url, Box::new(HttpClient::new(tls, proxies, limits)))
+    }
+
     /// Checks that a file holds a key set. A URL is not tried: its server may start after this node.
     pub(crate) fn check(&self) -> Result<(), String> {
         match self {
-            Self::File(path) => parse(&read_file(path)?).map(drop),
+            Self::File(path) => read_file(path).map(drop),
             Self::Url(..) => Ok(()),
         }
     }
 
-    async fn read(&self) -> Result<Vec<Key>, String> {
-        let bytes = match self {
+    async fn read(&self) -> Result<Keys, String> {
+        match self {
             Self::File(path) => {
                 let path = path.clone();
-                tokio::task::spawn_blocking(move || read_file(&path)).await.map_err(|error| error.to_string())??
+                let read = timeout(READ_TIMEOUT, tokio::task::spawn_blocking(move || read_file(&path))).await;
+                read.map_err(|_| format!("no answer within {READ_TIMEOUT:?}"))?.map_err(|error| error.to_string())?
             }
-            Self::Url(url, tls) => get(url, tls.as_ref()).await.map_err(|error| error.to_string())?,
-        };
-        parse(&bytes)
+            Self::Url(url, client) => {
+                let response = client.get(url).await.map_err(|error| error.to_string())?;
+                if !response.status.is_success() {
+                    return Err(format!("the server answers {}", response.status));
+                }
+                Keys::parse(&response.body, true)
+            }
+        }
     }
 }
 
-fn parse(bytes: &[u8]) -> Result<Vec<Key>, String> {
-    #[derive(Deserialize)]
-    struct Keys {
-        keys: Vec<serde_json::Value>,
-    }
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-    let Keys { keys } = serde_json::from_slice(bytes)
-        .map_err(|error| format!("it is not a JSON object with the field \"keys\" (line {})", error.line()))?;
-    // A key that is not understood is passed over (RFC 7517, section 5).
-    Ok(keys.into_iter().filter_map(|key| serde_json::from_value(key).ok()).collect())
-}
-
-fn read_file(path: &Path) -> Result<Vec<u8>, String> {
+fn read_file(path: &Path) -> Result<Keys, String> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path).and_then(|file| file.take(MAX_BYTES as u64).read_to_end(&mut bytes));
-    read.map(|_| bytes).map_err(|error| error.to_string())
+    read.map_err(|error| error.to_string())?;
+    Keys::parse(&bytes, false)
 }
 
-/// The body at `url`. A redirection is an error.
-async fn get(url: &Uri, tls: Option<&TlsConfig>) -> Result<Vec<u8>, Box<dyn std::error::Error + Send + Sync>> {
-    let path = url.path_and_query().map_or("/", |it| it.as_str());
-    let request = Request::get(path).header(ACCEPT, "application/json").body(Body::empty())?;
-    let response = Peer::Url(url.clone(), tls.cloned()).send(request, MAX_BYTES).await?;
-    match response.status().is_success() {
-        true => Ok(response.into_body().into()),
-        false => Err(format!("the server answers {}", response.status()).into()),
+fn explain(LeftOut { name, reason }: &LeftOut) {
+    if matches!(reason, Reason::OtherPurpose(_)) {
+        tracing::info!("the token provider's key {name:?} is left out: {reason}");
+    } else {
+        tracing::warn!("the token provider's key {name:?} is left out: {reason}");
     }
 }

@@ -12,6 +12,7 @@
 
 mod credentials;
 mod iam;
+mod jwk;
 mod jwt;
 mod key_set;
 mod oauth;
@@ -29,7 +30,7 @@ use weir_protocol::sasl::{Mechanism, ScramCredential, Secret};
 
 use super::{DelegationTokens, SealingKey};
 pub(crate) use credentials::Credentials;
-pub(crate) use jwt::TokenRules;
+pub(crate) use jwt::{Audience, TokenRules};
 pub(crate) use key_set::{KeySet, KeySource, Refresh};
 
 /// The most characters of a name that a refusal keeps.

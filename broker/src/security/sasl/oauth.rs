@@ -33,7 +33,7 @@ async fn identify(attempt: &Attempt<'_>, token: &str) -> Result<Identity, Refusa
     let (key_set, rules) = attempt.listener.tokens.as_ref().ok_or_else(no_keys)?;
     let token = jwt::Token::parse(token)?;
     let keys = key_set.keys(|keys| token.has_key_among(keys)).await;
-    token.check(&keys, rules, attempt.now_ms)
+    token.check(&keys.usable, rules, attempt.now_ms)
 }
 
 /// The identity that the client wants to act as, and its token.

@@ -1,5 +1,6 @@
 //! Each mechanism, from a client's bytes to an identity or a refusal.
 
+use aws_lc_rs::hmac;
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
@@ -11,6 +12,7 @@ use weir_controller::record::{
 use weir_protocol::sasl::ScramMechanism::{self, Sha256, Sha512};
 
 use super::*;
+use crate::http_client::Proxies;
 
 /// 2026-01-02T03:04:05Z.
 const NOW_MS: i64 = 1_767_323_045_000;
@@ -208,8 +210,8 @@ impl Provider {
 fn trusting(source: KeySource) -> World {
     let mut world = World::new();
     let refresh = Refresh { max_age: Duration::MAX, first_pause: Duration::ZERO, longest_pause: Duration::ZERO };
-    let (audiences, issuer) = (vec!["kafka".into()], Some("us".into()));
-    let rules = TokenRules { audiences, issuer, subject_claim: "sub".into(), clock_skew_ms: 30_000 };
+    let (audience, issuer) = (Audience::OneOf(vec!["kafka".into()]), Some("us".into()));
+    let rules = TokenRules { audience, issuer, subject_claim: "sub".into(), clock_skew_ms: 30_000 };
     world.listener.tokens = Some((Arc::new(KeySet::new(source, refresh)), rules));
     world
 }
@@ -223,7 +225,7 @@ fn a_token_needs_the_right_key_algorithm_issuer_audience_and_time() {
         (json!({"kid": null}), "User:alice"),
         (json!({"kid": "two"}), "no key"),
         (json!({"alg": "none"}), "not signed"),
-        (json!({"alg": "HS256"}), "not signed"),
+        (json!({"alg": "HS256"}), "no key"),
         (json!({"alg": "RS256"}), "no key"),
         (json!({"crit": ["b64"]}), "extensions"),
     ];
@@ -247,11 +249,56 @@ fn a_token_needs_the_right_key_algorithm_issuer_audience_and_time() {
 }
 
 #[test]
+fn without_an_expected_audience_a_token_names_none_unless_any_is_allowed() {
+    let (provider, file) = (Provider::new("one"), tempfile::NamedTempFile::new().unwrap());
+    provider.publish(file.path());
+    let mut world = trusting(KeySource::File(file.path().into()));
+    for (audience, expected) in [(Audience::Absent, [true, false]), (Audience::Any, [true, true])] {
+        world.listener.tokens.as_mut().unwrap().1.audience = audience;
+        let logs_in = |aud| world.bearer(&provider.token(&Value::Null, &json!({ "aud": aud }))) == "User:alice";
+        assert_eq!([None, Some("account")].map(logs_in), expected);
+    }
+}
+
+#[test]
+fn a_key_is_bound_by_its_operations_and_by_the_name_of_another_signature_algorithm() {
+    let (provider, file) = (Provider::new("one"), tempfile::NamedTempFile::new().unwrap());
+    for (member, expected) in [
+        (r#""alg":"ECDSA""#, "User:alice"),
+        (r#""n":null,"key_ops":["verify"]"#, "User:alice"),
+        (r#""alg":"ES384""#, "no key"),
+        (r#""key_ops":["encrypt"]"#, "no key"),
+    ] {
+        provider.publish(file.path());
+        let keys = std::fs::read_to_string(&file).unwrap().replace(r#""kid""#, &format!(r#"{member},"kid""#));
+        std::fs::write(&file, keys).unwrap();
+        let outcome = trusting(KeySource::File(file.path().into())).bearer(&provider.token(&Value::Null, &Value::Null));
+        assert!(outcome.starts_with(expected), "{member}: {outcome}");
+    }
+}
+
+#[test]
+fn a_shared_secret_in_a_file_checks_the_hashes_that_are_no_longer_than_it() {
+    let (secret, file) = ([7; 32], tempfile::NamedTempFile::new().unwrap());
+    let keys = json!({"keys": [{"kty": "oct", "kid": "one", "k": BASE64_URL_SAFE_NO_PAD.encode(secret)}]});
+    std::fs::write(&file, keys.to_string()).unwrap();
+    let world = trusting(KeySource::File(file.path().into()));
+    let outcome = |name: &str, key: hmac::Key| {
+        let token = Provider::new("one").token(&json!({ "alg": name }), &Value::Null);
+        let signed = token.rsplit_once('.').unwrap().0;
+        world.bearer(&format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&key, signed.as_bytes()))))
+    };
+    assert_eq!(outcome("HS256", hmac::Key::new(hmac::HMAC_SHA256, &secret)), "User:alice");
+    assert_eq!(outcome("HS256", hmac::Key::new(hmac::HMAC_SHA256, &[8; 32])), "the token's signature is wrong");
+    assert!(outcome("HS512", hmac::Key::new(hmac::HMAC_SHA512, &secret)).starts_with("no key"));
+}
+
+#[test]
 fn a_new_key_is_fetched_when_a_token_needs_it_and_the_last_keys_outlive_their_source() {
     let (old, new, file) = (Provider::new("old"), Provider::new("new"), tempfile::NamedTempFile::new().unwrap());
     let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let world =
-        trusting(KeySource::Url(format!("http://{}/keys", server.local_addr().unwrap()).parse().unwrap(), None));
+    let url = format!("http://{}/keys", server.local_addr().unwrap()).parse().unwrap();
+    let world = trusting(KeySource::at_url(url, None, Proxies::default()));
     let outcome = |provider: &Provider| world.bearer(&provider.token(&Value::Null, &Value::Null));
     for provider in [&old, &new] {
         provider.publish(file.path());

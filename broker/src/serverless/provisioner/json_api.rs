@@ -5,11 +5,11 @@
 
 use std::io::{self, Read};
 use std::path::Path;
+use std::time::Duration;
 
-use axum::body::Body;
 use bytes::Bytes;
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
-use hyper::{Method, Request, StatusCode, Uri};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
+use reqwest::{Method, StatusCode, Url};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -17,10 +17,10 @@ use weir_protocol::client::TlsConfig;
 
 use crate::config::secrets::HIDDEN;
 use crate::config::{ConfigError, Settings};
-use crate::http_client::{HttpError, Peer, system_authorities};
+use crate::http_client::{HttpClient, HttpError, Limits, Proxies, Request, http_url, system_authorities};
 
-/// The largest answer. A list of a thousand pods fits.
-const MAX_ANSWER_BYTES: usize = 16 << 20;
+/// A list of a thousand pods fits. The time ends just before that of a provisioner's call, so the error names the server.
+const LIMITS: Limits = Limits { max_body_bytes: 16 << 20, timeout: Duration::from_secs(29) };
 /// The largest file with a token or a name.
 const MAX_WORD_BYTES: usize = 16 << 10;
 /// The longest part of a server's message that is shown.
@@ -28,7 +28,9 @@ const MAX_MESSAGE_CHARS: usize = 400;
 
 /// A server, and the way to it.
 pub(super) struct JsonApi {
-    peer: Peer,
+    client: HttpClient,
+    /// The URL that the path of a request follows.
+    url: String,
     /// The server in a sentence, with its address.
     name: String,
     /// The key that sets the address.
@@ -53,7 +55,8 @@ impl JsonApi {
             return Err(wrong(settings, key, "It must be the path of a Unix socket"));
         }
         let name = format!("{name} at {path}");
-        Ok(Self { peer: Peer::Socket(path.into()), name, address_key: key.to_owned(), token_file: None })
+        let (client, url) = (HttpClient::on_socket(path.into(), LIMITS), "http://localhost".to_owned());
+        Ok(Self { client, url, name, address_key: key.to_owned(), token_file: None })
     }
 
     /// The server at `url`. The keys `url`, `ca.file` and `token.file` below `family` belong to it.
@@ -64,11 +67,11 @@ impl JsonApi {
             return Err(ConfigError { key: address_key, value: HIDDEN.to_owned(), reason });
         }
         let name = format!("{name} at {url}");
-        let peer = match url.parse::<Uri>().ok().filter(has_host_and_port) {
-            Some(url) if url.scheme_str() == Some("http") => Peer::Url(url, None),
-            Some(url) if url.scheme_str() == Some("https") => Peer::Url(url, Some(tls(settings, &ca_key)?)),
-            _ => return Err(wrong(settings, &address_key, "It must be of the form https://host:port, or with http")),
-        };
+        let reason = "It must be of the form https://host:port, or with http";
+        let mut url = http_url(url).ok_or_else(|| wrong(settings, &address_key, reason))?;
+        url.set_fragment(None);
+        let tls = (url.scheme() == "https").then(|| tls(settings, &ca_key)).transpose()?;
+        let client = HttpClient::new(tls, Proxies::of(settings)?, LIMITS);
         let token_file = match settings.text(&token_key) {
             "" => None,
             file => {
@@ -76,28 +79,26 @@ impl JsonApi {
                 Some((token_key, file.to_owned()))
             }
         };
-        Ok(Self { peer, name, address_key, token_file })
+        Ok(Self { client, url: url.into(), name, address_key, token_file })
     }
 
     /// Sends a request for `path`, which follows the path of the server's URL.
     pub(super) async fn send(&self, method: Method, path: &str, body: Option<Value>) -> Result<Answer<'_>, String> {
-        let path = match &self.peer {
-            Peer::Url(url, _) if path.is_empty() => url.path().to_owned(),
-            Peer::Url(url, _) => format!("{}{path}", url.path().trim_end_matches('/')),
-            Peer::Socket(_) => path.to_owned(),
-        };
-        let mut request = Request::builder().method(method).uri(path).header(ACCEPT, "application/json");
-        let token = self.token().await?;
+        let unsendable = |error: &dyn std::fmt::Display| format!("cannot make a request to {}: {error}", self.name);
+        let base = if path.is_empty() { self.url.as_str() } else { self.url.trim_end_matches('/') };
+        let url = Url::parse(&format!("{base}{path}")).map_err(|error| unsendable(&error))?;
+        let (token, mut headers) = (self.token().await?, HeaderMap::new());
         if let Some(token) = &token {
-            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+            let mut bearer = HeaderValue::try_from(format!("Bearer {token}")).map_err(|error| unsendable(&error))?;
+            bearer.set_sensitive(true);
+            headers.insert(AUTHORIZATION, bearer);
         }
-        let request = match body {
-            Some(body) => request.header(CONTENT_TYPE, "application/json").body(Body::from(body.to_string())),
-            None => request.body(Body::empty()),
-        };
-        let request = request.map_err(|error| format!("cannot make a request to {}: {error}", self.name))?;
-        let response = self.peer.send(request, MAX_ANSWER_BYTES).await.map_err(|error| self.explain(&error))?;
-        Ok(Answer { status: response.status(), api: self, body: response.into_body(), token })
+        if body.is_some() {
+            headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        }
+        let request = Request { method, url, headers, body: body.map(|body| body.to_string().into()) };
+        let response = self.client.send(&request).await.map_err(|error| self.explain(&error))?;
+        Ok(Answer { status: response.status, api: self, body: response.body, token })
     }
 
     /// The token as its file has it now: Kubernetes replaces it about every hour.
@@ -111,17 +112,17 @@ impl JsonApi {
 
     fn explain(&self, error: &HttpError) -> String {
         let Self { name, address_key, .. } = self;
-        match (error, &self.peer) {
-            (HttpError::Connect(error), Peer::Socket(_)) if error.kind() == io::ErrorKind::PermissionDenied => format!(
+        match (error, self.client.is_on_socket()) {
+            (HttpError::Connect(error), true) if error.kind() == io::ErrorKind::PermissionDenied => format!(
                 "user {} may not use {name}: add that user to the group that owns the socket; for a container, with \
                  --user and --group-add",
                 rustix::process::geteuid().as_raw()
             ),
-            (HttpError::Connect(error), Peer::Socket(_)) => format!(
+            (HttpError::Connect(error), true) => format!(
                 "cannot reach {name}: {error}; start it, mount its socket if this node is in a container, or set \
                  {address_key}"
             ),
-            (HttpError::Connect(error), Peer::Url(_, Some(_))) if error.kind() == io::ErrorKind::InvalidData => {
+            (HttpError::Tls(error), _) => {
                 let ca_key = address_key.replace(".url", ".ca.file");
                 format!("no TLS connection to {name}: {error}; check {address_key} and {ca_key}")
             }
@@ -174,12 +175,6 @@ impl Answer<'_> {
         let printable = message.trim().chars().map(|letter| if letter.is_control() { ' ' } else { letter });
         Some(printable.take(MAX_MESSAGE_CHARS).collect())
     }
-}
-
-/// Whether the URL has a host, and a valid port or none. `Uri` takes a wrong port for a missing one.
-fn has_host_and_port(url: &Uri) -> bool {
-    let (host, authority) = (url.host().unwrap_or_default(), url.authority().map_or("", |it| it.as_str()));
-    !host.is_empty() && (url.port().is_some() || host == authority)
 }
 
 fn tls(settings: &Settings, key: &str) -> Result<TlsConfig, ConfigError> {

@@ -122,8 +122,11 @@ pub(super) fn tokens(survey: &Survey) -> Outcome {
             if url.is_empty() || !mechanisms.any(|it| it.eq_ignore_ascii_case("OAUTHBEARER")) {
                 continue;
             }
+            let lacks_audience = value("expected.audience").is_empty();
+            let allows_any = value("allow.unverified.audience").eq_ignore_ascii_case("true");
             let wrong = [
-                (value("expected.audience").is_empty(), "takes only tokens without an audience"),
+                (lacks_audience && !allows_any, "takes only tokens without an audience"),
+                (lacks_audience && allows_any, "takes any audience"),
                 (value("expected.issuer").is_empty(), "takes any issuer"),
                 (url.starts_with("http:"), "reads its keys without TLS"),
             ];

@@ -1,0 +1,64 @@
+//! The reasons why a request has no answer, in words that hold no URL.
+
+use std::error::Error;
+use std::io;
+use std::time::Duration;
+
+/// The reason why a request has no answer.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum HttpError {
+    /// No connection was made.
+    #[error("{0}")]
+    Connect(io::Error),
+    /// The TLS handshake failed.
+    #[error("{0}")]
+    Tls(String),
+    /// The server closed the connection, or does not speak HTTP.
+    #[error("{0}")]
+    Protocol(String),
+    #[error("{0}")]
+    Redirection(&'static str),
+    #[error("the answer breaks off")]
+    BrokenOff,
+    #[error("the answer is longer than {0} bytes")]
+    TooLong(usize),
+    #[error("no answer within {0:?}")]
+    Late(Duration),
+}
+
+impl HttpError {
+    /// Adds the route that was taken to the error of a connection.
+    pub(super) fn on_route(self, route: &str) -> Self {
+        match self {
+            Self::Connect(error) => Self::Connect(io::Error::new(error.kind(), format!("{error} ({route})"))),
+            Self::Tls(cause) => Self::Tls(format!("{cause} ({route})")),
+            Self::Protocol(cause) => Self::Protocol(format!("{cause} ({route})")),
+            other => other,
+        }
+    }
+}
+
+impl From<reqwest::Error> for HttpError {
+    fn from(error: reqwest::Error) -> Self {
+        let error = error.without_url();
+        let outermost: &(dyn Error + 'static) = &error;
+        let causes = || std::iter::successors(Some(outermost), |error| cause(*error));
+        let text = causes().last().unwrap_or(outermost).to_string();
+        if !error.is_connect() {
+            return Self::Protocol(text);
+        }
+        if causes().any(|cause| cause.is::<rustls::Error>()) {
+            return Self::Tls(text);
+        }
+        let kind = causes().filter_map(|cause| cause.downcast_ref::<io::Error>()).last().map(io::Error::kind);
+        Self::Connect(io::Error::new(kind.unwrap_or(io::ErrorKind::Other), text))
+    }
+}
+
+/// The source of `error`. That of an `io::Error` would skip the error that it wraps.
+fn cause<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
+    match error.downcast_ref::<io::Error>() {
+        Some(error) => Some(error.get_ref()?),
+        None => error.source(),
+    }
+}

@@ -1,0 +1,248 @@
+//! The HTTP client for the few services that a node asks: the provider of tokens' keys, and provisioners.
+//!
+//! Each service has a client with its own trust and its own pool of connections, built at its first request. Every
+//! request must be safe to repeat: it is sent again if its connection ends without an answer, as a pooled one may. No
+//! error holds a header, a body, a password, or the path or query of a URL.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `proxies` | the choice between a proxy and a direct connection |
+//! | `error` | the reasons why a request has no answer |
+
+mod error;
+mod proxies;
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use reqwest::header::{ACCEPT, HeaderMap, HeaderValue, LOCATION};
+use reqwest::{Client, Method, Proxy, StatusCode, Url, redirect};
+use rustls::{ClientConfig, RootCertStore};
+use tokio::time::timeout;
+use weir_protocol::client::{SslKeys, TlsConfig};
+
+pub(crate) use error::HttpError;
+pub(crate) use proxies::Proxies;
+use proxies::Route;
+
+/// Some firewalls refuse a request without one.
+const USER_AGENT: &str = concat!("weir/", env!("CARGO_PKG_VERSION"));
+/// The most redirections of one request, as in the JDK.
+const MAX_REDIRECTIONS: usize = 20;
+/// The most connections that are kept for later requests to one host.
+const MAX_IDLE_CONNECTIONS: usize = 2;
+/// Time after which such a connection is not used again. Servers and firewalls forget idle ones.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The bounds of a request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    pub(crate) max_body_bytes: usize,
+    /// For the whole request, with its redirections and the body of its answer.
+    pub(crate) timeout: Duration,
+}
+
+/// A request for JSON. It has no `Debug`, because a header may hold a token.
+pub(crate) struct Request {
+    pub(crate) method: Method,
+    pub(crate) url: Url,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Option<Bytes>,
+}
+
+/// An answer, of any status.
+pub(crate) struct Response {
+    pub(crate) status: StatusCode,
+    pub(crate) body: Bytes,
+    location: Option<HeaderValue>,
+}
+
+/// The client of one service.
+#[derive(Debug)]
+pub(crate) struct HttpClient {
+    limits: Limits,
+    /// Takes the place of the host of every URL.
+    socket: Option<PathBuf>,
+    /// Without it, no server is trusted.
+    tls: Option<TlsConfig>,
+    proxies: Proxies,
+    direct: OnceLock<Client>,
+    proxied: OnceLock<Client>,
+    /// Whether a request that has both routes begins without the proxy.
+    prefers_direct: AtomicBool,
+}
+
+impl HttpClient {
+    /// A client for the hosts that URLs name.
+    pub(crate) fn new(tls: Option<TlsConfig>, proxies: Proxies, limits: Limits) -> Self {
+        let (direct, proxied, prefers_direct) = Default::default();
+        Self { limits, socket: None, tls, proxies, direct, proxied, prefers_direct }
+    }
+
+    /// A client for the server on a Unix socket.
+    pub(crate) fn on_socket(path: PathBuf, limits: Limits) -> Self {
+        Self { socket: Some(path), ..Self::new(None, Proxies::default(), limits) }
+    }
+
+    pub(crate) fn is_on_socket(&self) -> bool {
+        self.socket.is_some()
+    }
+
+    /// Sends `request`. A redirection is an answer like any other, so headers and body reach no other server.
+    pub(crate) async fn send(&self, request: &Request) -> Result<Response, HttpError> {
+        self.in_time(self.by_any_route(request)).await
+    }
+
+    /// Fetches `url` without credentials, and follows redirections. It never goes from `https` to `http`.
+    pub(crate) async fn get(&self, url: &Url) -> Result<Response, HttpError> {
+        let mut request = Request { method: Method::GET, url: url.clone(), headers: HeaderMap::new(), body: None };
+        self.in_time(async {
+            for _ in 0..=MAX_REDIRECTIONS {
+                request.url = without_credentials(request.url.clone());
+                let response = self.by_any_route(&request).await?;
+                match response.location.as_ref().filter(|_| response.status.is_redirection()) {
+                    Some(location) => request.url = redirected(&request.url, location)?,
+                    None => return Ok(response),
+                }
+            }
+            Err(HttpError::Redirection("the redirections do not end"))
+        })
+        .await
+    }
+
+    async fn in_time(&self, answer: impl Future<Output = Result<Response, HttpError>>) -> Result<Response, HttpError> {
+        timeout(self.limits.timeout, answer).await.unwrap_or_else(|_| {
+            // A route that hangs must not keep the next request from the other one.
+            self.prefers_direct.fetch_not(Ordering::Relaxed);
+            Err(HttpError::Late(self.limits.timeout))
+        })
+    }
+
+    async fn by_any_route(&self, request: &Request) -> Result<Response, HttpError> {
+        match self.proxies.route(&request.url) {
+            Route::Direct => self.exchange(request, false).await,
+            Route::Exempt => self.exchange(request, false).await.map_err(|error| error.on_route("without the proxy")),
+            Route::Proxy => self.exchange(request, true).await,
+            Route::ProxyOrDirect => self.by_either_route(request).await,
+        }
+    }
+
+    /// Begins with the route that served last. If neither serves, the outcome is that of the first.
+    async fn by_either_route(&self, request: &Request) -> Result<Response, HttpError> {
+        // A proxy gives these for a host that it cannot reach, or may not.
+        let is_served = |outcome: &Result<Response, HttpError>| {
+            outcome.as_ref().is_ok_and(|it| !matches!(it.status.as_u16(), 403 | 407 | 500..))
+        };
+        let prefers_direct = self.prefers_direct.load(Ordering::Relaxed);
+        let first = self.exchange(request, !prefers_direct).await;
+        if is_served(&first) {
+            return first;
+        }
+        let second = self.exchange(request, prefers_direct).await;
+        if is_served(&second) {
+            self.prefers_direct.store(!prefers_direct, Ordering::Relaxed);
+            let (host, uses_proxy) = (request.url.host_str(), prefers_direct);
+            tracing::info!(host, uses_proxy, "requests change their route; NO_PROXY names hosts that need no proxy");
+            return second;
+        }
+        // An answer tells more than a failed connection.
+        if first.is_err() && second.is_ok() { second } else { first }
+    }
+
+    async fn exchange(&self, request: &Request, uses_proxy: bool) -> Result<Response, HttpError> {
+        let client = self.client(uses_proxy)?;
+        let mut repeats = 0..MAX_IDLE_CONNECTIONS;
+        let response = loop {
+            let mut sent = client.request(request.method.clone(), request.url.clone()).headers(request.headers.clone());
+            if let Some(body) = &request.body {
+                sent = sent.body(body.clone());
+            }
+            match sent.header(ACCEPT, "application/json").send().await {
+                Ok(response) => break response,
+                // The server may have closed a pooled connection while the request was on its way.
+                Err(error) if error.is_request() && !error.is_connect() && repeats.next().is_some() => {}
+                Err(error) if uses_proxy => return Err(HttpError::from(error).on_route("through the proxy")),
+                Err(error) => return Err(error.into()),
+            }
+        };
+        read(response, self.limits.max_body_bytes).await
+    }
+
+    fn client(&self, uses_proxy: bool) -> Result<&Client, HttpError> {
+        let built = if uses_proxy { &self.proxied } else { &self.direct };
+        if let Some(client) = built.get() {
+            return Ok(client);
+        }
+        let tls = self.tls.as_ref().map_or_else(trusting_no_server, |tls| Ok(ClientConfig::clone(&tls.current())))?;
+        let mut builder = Client::builder()
+            .tls_backend_preconfigured(tls)
+            .user_agent(USER_AGENT)
+            .redirect(redirect::Policy::none())
+            .pool_max_idle_per_host(MAX_IDLE_CONNECTIONS)
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .no_proxy();
+        if uses_proxy {
+            // The rest of the time is for the direct route.
+            builder = builder.connect_timeout(self.limits.timeout / 2);
+            let proxies = self.proxies.clone();
+            builder = builder.proxy(Proxy::custom(move |url| proxies.of_scheme(url.scheme()).cloned()));
+        }
+        if let Some(socket) = &self.socket {
+            builder = builder.unix_socket(socket.clone());
+        }
+        let client = builder.build()?;
+        Ok(built.get_or_init(|| client))
+    }
+}
+
+async fn read(mut response: reqwest::Response, max_bytes: usize) -> Result<Response, HttpError> {
+    let mut body = BytesMut::new();
+    while let Some(chunk) = response.chunk().await.map_err(|_| HttpError::BrokenOff)? {
+        if body.len() + chunk.len() > max_bytes {
+            return Err(HttpError::TooLong(max_bytes));
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(Response { status: response.status(), body: body.freeze(), location: response.headers_mut().remove(LOCATION) })
+}
+
+/// The URL to which an answer for `url` sends the client.
+fn redirected(url: &Url, location: &HeaderValue) -> Result<Url, HttpError> {
+    let next = url.join(&String::from_utf8_lossy(location.as_bytes()));
+    let next = next.map_err(|_| HttpError::Redirection("a redirection names no valid URL"))?;
+    match (url.scheme(), next.scheme()) {
+        (_, "https") | ("http", "http") => Ok(next),
+        (_, "http") => Err(HttpError::Redirection("a redirection from https to http is not followed")),
+        _ => Err(HttpError::Redirection("a redirection to another protocol than HTTP is not followed")),
+    }
+}
+
+/// `url` without user and password. The JDK does not send them either.
+fn without_credentials(mut url: Url) -> Url {
+    // They fail only for a URL that can have neither.
+    let _ = (url.set_password(None), url.set_username(""));
+    url
+}
+
+/// `text`, if it is a URL of `http` or `https`.
+pub(crate) fn http_url(text: &str) -> Option<Url> {
+    Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"))
+}
+
+fn trusting_no_server() -> Result<ClientConfig, HttpError> {
+    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+    let builder = builder.with_safe_default_protocol_versions().map_err(|error| HttpError::Tls(error.to_string()))?;
+    Ok(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth())
+}
+
+/// The file with the authorities that this system trusts, if it has one.
+pub(crate) fn system_authorities() -> Option<String> {
+    let found = || SslKeys::SYSTEM_AUTHORITIES.into_iter().find(|path| Path::new(path).exists()).map(str::to_owned);
+    std::env::var("SSL_CERT_FILE").ok().or_else(found)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,157 @@
+//! The choice between a proxy and a direct connection.
+//!
+//! | the proxy comes from | hosts that are dialled directly | if the proxy fails |
+//! |---|---|---|
+//! | `http.client.*.proxy`, which follow Java's options | `http.client.non.proxy.hosts`; loopback, unless that key is empty | the request fails |
+//! | `HTTPS_PROXY`, `HTTP_PROXY` | the same, `NO_PROXY`, and always loopback | the host is dialled directly |
+//!
+//! A setting is meant for this node. A variable is often set for a whole machine or for all containers, also for hosts
+//! that its proxy cannot reach. The API server of the pod's own Kubernetes cluster is always dialled directly.
+
+use std::net::IpAddr;
+
+use hyper::Uri;
+use hyper_util::client::proxy::matcher::Matcher;
+use reqwest::Url;
+
+use super::http_url;
+use crate::config::{ConfigError, Settings, secrets};
+
+/// The way to a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Route {
+    /// There is no proxy.
+    Direct,
+    /// There is a proxy, but not for this host.
+    Exempt,
+    Proxy,
+    ProxyOrDirect,
+}
+
+/// The proxies of this node. The default has none.
+#[derive(Clone, Default)]
+pub(crate) struct Proxies {
+    http: Option<Proxy>,
+    https: Option<Proxy>,
+    /// `http.client.non.proxy.hosts`, in small letters.
+    non_proxy_hosts: Option<String>,
+    /// `NO_PROXY`.
+    no_proxy: String,
+    /// `KUBERNETES_SERVICE_HOST`.
+    kubernetes_host: Option<String>,
+}
+
+#[derive(Clone)]
+struct Proxy {
+    url: Url,
+    is_of_variable: bool,
+}
+
+impl std::fmt::Debug for Proxies {
+    /// Shows nothing, because the URL of a proxy may hold a password.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Proxies").finish_non_exhaustive()
+    }
+}
+
+impl Proxies {
+    /// The proxies in the settings, or else in the environment of this process.
+    pub(crate) fn of(settings: &Settings) -> Result<Self, ConfigError> {
+        Self::read(settings, |name| std::env::var(name).ok())
+    }
+
+    pub(super) fn read(settings: &Settings, variable: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
+        let variable = |name: &str| {
+            let values = [name, &name.to_ascii_lowercase()].map(&variable);
+            values.into_iter().flatten().map(|value| value.trim().to_owned()).find(|value| !value.is_empty())
+        };
+        let proxy = |key: &str, name: &str| match settings.set(key).filter(|value| !value.is_empty()) {
+            Some(value) => of_setting(key, value).map(Some),
+            None => Ok(variable(name).and_then(|value| of_variable(name, &value))),
+        };
+        Ok(Self {
+            http: proxy("http.client.http.proxy", "HTTP_PROXY")?,
+            https: proxy("http.client.https.proxy", "HTTPS_PROXY")?,
+            non_proxy_hosts: settings.set("http.client.non.proxy.hosts").map(str::to_ascii_lowercase),
+            no_proxy: variable("NO_PROXY").unwrap_or_default(),
+            kubernetes_host: variable("KUBERNETES_SERVICE_HOST"),
+        })
+    }
+
+    /// The URL of the proxy for URLs of this scheme.
+    pub(super) fn of_scheme(&self, scheme: &str) -> Option<&Url> {
+        self.proxy(scheme).map(|proxy| &proxy.url)
+    }
+
+    pub(super) fn route(&self, url: &Url) -> Route {
+        let Some(proxy) = self.proxy(url.scheme()) else { return Route::Direct };
+        let host = url.host_str().unwrap_or_default();
+        let patterns = self.non_proxy_hosts.as_deref();
+        let is_exempt = self.is_kubernetes(host)
+            || patterns.is_some_and(|patterns| patterns.split('|').any(|pattern| matches(pattern.trim(), host)))
+            || (is_loopback(host) && (proxy.is_of_variable || patterns != Some("")))
+            || (proxy.is_of_variable && self.is_in_no_proxy(host));
+        match (is_exempt, proxy.is_of_variable) {
+            (true, _) => Route::Exempt,
+            (false, true) => Route::ProxyOrDirect,
+            (false, false) => Route::Proxy,
+        }
+    }
+
+    fn proxy(&self, scheme: &str) -> Option<&Proxy> {
+        if scheme == "https" { self.https.as_ref() } else { self.http.as_ref() }
+    }
+
+    fn is_kubernetes(&self, host: &str) -> bool {
+        self.kubernetes_host.as_deref() == Some(host.trim_matches(['[', ']']))
+            || ["kubernetes", "kubernetes.default", "kubernetes.default.svc"].contains(&host)
+            || host.starts_with("kubernetes.default.svc.")
+    }
+
+    fn is_in_no_proxy(&self, host: &str) -> bool {
+        // Only the matcher's list counts here: it names a proxy for every host that is not on it.
+        let matcher = Matcher::builder().all("proxy").no(self.no_proxy.as_str()).build();
+        let is_listed = |url: Uri| matcher.intercept(&url).is_none();
+        self.no_proxy == "*" || format!("http://{host}").parse().is_ok_and(is_listed)
+    }
+}
+
+fn of_setting(key: &str, value: &str) -> Result<Proxy, ConfigError> {
+    let url = proxy_url(value).filter(|_| !value.contains('@'));
+    url.map(|url| Proxy { url, is_of_variable: false }).ok_or_else(|| ConfigError {
+        key: key.to_owned(),
+        value: secrets::shown_url(value).to_owned(),
+        reason: "It must be host:port. A proxy with a password belongs in HTTPS_PROXY or HTTP_PROXY".to_owned(),
+    })
+}
+
+/// A variable may be meant for other programs, so a wrong one stops no start.
+fn of_variable(name: &str, value: &str) -> Option<Proxy> {
+    let proxy = proxy_url(value).map(|url| Proxy { url, is_of_variable: true });
+    if proxy.is_none() {
+        tracing::warn!("{name} has no effect: a proxy is written as http://host:port");
+    }
+    proxy
+}
+
+fn proxy_url(text: &str) -> Option<Url> {
+    if text.contains("://") { http_url(text) } else { http_url(&format!("http://{text}")) }
+}
+
+/// Whether a pattern of Java's `http.nonProxyHosts` matches `host`. A star stands for any start or end.
+fn matches(pattern: &str, host: &str) -> bool {
+    let text = pattern.trim_matches('*');
+    match (pattern.starts_with('*'), pattern.ends_with('*')) {
+        (true, true) => host.contains(text),
+        (true, false) => host.ends_with(text),
+        (false, true) => host.starts_with(text),
+        (false, false) => host == text,
+    }
+}
+
+fn is_loopback(host: &str) -> bool {
+    match host.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(address) => address.to_canonical().is_loopback() || address.is_unspecified(),
+        Err(_) => host == "localhost" || host.ends_with(".localhost"),
+    }
+}
