@@ -14,7 +14,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -72,6 +72,7 @@ pub struct StorageContext {
     /// Offline or stalled.
     unavailable: AtomicBool,
     changes: ChangesUnderWay,
+    compacted_segment_bytes: AtomicU32,
     /// Bytes that may still be appended before the watcher is called.
     budget: AtomicI64,
     /// A log has changed something since the last `take_activity`.
@@ -95,6 +96,7 @@ impl StorageContext {
             stalled: AtomicBool::new(false),
             unavailable: AtomicBool::new(false),
             changes: ChangesUnderWay::default(),
+            compacted_segment_bytes: AtomicU32::new(u32::MAX),
             budget: AtomicI64::new(i64::MAX),
             active: AtomicBool::new(false),
             watcher: OnceLock::new(),
@@ -202,6 +204,17 @@ impl StorageContext {
     /// Sets or clears the reserve mark.
     pub fn set_full(&self, full: bool) {
         self.full.store(full, Ordering::Relaxed);
+    }
+
+    /// The largest segment of a compacted log on this disk, whatever `segment.bytes` is. The cleaner could not rewrite a
+    /// larger one once the disk is full.
+    pub(crate) fn compacted_segment_bytes(&self) -> u32 {
+        self.compacted_segment_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Sets [`Self::compacted_segment_bytes`].
+    pub(crate) fn set_compacted_segment_bytes(&self, bytes: u32) {
+        self.compacted_segment_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// True while less than half of the reserve is left: records of leaders are refused too, except in internal topics.

@@ -6,11 +6,14 @@
 //! ```
 //!
 //! Big-endian, eight bytes per entry, both columns ascending. An entry is added for the first batch after more than
-//! `index.interval.bytes`. The index is sparse: a look-up gives a position from which the caller reads batch headers.
+//! `index.interval.bytes`, and, unlike in Kafka, for every batch without records. The index is sparse: a look-up gives a
+//! position from which the caller reads batch headers.
 //! Owns the entry format, the look-ups and the check of an existing file; never opens or syncs files.
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
 
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::BatchHeader;
@@ -113,6 +116,15 @@ impl OffsetIndex {
         self.search(i64::from(at), position)
     }
 
+    /// The positions within `range` that the entries in memory name, and the number of earlier entries if the caller must
+    /// search those in the file.
+    pub(crate) fn positions(&self, range: &Range<u32>) -> (Vec<u32>, Option<u32>) {
+        let all = self.tail.in_memory().iter().map(|entry| OffsetIndexEntry::decode(*entry).position);
+        let begins_earlier = all.clone().next().is_some_and(|first| first > range.start);
+        let in_file = Some(self.tail.first_in_memory()).filter(|len| *len > 0 && begins_earlier);
+        (all.filter(|position| range.contains(position)).collect(), in_file)
+    }
+
     fn search(&self, target: i64, key: fn(&[u8; OffsetIndexEntry::BYTES]) -> i64) -> ActiveLookup {
         let in_memory = self.tail.in_memory();
         match in_memory.first() {
@@ -140,6 +152,25 @@ pub(crate) fn lookup_in_file(
 /// The entries around the file position `at` among the first `len` of the file.
 pub(crate) fn lookup_position_in_file(file: &File, len: u32, size: u32, at: u32) -> io::Result<Surroundings> {
     Ok(search_file(file, len, i64::from(at), (0, i64::from(size)), position)?.into())
+}
+
+/// The positions within `range` that the first `len` entries of the file name.
+pub(crate) fn positions_in_file(file: &File, len: u32, range: &Range<u32>) -> io::Result<Vec<u32>> {
+    /// Enough for 2 MiB of batches.
+    const BLOCK_ENTRIES: usize = 512;
+    let (mut block, mut found) = ([[0; OffsetIndexEntry::BYTES]; BLOCK_ENTRIES], Vec::new());
+    let first = entries_while(file, len, |entry| entry.position < range.start)?;
+    for at in (first..len).step_by(BLOCK_ENTRIES) {
+        let block = &mut block[..BLOCK_ENTRIES.min((len - at) as usize)];
+        file.read_exact_at(block.as_flattened_mut(), u64::from(at) * OffsetIndexEntry::BYTES as u64)?;
+        for entry in block.iter().copied().map(OffsetIndexEntry::decode) {
+            if !range.contains(&entry.position) {
+                return Ok(found);
+            }
+            found.push(entry.position);
+        }
+    }
+    Ok(found)
 }
 
 /// The number of whole entries in a file.

@@ -9,6 +9,9 @@
 //!   a record whose transaction the marker ends, and none can hand one on to a new replica.
 //!
 //! Kafka looks at the time alone. There a replica that was away for longer brings deleted keys back.
+//!
+//! Those in the log's last batch stay until another batch follows. Kafka never cleans the active segment, and clients rely
+//! on that: they have loaded a table when they have seen the record before the log's end offset.
 
 use std::cell::OnceCell;
 
@@ -49,15 +52,23 @@ pub(super) struct DeleteHorizons<'a> {
     cleaned_everywhere: OnceCell<Offset>,
     next_ms: Option<i64>,
     waits_for_replicas: bool,
+    waits_for_successor: bool,
 }
 
 impl<'a> DeleteHorizons<'a> {
     pub(super) fn new(bounds: Bounds, pace: &'a dyn Pace) -> Self {
-        Self { bounds, pace, cleaned_everywhere: OnceCell::new(), next_ms: None, waits_for_replicas: false }
+        Self {
+            bounds,
+            pace,
+            cleaned_everywhere: OnceCell::new(),
+            next_ms: None,
+            waits_for_replicas: false,
+            waits_for_successor: false,
+        }
     }
 
     /// What becomes of the tombstones of this batch that no later record replaces, or of its marker.
-    pub(super) fn judge(&mut self, batch: &BatchHeader) -> Expiry {
+    pub(super) fn judge(&mut self, batch: &BatchHeader, ends_log: bool) -> Expiry {
         let Bounds { now_ms, retention_ms, from, end, first_unreadable } = self.bounds;
         let last_offset = Offset(batch.last_offset());
         if last_offset >= end {
@@ -77,6 +88,10 @@ impl<'a> DeleteHorizons<'a> {
         };
         if horizon_ms > now_ms {
             self.await_horizon(horizon_ms);
+            return Expiry::Pending;
+        }
+        if ends_log {
+            self.waits_for_successor = true;
             return Expiry::Pending;
         }
         if first_unreadable.is_some_and(|unreadable| unreadable < last_offset) {
@@ -102,6 +117,11 @@ impl<'a> DeleteHorizons<'a> {
     /// Whether anything stayed only because another replica was not cleaned so far.
     pub(super) fn waits_for_replicas(&self) -> bool {
         self.waits_for_replicas
+    }
+
+    /// Whether anything stayed beyond its horizon because it is in the log's last batch.
+    pub(super) fn waits_for_successor(&self) -> bool {
+        self.waits_for_successor
     }
 }
 
@@ -146,7 +166,7 @@ mod tests {
     fn judge(bounds: Bounds, cleaned_everywhere: i64, batch: &BatchHeader) -> (Expiry, Option<i64>, bool) {
         let replicas = Replicas(Offset(cleaned_everywhere), Cell::new(0));
         let mut horizons = DeleteHorizons::new(bounds, &replicas);
-        (horizons.judge(batch), horizons.next_ms(), horizons.waits_for_replicas())
+        (horizons.judge(batch, false), horizons.next_ms(), horizons.waits_for_replicas())
     }
 
     #[test]
@@ -187,10 +207,10 @@ mod tests {
         let replicas = Replicas(Offset(90), Cell::new(0));
         let mut horizons = DeleteHorizons::new(BOUNDS, &replicas);
         for horizon_ms in [None, Some(1_001)] {
-            horizons.judge(&batch(50, horizon_ms));
+            horizons.judge(&batch(50, horizon_ms), false);
         }
         assert_eq!(replicas.1.get(), 0);
-        let expired = [50, 95, 60].map(|last_offset| horizons.judge(&batch(last_offset, Some(7))));
+        let expired = [50, 95, 60].map(|last_offset| horizons.judge(&batch(last_offset, Some(7)), false));
         assert_eq!(expired, [Expiry::Expired, Expiry::Pending, Expiry::Expired]);
         assert_eq!((replicas.1.get(), horizons.waits_for_replicas()), (1, true));
     }

@@ -7,18 +7,19 @@
 //! First `search` reads the keys of what is new since the last pass, and finds the records that a later one replaces:
 //! `latest_offsets` holds the keys in memory, `key_parts` in a file if they are too many, `replaced` and `offset_set` the
 //! result. Then `rewrite` goes through the whole log, run after run of its segments (`runs`), and writes the records that
-//! stay. `rules` says which those are, `delete_horizon` when tombstones and transaction markers go, `aborted` which
-//! transactions were aborted. `prepared` holds compressed batches that the search has rewritten already. `reader` checks
-//! every batch. `attempt` holds what they share.
+//! stay. `rules` says which those are, `delete_horizon` when tombstones and transaction markers go, `epoch_starts`
+//! when the first batch of a leader epoch does, `aborted` which transactions were aborted. `prepared` holds compressed
+//! batches that the search has rewritten already. `reader` checks every batch. `attempt` holds what they share.
 //!
 //! Invariants: a record goes only if a later one with its key was read, its transaction was aborted, or it is a tombstone
-//! that no replica and no consumer needs any more. Each run is replaced in one step (`Log::begin_replacement`), and a pass
-//! may end between any two: what it has done stays right. A segment that cannot be read stays as it is, and so does
-//! everything that may hide its records.
+//! that no replica and no consumer needs any more. The last record of the log never goes. Each run is replaced in one step
+//! (`Log::begin_replacement`), and a pass may end between any two: what it has done stays right. A segment that cannot be
+//! read stays as it is, and so does everything that may hide its records.
 
 mod aborted;
 mod attempt;
 mod delete_horizon;
+mod epoch_starts;
 mod key_hash;
 mod key_parts;
 mod latest_offsets;
@@ -39,7 +40,8 @@ use crate::log::{Log, ReadError, ReplaceableSegment, StorageError};
 use attempt::{Attempt, Counters, Stop};
 use delete_horizon::{Bounds, DeleteHorizons};
 use reader::Reader;
-use rewrite::Rewriter;
+use rewrite::{Outcome, Rewriter};
+use runs::Limits;
 
 /// A pass over a log.
 pub(crate) struct Pass<'a> {
@@ -72,6 +74,11 @@ pub(crate) trait Pace {
     /// The offset up to which every replica was cleaned. Asked at most once in a pass, unless a segment turns out to be
     /// unreadable. May take seconds.
     fn cleaned_everywhere(&self) -> Offset;
+
+    /// The same without this replica, or a lower offset.
+    fn others_cleaned_to(&self) -> Offset {
+        self.cleaned_everywhere()
+    }
 }
 
 /// The pass has to end: the log is needed for something else, or the process stops.
@@ -96,6 +103,8 @@ pub(crate) struct Cleaned {
     pub(crate) next_horizon_ms: Option<i64>,
     /// Whether a tombstone or marker stayed only because another replica was not cleaned so far.
     pub(crate) waits_for_replicas: bool,
+    /// Whether one stayed because no other batch follows it yet.
+    pub(crate) waits_for_successor: bool,
     /// Segments that cannot be read, by base offset, each with the reason. Once one of them can be read again, or is
     /// tried again, the next pass has to begin at its base offset or before.
     pub(crate) unreadable: BTreeMap<Offset, String>,
@@ -183,18 +192,30 @@ fn clean_readable(
     };
     let horizons = DeleteHorizons::new(bounds, pass.pace);
     let judged = &attempt.segments[..attempt.segments.partition_point(|segment| segment.base_offset < end)];
-    let runs = runs::runs(judged, config.segment_bytes);
+    let mut runs = runs::runs(judged, &Limits::of(pass.log, &config).map_err(CleanError::Read)?);
+    runs.reverse();
     let mut rewriter = Rewriter::new(&attempt, config, &replaced, prepared, horizons)?;
     let mut cleaned_to = end;
-    for run in runs {
-        if !rewriter.clean(run, &mut reader)? {
+    while let Some(run) = runs.pop() {
+        match rewriter.clean(run, &mut reader)? {
+            Outcome::Cleaned => {}
+            // A segment that does not change needs no room by itself, and one that is all garbage makes room.
+            Outcome::LacksRoom { fitting } if run.len() > 1 => {
+                let (first, rest) = run.split_at(fitting.max(1));
+                runs.extend([rest, first]);
+            }
             // What replaces its records must be dirty in the next pass too.
-            cleaned_to = cleaned_to.min(run[0].base_offset.max(pass.from));
+            Outcome::LacksRoom { .. } => cleaned_to = cleaned_to.min(run[0].base_offset.max(pass.from)),
         }
     }
-    let (next_horizon_ms, waits_for_replicas) =
-        (rewriter.horizons().next_ms(), rewriter.horizons().waits_for_replicas());
-    Ok(Cleaned { cleaned_to, next_horizon_ms, waits_for_replicas, ..Cleaned::default() })
+    let horizons = rewriter.horizons();
+    Ok(Cleaned {
+        cleaned_to,
+        next_horizon_ms: horizons.next_ms(),
+        waits_for_replicas: horizons.waits_for_replicas(),
+        waits_for_successor: horizons.waits_for_successor(),
+        ..Cleaned::default()
+    })
 }
 
 #[cfg(test)]

@@ -7,6 +7,9 @@
 //! replica was cleaned to, nothing needs a transaction marker, and markers can go by the same rule as tombstones. If the
 //! batches stayed transactional, a replica that copies one from here and misses the marker elsewhere would wait for it for
 //! ever.
+//!
+//! The last batch of the log keeps its records, aborted ones too. The log ends where readers of committed records stop, or
+//! where a power cut may end it if that is earlier (`Log::replaceable_end`).
 
 use std::sync::Arc;
 
@@ -17,11 +20,13 @@ use super::CleanError;
 use super::aborted::AbortedTransactions;
 use super::attempt::{Attempt, Stop};
 use super::delete_horizon::{DeleteHorizons, Expiry};
+use super::epoch_starts::EpochStarts;
 use super::prepared::PreparedBatches;
 use super::reader::Reader;
 use super::replaced::{Outline, Replaced};
 use super::rules::{self, Fate};
 use crate::config::LogConfig;
+use crate::hold_point;
 use crate::log::{MAX_DECOMPRESSED_BYTES, ProducerTraces, ReplaceableSegment, Replacement};
 
 /// Bytes that are handed to the new segment at once, unless a batch is larger. They fit the processor's cache beside those
@@ -39,10 +44,21 @@ pub(super) struct Rewriter<'a> {
     prepared: PreparedBatches<'a>,
     producers: ProducerTraces,
     horizons: DeleteHorizons<'a>,
-    /// The highest leader epoch so far.
-    leader_epoch: i32,
+    epochs: EpochStarts<'a>,
+    /// No batch from this offset on is certain to stay, or to be read by every consumer.
+    log_end: Offset,
     buffer: RecordBuffer,
     retained: RetainedRecords,
+}
+
+/// What became of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Cleaned,
+    /// Its segments stay as they are: the disk has room only for what is left of so many of them.
+    LacksRoom {
+        fitting: usize,
+    },
 }
 
 /// The new segment of a run.
@@ -68,8 +84,10 @@ impl<'a> Rewriter<'a> {
         horizons: DeleteHorizons<'a>,
     ) -> Result<Self, Stop> {
         let producers = attempt.pass.log.producer_traces().map_err(CleanError::Read)?;
+        let log_end = attempt.pass.log.replaceable_end().map_err(CleanError::Read)?;
+        let epochs = EpochStarts::new(attempt.pass.pace);
         let (buffer, retained) = (RecordBuffer::default(), RetainedRecords::default());
-        Ok(Self { attempt, config, replaced, prepared, producers, horizons, leader_epoch: -1, buffer, retained })
+        Ok(Self { attempt, config, replaced, prepared, producers, horizons, epochs, log_end, buffer, retained })
     }
 
     /// What became of the tombstones and markers of all runs.
@@ -77,36 +95,52 @@ impl<'a> Rewriter<'a> {
         &self.horizons
     }
 
-    /// Cleans the segments `run`, which follow one another. Returns false if there is no room on the disk for the new
-    /// segment; they then stay as they are.
-    pub(super) fn clean(&mut self, run: &[ReplaceableSegment], reader: &mut Reader<'_>) -> Result<bool, Stop> {
+    /// Cleans the segments `run`, which follow one another.
+    pub(super) fn clean(&mut self, run: &[ReplaceableSegment], reader: &mut Reader<'_>) -> Result<Outcome, Stop> {
         let mut new = NewSegment::begin(self.attempt, run)?;
-        for segment in run {
-            let aborted = AbortedTransactions::of(self.attempt, segment)?;
-            let mut batches = reader.open(segment, segment.base_offset)?;
-            while let Some((header, batch)) = batches.next()? {
-                if new.lacks_room {
-                    return Ok(false);
-                }
-                let start = new.batches.len();
-                let is_aborted = aborted.contain(&header);
-                let ends_segment = new.replacement.ends_with(&header);
-                let left = self.put_left(segment, &header, batch, is_aborted, ends_segment, &mut new.batches)?;
-                new.records_removed += (header.records_count - left) as u64;
-                if !new.is_needed {
-                    if new.batches[start..] == *batch {
-                        new.batches.truncate(start);
-                        continue;
-                    }
-                    new.begin_before(segment, header.base_offset)?;
-                }
-                if new.batches.len() >= WRITE_BYTES {
-                    new.write(segment)?;
-                }
-            }
-            new.write(segment)?;
+        if run[run.len() - 1].end_offset < self.log_end {
+            new.replacement.allow_earlier_end();
         }
-        new.finish(run)
+        self.epochs.begin_run();
+        for (fitting, segment) in run.iter().enumerate() {
+            self.add(segment, reader, &mut new)?;
+            if new.lacks_room {
+                self.epochs.give_up_run();
+                return Ok(Outcome::LacksRoom { fitting });
+            }
+        }
+        new.finish(run)?;
+        Ok(Outcome::Cleaned)
+    }
+
+    /// Adds what is left of a segment to the new one, as far as there is room.
+    fn add(
+        &mut self,
+        segment: &ReplaceableSegment,
+        reader: &mut Reader<'_>,
+        new: &mut NewSegment<'_>,
+    ) -> Result<(), Stop> {
+        let aborted = AbortedTransactions::of(self.attempt, segment)?;
+        let mut batches = reader.open(segment, segment.base_offset)?;
+        while !new.lacks_room
+            && let Some((header, batch)) = batches.next()?
+        {
+            let start = new.batches.len();
+            let (is_aborted, ends_log) = (aborted.contain(&header), new.replacement.ends_with(&header));
+            let left = self.put_left(segment, &header, batch, is_aborted, ends_log, &mut new.batches)?;
+            new.records_removed += (header.records_count - left) as u64;
+            if !new.is_needed {
+                if new.batches[start..] == *batch {
+                    new.batches.truncate(start);
+                    continue;
+                }
+                new.begin_before(segment, header.base_offset)?;
+            }
+            if new.batches.len() >= WRITE_BYTES {
+                new.write(segment)?;
+            }
+        }
+        new.write(segment)
     }
 
     /// Adds what is left of a batch to `out`. Returns the number of records that are left.
@@ -116,11 +150,15 @@ impl<'a> Rewriter<'a> {
         header: &BatchHeader,
         batch: &[u8],
         is_aborted: bool,
-        ends_segment: bool,
+        ends_log: bool,
         out: &mut Vec<u8>,
     ) -> Result<i32, Stop> {
-        let begins_epoch = header.partition_leader_epoch > self.leader_epoch;
-        self.leader_epoch = self.leader_epoch.max(header.partition_leader_epoch);
+        self.epochs.take_in(header);
+        if is_aborted && ends_log {
+            // It stays in its transaction. The marker lies beyond this pass, and outlasts the pass that removes the batch.
+            out.extend_from_slice(batch);
+            return Ok(header.records_count);
+        }
         let start = out.len();
         let left = match self.replaced.outline(header) {
             _ if is_aborted => 0,
@@ -132,11 +170,11 @@ impl<'a> Rewriter<'a> {
             // Marks are never taken back. So a prepared batch with as many records has the same records.
             Outline::Leaves(left) if self.prepared.take(header, left, out)? => left,
             Outline::Leaves(_) | Outline::Unknown => {
-                self.put_records(header, batch, out).map_err(|reason| Stop::unreadable(segment, &reason))?
+                self.put_records(header, batch, ends_log, out).map_err(|reason| Stop::unreadable(segment, &reason))?
             }
         };
         if left == 0 {
-            let header = rules::header_left(header, &self.producers, begins_epoch, ends_segment);
+            let header = rules::header_left(header, &self.producers, ends_log || self.epochs.need(header));
             out.extend(header.iter().flat_map(emptied));
         } else if header.is_transactional() && !header.is_control() {
             patch::clear_transactional(&mut out[start..]);
@@ -145,20 +183,27 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Adds the batch with the records that stay to `out`. Returns their number, or the reason why they cannot be read.
-    fn put_records(&mut self, header: &BatchHeader, batch: &[u8], out: &mut Vec<u8>) -> Result<i32, String> {
+    fn put_records(
+        &mut self,
+        header: &BatchHeader,
+        batch: &[u8],
+        ends_log: bool,
+        out: &mut Vec<u8>,
+    ) -> Result<i32, String> {
         let level = rules::compression_level(&self.config, header.compression());
         let Self { replaced, producers, horizons, buffer, retained, .. } = self;
         let records = buffer.unpack(header, batch, MAX_DECOMPRESSED_BYTES).map_err(|error| error.to_string())?;
         let mut expiry = None;
         let chosen = retained.choose(header, records, |record| {
-            let fate = match header.is_control() {
-                true => rules::of_control(record, producers.has_marker(header)),
-                false => rules::of_data(record, |key| replaced.contains(Offset(record.offset(header)), key)),
+            let fate = if header.is_control() {
+                rules::of_control(record, producers.has_marker(header))
+            } else {
+                rules::of_data(record, |key| replaced.contains(Offset(record.offset(header)), key))
             };
             match fate {
                 Fate::Stays => true,
                 Fate::Goes => false,
-                Fate::Expires => *expiry.get_or_insert_with(|| horizons.judge(header)) != Expiry::Expired,
+                Fate::Expires => *expiry.get_or_insert_with(|| horizons.judge(header, ends_log)) != Expiry::Expired,
             }
         });
         chosen.map_err(|error| error.to_string())?;
@@ -236,13 +281,14 @@ impl<'a> NewSegment<'a> {
         Ok(())
     }
 
-    /// Puts the new segment in the place of the old ones, if anything has changed. Returns false if it lacks room.
-    fn finish(self, run: &[ReplaceableSegment]) -> Result<bool, Stop> {
-        if self.is_needed && !self.lacks_room {
+    /// Puts the new segment in the place of the old ones, if anything has changed.
+    fn finish(self, run: &[ReplaceableSegment]) -> Result<(), Stop> {
+        if self.is_needed {
+            hold_point::reach("clean-before-replace");
             self.attempt.pass.log.note_comparison(self.attempt.to);
             self.replacement.swap().map_err(|error| self.attempt.replace_failed(&run[0], error))?;
             self.attempt.counters.records_removed.update(|records| records + self.records_removed);
         }
-        Ok(!self.lacks_room)
+        Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Which records stay, and what is left of a batch without them.
 //!
-//! Plain functions of a record or a header. Records of aborted transactions do not come here: all of them go. When
+//! Plain functions of a record or a header. Records of aborted transactions do not come here. When
 //! tombstones and transaction markers go is the matter of [`super::delete_horizon`].
 
 use weir_protocol::compression::Codec;
@@ -55,17 +55,12 @@ pub(super) fn compression_level(config: &LogConfig, codec: Codec) -> Option<i32>
     config.compression_level.filter(|_| is_topics).or((codec == Codec::Zstd).then_some(ZSTD_LEVEL))
 }
 
-/// The header that is left of a batch without records; `None` if nothing is left.
+/// The header that is left of a batch without records; `None` if nothing is left. As in Kafka, only a producer's last batch
+/// leaves one for as long as the producer is known: some clients cannot read several in a row.
 ///
-/// `begins_epoch` tells that the batch is the first of its leader epoch. A replica that copies the log learns epochs from
-/// batches alone, and would otherwise take another replica's records for its own. `ends_segment` tells that the batch is
-/// the last of the new segment, which keeps the end offset.
-pub(super) fn header_left(
-    batch: &BatchHeader,
-    producers: &ProducerTraces,
-    begins_epoch: bool,
-    ends_segment: bool,
-) -> Option<BatchHeader> {
+/// `is_landmark` tells that the batch's offsets are needed all the same, as the end of the log or as the beginning of a
+/// leader epoch.
+pub(super) fn header_left(batch: &BatchHeader, producers: &ProducerTraces, is_landmark: bool) -> Option<BatchHeader> {
     if !batch.is_control() && producers.has_batch(batch) {
         // A repeated batch is recognised by it, and the next one must follow its last sequence.
         return Some(*batch);
@@ -77,7 +72,7 @@ pub(super) fn header_left(
         base_sequence: NO_SEQUENCE,
         ..*batch
     };
-    (begins_epoch || ends_segment).then_some(without_producer)
+    is_landmark.then_some(without_producer)
 }
 
 #[cfg(test)]

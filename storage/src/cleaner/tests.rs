@@ -1,8 +1,10 @@
 //! Passes over real logs in temporary folders, with batches made by hand.
 
 mod compressed;
+mod last_record;
 mod model;
 mod records;
+mod retention;
 mod transactions;
 mod trouble;
 
@@ -27,6 +29,8 @@ const MIB: usize = 1 << 20;
 /// Surroundings that end the pass only if they are told to.
 pub(super) struct Calm {
     cleaned_everywhere: Offset,
+    /// `None` if it is `cleaned_everywhere`.
+    others_cleaned_to: Option<Offset>,
     room: u64,
     /// Buffers until the pass is interrupted.
     buffers_left: Cell<u32>,
@@ -34,7 +38,12 @@ pub(super) struct Calm {
 
 impl Default for Calm {
     fn default() -> Self {
-        Self { cleaned_everywhere: Offset(i64::MAX), room: u64::MAX, buffers_left: Cell::new(u32::MAX) }
+        Self {
+            cleaned_everywhere: Offset(i64::MAX),
+            others_cleaned_to: None,
+            room: u64::MAX,
+            buffers_left: Cell::new(u32::MAX),
+        }
     }
 }
 
@@ -51,6 +60,10 @@ impl Pace for Calm {
 
     fn cleaned_everywhere(&self) -> Offset {
         self.cleaned_everywhere
+    }
+
+    fn others_cleaned_to(&self) -> Offset {
+        self.others_cleaned_to.unwrap_or(self.cleaned_everywhere)
     }
 }
 

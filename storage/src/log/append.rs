@@ -232,7 +232,11 @@ impl Log {
     ) -> Result<(), AppendError> {
         let jitter_ms = self.jitter_ms(state.active.base_offset(), config);
         let max_timestamp = extent.summary.max_timestamp;
-        if state.active.should_roll(bytes, extent.last_offset, max_timestamp, now_ms, jitter_ms, config) {
+        let outgrows_disk =
+            config.cleanup.compact && state.active.size > self.context.compacted_segment_bytes().saturating_sub(bytes);
+        if outgrows_disk
+            || state.active.should_roll(bytes, extent.last_offset, max_timestamp, now_ms, jitter_ms, config)
+        {
             self.roll_to(state, extent.first_offset, now_ms)?;
         }
         Ok(())

@@ -6,6 +6,7 @@
 //! replacement is tried again.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -104,6 +105,8 @@ impl Log {
     /// Does [`Self::read`] for a consumer: batches that compaction has left without records are passed over, unless
     /// nothing else is there below `upper`. librdkafka takes an answer without records for one that was cut off. It asks
     /// for more each time, and after some such answers it gives up.
+    ///
+    /// In a compacted log, the slice also ends before two such batches in a row, at which kafka-go panics.
     pub fn read_records(
         &self,
         from: Offset,
@@ -177,6 +180,8 @@ impl Log {
         }
         let view = state.view(state.segment_index(from));
         let recent = view.active.then(|| state.active.recent_batch(from)).flatten();
+        // The header of a batch without records is read, to pass over it.
+        let recent = recent.filter(|batch| batch.size as usize > BatchHeader::LEN);
         let start = recent.map(|batch| Start { position: batch.position, first_batch_bytes: batch.size, header: None });
         let recent_limit = view.active.then(|| state.active.recent_batch(upper)).flatten().map(|batch| batch.position);
         drop(state);
@@ -196,7 +201,11 @@ impl Log {
             read.has_more = true;
             return Ok(read);
         }
-        let length = self.length(&view, &start, limit, max_bytes)?;
+        let mut length = self.length(&view, &start, limit, max_bytes)?;
+        if wanted == Wanted::Records && length > start.first_batch_bytes && self.config.read().cleanup.compact {
+            let later = start.position + start.first_batch_bytes..start.position + length;
+            length = self.first_empty_row(&view, &later)?.map_or(length, |row| row - start.position);
+        }
         read.has_more = start.position + length < limit || view.end_offset < upper;
         let file = view.data(self)?;
         read.slice = Some(FileSlice { file, position: u64::from(start.position), length });
@@ -248,6 +257,32 @@ impl Log {
             }
         }
         Ok(found)
+    }
+
+    /// The position of the first of two batches without records that follow one another within `range`. Reads the index
+    /// alone, which names all such batches: the data may not be in memory.
+    fn first_empty_row(&self, view: &View, range: &Range<u32>) -> Result<Option<u32>, ReadError> {
+        // `None` stands for the whole file.
+        let (mut in_memory, mut len) = (Vec::new(), None);
+        if view.active {
+            let state = self.lock_to_read()?;
+            if view.is_current(&state) {
+                let (found, in_file) = state.active.offset_index.positions(range);
+                (in_memory, len) = (found, Some(in_file.unwrap_or(0)));
+            }
+        }
+        let mut positions = Vec::new();
+        if len != Some(0)
+            && let Some(file) = view.offset_index(self)?
+        {
+            let len = len.map_or_else(|| offset_index::entries_in_file(&file), Ok)?;
+            positions = offset_index::positions_in_file(&file, len, range)?;
+        }
+        positions.append(&mut in_memory);
+        Ok(positions
+            .windows(2)
+            .find(|pair| pair[1].wrapping_sub(pair[0]) as usize == BatchHeader::LEN)
+            .map(|pair| pair[0]))
     }
 
     /// The first batch of the segment whose last offset is at least `target`.

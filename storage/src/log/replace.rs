@@ -9,8 +9,9 @@
 //! Only segments below the last stable offset and below the recovery point *on disk* can be replaced. Above the latter
 //! a start reads leader epochs and producers from the batches, and may take a missing offset for a lost batch.
 //!
-//! The new segment always ends with the last batch of the old ones, without its records if they are gone. So no reader
-//! waits at an offset with no batch after it, and a start sees from the new segment alone which segments it replaces.
+//! The new segment ends with the last batch of the old ones, without its records if they are gone. So no reader waits at
+//! an offset with no batch after it, and a start sees from the new segment alone which segments it replaces. A caller that
+//! knows of a later batch may let it end earlier (`Replacement::allow_earlier_end`).
 //!
 //! # The swap
 //!
@@ -85,7 +86,7 @@ pub struct Replacement<'a> {
     offsets: Range<Offset>,
     /// The segments to replace, oldest first.
     old: Vec<SealedSegment>,
-    /// Header of their last batch; `None` if they are all empty.
+    /// Header of their last batch; `None` if they are all empty, or if the new segment need not end with it.
     last_batch: Option<BatchHeader>,
     new: CleanedSegment,
     /// `CleanedMark::cuts` when the replacement began.
@@ -135,11 +136,16 @@ impl Log {
             end_offset: state.end_offset_at(at),
             size_bytes: state.sealed[at].size,
         };
-        let end = self.replaceable_end(&state);
+        let end = self.replaceable_end_in(&state);
         Ok((0..state.sealed.len()).map(segment).take_while(|segment| segment.end_offset <= end).collect())
     }
 
-    fn replaceable_end(&self, state: &State) -> Offset {
+    /// The offset below which all batches are decided, committed, and flushed according to the recovery point on disk.
+    pub(crate) fn replaceable_end(&self) -> Result<Offset, ReadError> {
+        Ok(self.replaceable_end_in(&*self.lock_to_read()?))
+    }
+
+    fn replaceable_end_in(&self, state: &State) -> Offset {
         let flushed = Offset(self.checkpointed.recovery_point.load(Ordering::Acquire));
         flushed.min(state.recovery_point).min(state.last_stable_offset())
     }
@@ -156,7 +162,7 @@ impl Log {
             let after = (first..=state.sealed.len()).find(|at| state.base_offset_at(*at) >= offsets.end);
             let run = first..after.unwrap_or(first);
             let found = state.base_offset_at(run.start)..state.base_offset_at(run.end);
-            let is_replaceable = offsets.end <= self.replaceable_end(&state) && !state.closed;
+            let is_replaceable = offsets.end <= self.replaceable_end_in(&state) && !state.closed;
             if run.is_empty() || found != offsets || !is_replaceable {
                 return Err(no_such_segments(&offsets));
             }
@@ -202,6 +208,15 @@ impl Replacement<'_> {
     /// out.
     pub(crate) fn ends_with(&self, batch: &BatchHeader) -> bool {
         self.last_batch.is_some_and(|last| last.base_offset == batch.base_offset)
+    }
+
+    /// Lets the new segment end before the old ones did, or be empty. The log must have a later batch that is committed and
+    /// flushed.
+    ///
+    /// A start that finishes the swap may then keep old segments that lie beyond the new one's last batch, as in Kafka. So
+    /// each of them must be harmless beside the new segment, whichever of the others is gone.
+    pub(crate) fn allow_earlier_end(&mut self) {
+        self.last_batch = None;
     }
 
     /// Adds whole batches, which keep their offsets, leader epochs and timestamps. Offsets ascend and may have gaps. An

@@ -4,6 +4,7 @@
 //! index. Normally only the one batch that holds the answer is decoded. All files are read outside the mutex.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fs::File;
 
 use bytes::Bytes;
@@ -38,6 +39,20 @@ impl Log {
     /// The first record that has the largest timestamp of the log; `None` if no record has one.
     pub fn max_timestamp_offset(&self) -> Result<Option<TimestampAndOffset>, ReadError> {
         self.with_stable_segments(Self::try_max_timestamp_offset)
+    }
+
+    /// The time from which retention counts for each sealed segment, by base offset: its largest timestamp or, without
+    /// one, the time of its last write.
+    pub(crate) fn largest_timestamps(&self) -> Result<BTreeMap<Offset, i64>, ReadError> {
+        self.with_stable_segments(|log| {
+            let sealed = log.views_with_largest_timestamps()?.into_iter().filter(|(view, _)| !view.active);
+            let time_of = |(view, largest): (View, TimestampOffset)| {
+                let is_told = largest.timestamp != NO_TIMESTAMP;
+                let time_ms = if is_told { largest.timestamp } else { view.segment.last_write_ms(view.dir())? };
+                Ok((view.segment.base_offset, time_ms))
+            };
+            sealed.map(time_of).collect()
+        })
     }
 
     fn try_offset_for_timestamp(&self, timestamp_ms: i64) -> Result<Option<TimestampAndOffset>, ReadError> {

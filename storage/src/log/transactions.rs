@@ -62,14 +62,14 @@ impl ProducerSnapshotView {
 /// is known now.
 #[derive(Debug, Default)]
 pub(crate) struct ProducerTraces {
-    /// The last offset of every batch by which a repeated one is recognised, ascending.
+    /// The last offset of each producer, ascending.
     batches: Vec<Offset>,
     /// The producers whose last entry is a marker, with its epoch. It fences earlier incarnations.
     markers: HashMap<ProducerId, ProducerEpoch>,
 }
 
 impl ProducerTraces {
-    /// Whether this data batch is one of the last of its producer.
+    /// Whether this data batch is the last of its producer.
     pub(crate) fn has_batch(&self, header: &BatchHeader) -> bool {
         self.batches.binary_search(&Offset(header.last_offset())).is_ok()
     }
@@ -108,11 +108,12 @@ impl Log {
     /// The traces that the known producers have left in the log. Fails while the disk does not answer.
     pub(crate) fn producer_traces(&self) -> Result<ProducerTraces, ReadError> {
         let mut state = self.lock_to_read()?;
-        // After a restart only the last batch of each producer is known, until the others are searched for.
+        // After a restart only the last batch of each producer is known. The others are searched for while they are still
+        // there, so that a repeat of them is recognised.
         self.recall_batches(&mut state);
         let mut traces = ProducerTraces::default();
         for producer in state.producers.producers() {
-            traces.batches.extend(producer.batches().iter().map(|batch| batch.last_offset));
+            traces.batches.extend(producer.last_batch().map(|batch| batch.last_offset));
             if producer.batches().is_empty() {
                 traces.markers.insert(producer.producer_id(), producer.producer_epoch());
             }

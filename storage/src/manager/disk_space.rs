@@ -89,6 +89,16 @@ impl DiskSpace {
         let above = self.usable.saturating_sub((self.kept_back(reserve) / 2).max(LEAST_ROOM_BYTES));
         above.max(self.usable / SHARE_OF_REST)
     }
+
+    /// The largest segment of a compacted log: a hundredth of the disk, which is the [`Self::cleaning_room`] of a small
+    /// disk that has just become full.
+    pub(super) fn compacted_segment_bytes(&self) -> u32 {
+        const SHARE_OF_DISK: u64 = 100;
+        const LEAST_BYTES: u64 = 512 << 10;
+        // Some file systems tell no size.
+        let total = if self.total == 0 { u64::MAX } else { self.total };
+        u32::try_from((total / SHARE_OF_DISK).max(LEAST_BYTES)).unwrap_or(u32::MAX)
+    }
 }
 
 /// The free space to keep on a disk: `bytes`, or `per_mille` thousandths of the disk if that is less.
@@ -129,6 +139,14 @@ mod tests {
         let room = |total, usable| DiskSpace { total, usable }.cleaning_room(default_reserve());
         assert_eq!([1 << 30, 1 << 29, 0].map(|usable| room(1 << 40, usable)), [1 << 29, 1 << 26, 0]);
         assert_eq!(room(1 << 20, 3 << 20), 2 << 20, "some room is always left");
+    }
+
+    #[test]
+    fn a_segment_of_a_compacted_log_can_be_rewritten_when_its_disk_has_become_full() {
+        let full = DiskSpace { total: 8_000_000_000, usable: 160_000_000 };
+        assert_eq!(u64::from(full.compacted_segment_bytes()), full.cleaning_room(default_reserve()));
+        let bytes = |total| DiskSpace { total, usable: 0 }.compacted_segment_bytes();
+        assert_eq!([1 << 20, 1 << 40, 0].map(bytes), [512 << 10, u32::MAX, u32::MAX]);
     }
 
     #[test]

@@ -162,6 +162,7 @@ pub(super) fn look_at_disk(shared: &Shared, directory: &Directory) -> u64 {
         }
     };
     let context = &directory.context;
+    context.set_compacted_segment_bytes(space.compacted_segment_bytes());
     if space.has_none() {
         context.run_out_of_room();
     }

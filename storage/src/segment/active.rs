@@ -130,7 +130,9 @@ impl ActiveSegment {
         if position == 0 {
             self.rolling_timestamp = header.max_timestamp;
         }
-        if self.bytes_since_index_entry > index_interval_bytes {
+        // A reader finds batches without records in a row by their entries.
+        let is_empty = header.records_count == 0 && position > 0;
+        if self.bytes_since_index_entry > index_interval_bytes || is_empty {
             self.offset_index.append(last_offset, position);
             self.time_index.maybe_append(self.largest_timestamp);
             self.bytes_since_index_entry = 0;

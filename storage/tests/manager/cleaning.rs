@@ -265,6 +265,24 @@ fn an_idle_log_loses_its_tombstones_in_time_whatever_process_wrote_them() {
 }
 
 #[test]
+fn the_last_record_stays_without_further_passes_and_goes_once_another_follows() {
+    let node = Node::new(1);
+    let manager = start(&node);
+    let log = create_compacted(&manager);
+    overwrite(&log);
+    put(&log, "gone", None);
+    for _ in 0..4 {
+        manager.clean_due(node.advance(RETENTION_MS));
+    }
+    assert_eq!((has_key(&log, "gone"), passes(&manager)), (true, 2));
+    put(&log, "next", Some(b"v"));
+    for _ in 0..2 {
+        manager.clean_due(node.advance(RETENTION_MS));
+    }
+    assert_eq!((has_key(&log, "gone"), passes(&manager)), (false, 3));
+}
+
+#[test]
 fn tombstones_stay_until_all_replicas_were_cleaned() {
     let mut node = Node::new(1);
     let others = Arc::new(Mutex::new(Err("broker 3 does not answer".to_owned())));

@@ -2,6 +2,7 @@
 //!
 //! After every step, a consumer of committed data that reads the log from its start must end with the newest value of each
 //! key, and find each record where it was written. Below the offset that the log was cleaned to, no key may come twice.
+//! The last batch that the consumer reads must have a record.
 //! Passes have little memory or much, meet a full disk, a process without file handles or a disk that fails, and end in a
 //! crash between any two of their steps.
 
@@ -219,6 +220,9 @@ impl Harness {
             assert_eq!(at.ok().map(|at| written[at]), Some(entry));
         }
         assert_eq!(newest(&read), newest(written));
+        let last = self.log.batches().into_iter().map(|(header, _)| header).rfind(|header| header.base_offset < stable);
+        let end = last.filter(|last| last.records_count > 0).map_or(0, |last| last.next_offset());
+        assert_eq!(end, stable, "a consumer finds the end: {:?}", self.log.content());
         let cleaned = read.iter().filter(|entry| entry.offset < self.log.from.0);
         let keys: Vec<_> = cleaned.map(|entry| &entry.key).collect();
         assert_eq!(keys.len(), keys.iter().collect::<BTreeSet<_>>().len(), "{:?}", self.log.content());

@@ -168,16 +168,9 @@ fn a_segment_is_copied_up_to_its_first_change() {
     log.roll();
     log.keep_segments_apart();
     let cleaned = log.pass();
-    assert_eq!(
-        cleaned.bytes_after,
-        before - replaced.len() as u64 + 61,
-        "the last batch of a segment keeps its header"
-    );
+    assert_eq!(cleaned.bytes_after, before - replaced.len() as u64);
     let content = log.content();
-    assert_eq!(
-        (content.len(), &content[2_999][..], &content[3_000][..]),
-        (3_001, "2999..=2999 empty", "3000 2999=new")
-    );
+    assert_eq!((content.len(), &content[2_999][..]), (3_000, "3000 2999=new"));
 }
 
 #[test]
@@ -218,6 +211,7 @@ fn the_first_batch_of_each_leader_epoch_tells_a_follower_of_it() {
     for epoch in [1, 1, 2, 4, 4] {
         log.put(batch(&["a=1"]).partition_leader_epoch(epoch));
     }
+    log.surroundings.cleaned_everywhere = Offset(0);
     log.pass();
     assert_eq!(log.content(), ["0..=0 empty", "2..=2 empty", "3..=3 empty", "4 a=1"]);
     let follower = new_log(compacted());
@@ -225,12 +219,16 @@ fn the_first_batch_of_each_leader_epoch_tells_a_follower_of_it() {
         follower.append_as_follower(&batch, LeaderEpoch(4), NOW).unwrap();
     }
     assert_eq!(follower.newest_epochs(9).unwrap(), log.log.newest_epochs(9).unwrap());
+    log.surroundings.cleaned_everywhere = Offset(3);
     log.pass();
-    assert_eq!(log.content().len(), 4, "for as long as the log has them");
+    assert_eq!(log.content(), ["3..=3 empty", "4 a=1"], "another replica may still differ from offset 3 on");
+    log.surroundings.cleaned_everywhere = Offset(4);
+    log.pass();
+    assert_eq!(log.content(), ["4 a=1"]);
 }
 
 #[test]
-fn repeats_of_a_producers_last_five_batches_are_recognised() {
+fn only_a_producers_last_batch_leaves_a_header_and_repeats_are_recognised() {
     for restarts_before in [false, true] {
         let mut log = Compacted::new();
         let numbered = |sequence| batch(&["a=1", "a=2"]).producer(7, 0, sequence);
@@ -243,16 +241,24 @@ fn repeats_of_a_producers_last_five_batches_are_recognised() {
             log.log.reopen(Shutdown::SameBoot);
         }
         log.pass();
-        let kept =
-            ["6..=7 empty 7", "9..=10 empty 7", "12..=13 empty 7", "15..=16 empty 7", "18..=19 empty 7", "20 a=3"];
-        assert_eq!(log.content(), kept, "after a restart: {restarts_before}");
-        log.log.reopen(Shutdown::Unclean);
-        for n in [2, 6, 3] {
+        assert_eq!(log.content(), ["18..=19 empty 7", "20 a=3"], "after a restart: {restarts_before}");
+        let assert_repeat = |log: &Log, n: i32| {
             let mut repeated = numbered(2 * n).build().unwrap();
             let origin = crate::log::AppendOrigin::Client;
-            let info = log.log.append_as_leader(&mut repeated, LeaderEpoch(0), origin, NOW).unwrap();
-            assert_eq!((info.duplicate, info.first_offset), (true, Offset(3 * n as i64)));
+            let info = log.append_as_leader(&mut repeated, LeaderEpoch(0), origin, NOW).unwrap();
+            assert_eq!((info.duplicate, info.first_offset), (true, Offset(3 * i64::from(n))));
+        };
+        for n in [2, 6, 3] {
+            assert_repeat(&log.log, n);
         }
+        // After a restart, and on a replica that copies the log, the last one is known, as in Kafka.
+        log.log.reopen(Shutdown::Unclean);
+        assert_repeat(&log.log, 6);
+        let follower = new_log(compacted());
+        for (_, batch) in log.batches() {
+            follower.append_as_follower(&batch, LeaderEpoch(0), NOW).unwrap();
+        }
+        assert_repeat(&follower, 6);
         // A producer that was forgotten leaves no trace.
         log.log.set_producer_id_expiration_ms(0);
         assert_eq!(log.log.remove_expired_producers(i64::MAX), 1);
@@ -294,13 +300,13 @@ fn offsets_may_be_far_apart() {
 fn a_consumer_passes_over_batches_without_records() {
     let mut log = Compacted::new();
     log.keep_segments_apart();
-    for _ in 0..20 {
-        log.put(batch(&["a=1"]));
+    for producer in 0..20 {
+        log.put(batch(&["a=1"]).producer(producer, 0, 0));
         log.roll();
     }
     log.put(batch(&["a=2"]));
     log.pass();
-    assert_eq!(log.content().len(), 21, "each segment keeps its end offset");
+    assert_eq!(log.content().len(), 21, "each producer keeps its last batch");
     let read = |upper| {
         let read = log.log.read_records(Offset(0), 1, ReadUpperBound(Offset(upper)), true).unwrap();
         let header = BatchHeader::parse(&read.slice.unwrap().to_bytes().unwrap()).unwrap();
@@ -310,6 +316,61 @@ fn a_consumer_passes_over_batches_without_records() {
     assert_eq!(read(20), (19, 0), "a consumer must get to the end");
     let copied = log.log.read(Offset(0), 1, ReadUpperBound::LOG_END, true).unwrap().slice.unwrap();
     assert_eq!(copied.position, 0, "a follower needs every batch");
+}
+
+/// The number of records in each batch of each answer that a consumer gets.
+fn answers(log: &Log) -> Vec<Vec<i32>> {
+    let (mut answers, mut next) = (Vec::new(), Offset(0));
+    while let Some(slice) = log.read_records(next, u32::MAX, ReadUpperBound::LOG_END, true).unwrap().slice {
+        let bytes = slice.to_bytes().unwrap();
+        let headers: Vec<_> = batches(&bytes).map(|batch| batch.unwrap().0).collect();
+        next = Offset(headers[headers.len() - 1].next_offset());
+        answers.push(headers.iter().map(|header| header.records_count).collect());
+    }
+    answers
+}
+
+#[test]
+fn no_answer_to_a_consumer_has_two_batches_without_records_in_a_row() {
+    // With many batches, the index of an active segment is partly in its file.
+    for singles in [1, 700] {
+        let mut log = Compacted::new();
+        let mut producers = 0..;
+        for (key, empty) in std::iter::repeat_n(1, singles).chain([2, 1, 3]).enumerate() {
+            log.put(batch(&[&format!("{key}=1")]));
+            producers.by_ref().take(empty).for_each(|id| log.put(batch(&["a=1"]).producer(id, 0, 0)));
+        }
+        log.put(batch(&["a=2"]));
+        log.pass();
+        let follower = new_log(compacted());
+        for (_, batch) in log.batches() {
+            follower.append_as_follower(&batch, LeaderEpoch(0), NOW).unwrap();
+        }
+        let expected = [[[1, 0].repeat(singles), vec![1]].concat(), vec![1, 0, 1], vec![1]];
+        assert_eq!([answers(&log.log), answers(&follower)], [expected.clone(), expected.clone()]);
+        for index in ["index", "timeindex"] {
+            std::fs::remove_file(log.log.dir().join(format!("{:020}.{index}", 0))).unwrap();
+        }
+        log.log.reopen(Shutdown::SameBoot);
+        assert_eq!(answers(&log.log), expected, "with an index that was made again");
+    }
+}
+
+#[test]
+fn segments_that_lose_their_last_records_leave_no_header() {
+    let mut log = Compacted::new();
+    log.keep_segments_apart();
+    for records in [&["a=1"][..], &["b=1"], &["a=2"], &["a=3"], &["a=4"]] {
+        log.put(batch(records));
+    }
+    log.pass();
+    for shutdown in [Shutdown::SameBoot, Shutdown::Unclean] {
+        assert_eq!(
+            (log.content(), log.log.log_start_offset()),
+            (vec!["1 b=1".to_owned(), "4 a=4".to_owned()], Offset(0))
+        );
+        log.log.reopen(shutdown);
+    }
 }
 
 #[test]

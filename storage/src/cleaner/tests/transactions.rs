@@ -17,10 +17,7 @@ fn records_of_an_aborted_transaction_go_at_once_and_replace_nothing() {
     log.end(8, true);
     log.put(batch(&["f=1"]));
     log.pass();
-    assert_eq!(
-        log.content(),
-        ["0 a=1", "2..=3 empty 7", "4 b=2", "5 d=1", "6..=7 empty 7", "8 abort 7", "9 commit 8", "10 f=1"]
-    );
+    assert_eq!(log.content(), ["0 a=1", "4 b=2", "5 d=1", "6..=7 empty 7", "8 abort 7", "9 commit 8", "10 f=1"]);
 }
 
 #[test]
@@ -39,7 +36,7 @@ fn a_transaction_may_span_segments_runs_and_passes() {
     log.end(7, false);
     log.put(batch(&["e=1"]));
     log.pass();
-    let kept = ["0 a=1", "2..=3 empty 7", "4 b=2", "5 commit 8", "6..=6 empty 7", "7 abort 7", "8 e=1"];
+    let kept = ["0 a=1", "4 b=2", "5 commit 8", "6..=6 empty 7", "7 abort 7", "8 e=1"];
     assert_eq!(log.content(), kept);
 }
 
@@ -59,7 +56,7 @@ fn a_committed_record_stays_as_if_it_was_written_without_a_transaction() {
         }
         log.now_ms += RETENTION_MS;
         log.pass();
-        assert_eq!(log.content(), ["0 a=1", "3 b=2", "4..=4 empty"]);
+        assert_eq!(log.content(), ["0 a=1", "3 b=2", "4 commit 7"]);
         // A replica that copies the log now opens no transaction, which no marker would end.
         let follower = new_log(compacted());
         for (_, batch) in log.batches() {
@@ -157,13 +154,18 @@ fn control_records_that_end_no_transaction_stay() {
 fn a_marker_that_is_gone_leaves_no_control_batch() {
     let mut log = Compacted::new();
     log.put(batch(&["a=1"]));
-    log.end(7, true);
+    let mut marker = EndTransactionMarker { committed: true, coordinator_epoch: 0 }.to_batch(7, 0, NOW).unwrap();
+    patch::set_partition_leader_epoch(&mut marker, 5);
+    log.put_bytes(&mut marker);
+    log.put(batch(&["b=1"]).partition_leader_epoch(5));
     log.log.set_producer_id_expiration_ms(0);
     assert_eq!(log.log.remove_expired_producers(i64::MAX), 1);
     log.pass();
     log.now_ms += RETENTION_MS;
+    // The marker may go, and the beginning of its epoch may not.
+    log.surroundings.others_cleaned_to = Some(Offset(0));
     log.pass();
-    assert_eq!(log.content(), ["0 a=1", "1..=1 empty"]);
+    assert_eq!(log.content(), ["0 a=1", "1..=1 empty", "2 b=1"]);
     assert!(log.batches().iter().all(|(header, _)| !header.is_control()), "a client looks for the record in it");
 }
 

@@ -30,7 +30,7 @@ fn a_segment_that_cannot_be_read_stays_and_nothing_that_it_hides_returns() {
     let mut log = one_by_one(&["a=1", "b=1", "a=2", "b", "c=1"]);
     damage(&log, 1);
     let cleaned = log.pass();
-    let kept = ["0..=0 empty", "1 b=0", "2 a=2", "3 b", "4 c=1"];
+    let kept = ["1 b=0", "2 a=2", "3 b", "4 c=1"];
     assert_eq!((log.content(), cleaned.cleaned_to), (kept.map(str::to_owned).to_vec(), Offset(5)));
     assert_eq!(cleaned.unreadable.keys().collect::<Vec<_>>(), [&Offset(1)]);
     assert!(cleaned.unreadable[&Offset(1)].contains("damaged"), "{cleaned:?}");
@@ -321,5 +321,60 @@ fn a_segment_waits_until_there_is_room_for_what_is_left_of_it() {
     );
     log.put(batch(&["b=2"]));
     assert_eq!(log.pass().cleaned_to, Offset(8));
-    assert_eq!(log.content()[1..], ["2..=2 empty", "4 d=1", "5 a=2", "6 c=2", "7 b=2"]);
+    assert_eq!(log.content()[1..], ["4 d=1", "5 a=2", "6 c=2", "7 b=2"]);
+}
+
+#[test]
+fn garbage_goes_although_the_live_records_beside_it_find_no_room() {
+    let large = |key: &str| format!("{key}={}", "v".repeat(1_000));
+    // `L` is a segment of live records, `S` one that also has a replaced record, `G` one of garbage.
+    for (layout, stale) in [("LGG", 0), ("GLG", 0), ("GGL", 0), ("LGLGGLG", 0), ("SGG", 1), ("GSGLG", 1)] {
+        let mut log = Compacted::new();
+        for (at, kind) in layout.chars().enumerate() {
+            let keys = match kind {
+                'G' => ["hot".to_owned(), "hot".to_owned()],
+                _ => [format!("a{at}"), format!("b{at}")],
+            };
+            keys.iter().for_each(|key| log.put(batch(&[&large(key)])));
+            if kind == 'S' {
+                log.put(batch(&["hot=old"]));
+            }
+            log.roll();
+        }
+        log.put(batch(&["hot=new"]));
+        log.surroundings.room = 500;
+        let cleaned = log.pass();
+        let live = 2 * layout.chars().filter(|kind| *kind != 'G').count();
+        assert_eq!(log.content().len(), live + stale + 1, "{layout}");
+        assert_eq!(cleaned.cleaned_to == log.log.log_end_offset(), stale == 0, "{layout}");
+    }
+}
+
+#[test]
+fn small_segments_become_one_beside_a_large_one_that_finds_no_room() {
+    let mut log = Compacted::new();
+    log.put(batch(&[&format!("l={}", "v".repeat(2_000))]));
+    log.surroundings.room = 500;
+    for _ in 0..10 {
+        log.pass();
+        log.put(batch(&["hot=1"]));
+    }
+    log.pass();
+    assert_eq!((log.log.segments_count(), log.content().len()), (3, 2));
+}
+
+#[test]
+fn on_a_small_disk_no_segment_outgrows_the_room_to_clean_it() {
+    let mut log = Compacted::new();
+    log.log.context().set_compacted_segment_bytes(1_000);
+    for key in 0..30 {
+        for key in [&key.to_string()[..], "hot", "hot"] {
+            log.put(batch(&[&format!("{key}={}", "v".repeat(100))]));
+        }
+    }
+    log.surroundings.room = 1_000;
+    assert_eq!((log.pass().cleaned_to, log.content().len()), (Offset(90), 31));
+    log.surroundings.room = u64::MAX;
+    log.pass();
+    assert!(log.log.replaceable_segments().unwrap().iter().all(|segment| segment.size_bytes <= 1_000));
 }

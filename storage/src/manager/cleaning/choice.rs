@@ -18,6 +18,9 @@ const LEAST_DIRTY_BYTES: u64 = 1 << 20;
 /// The same in internal topics, which are small and are read whole when a coordinator loads.
 const LEAST_DIRTY_INTERNAL_BYTES: u64 = 128 << 10;
 
+/// The same on a full disk, whose room may be spread over many logs. The files of a new segment take less.
+pub(super) const LEAST_DIRTY_BYTES_IF_FULL: u64 = 32 << 10;
+
 /// What requests and earlier passes add to the figures of a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Demands {
@@ -61,7 +64,7 @@ pub(super) fn choose(dirt: &Dirt, config: &LogConfig, demands: &Demands, now_ms:
     let ratio = config.min_cleanable_dirty_ratio;
     // A ratio of 1 means that the log is not to be cleaned.
     let least_ratio = if demands.is_disk_full && ratio < 1.0 { 0.0 } else { ratio };
-    let log = Figures { dirt, config, least_ratio, now_ms };
+    let log = Figures { dirt, config, least_ratio, is_disk_full: demands.is_disk_full, now_ms };
     let cleanable = &dirt.segments[..log.cleanable_count()];
     let obstacle = dirt.segments.get(cleanable.len());
     let (cleanable_bytes, dirty_bytes) = (bytes(cleanable), bytes(&dirt.segments));
@@ -97,6 +100,7 @@ struct Figures<'a> {
     config: &'a LogConfig,
     /// The share of dirty bytes that the log must exceed.
     least_ratio: f64,
+    is_disk_full: bool,
     now_ms: i64,
 }
 
@@ -134,7 +138,13 @@ impl Figures<'_> {
     }
 
     fn least_dirty_bytes(&self) -> u64 {
-        if self.config.internal { LEAST_DIRTY_INTERNAL_BYTES } else { LEAST_DIRTY_BYTES }
+        if self.is_disk_full {
+            LEAST_DIRTY_BYTES_IF_FULL
+        } else if self.config.internal {
+            LEAST_DIRTY_INTERNAL_BYTES
+        } else {
+            LEAST_DIRTY_BYTES
+        }
     }
 
     /// Whether the log is dirty enough for a pass if so many bytes are dirty.
@@ -300,9 +310,9 @@ mod tests {
             let config = LogConfig { min_cleanable_dirty_ratio: ratio, ..LogConfig::default() };
             choose(&log(100 * MIB, sizes), &config, &demands, NOW).start
         };
-        assert_eq!(choose(0.9, &[MIB]), start(true, 0));
+        assert_eq!(choose(0.9, &[MIB / 32]), start(true, 0));
         assert_eq!(choose(0.9, &[10, 0]), start(false, i64::MAX));
-        assert_eq!(choose(0.9, &[MIB - 1]), None, "a new segment would hardly make room");
+        assert_eq!(choose(0.9, &[MIB / 32 - 1]), None, "a new segment would hardly make room");
         assert_eq!(choose(1.0, &[MIB]), None, "it is never to be cleaned");
     }
 

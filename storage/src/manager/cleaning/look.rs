@@ -63,7 +63,7 @@ pub(super) fn consider(shared: &Shared, log: &Arc<Log>, now_ms: i64) -> Option<C
     let mut work = shared.cleaning.work.lock();
     let nothing = Memory::default();
     let memory = work.known(log).map_or(&nothing, |memory| &*memory);
-    let demands = memory.demands(&basis.mark, basis.is_disk_full, now_ms);
+    let demands = memory.demands(&basis, now_ms);
     let mut choice = choose(&dirt, &basis.config, &demands, now_ms);
     let is_at_rest = choice.start.is_none() && choice.wake_ms.is_none() && dirt.clean_bytes == 0;
     if is_at_rest && work.known(log).is_none() {
@@ -104,7 +104,9 @@ fn make_replaceable(shared: &Shared, due: &[Due], now_ms: i64) {
                 // The log is cleaned up to that segment.
                 tracing::debug!(partition = %log.topic_partition(), %error, "cannot close a segment to clean it");
             }
-            if log.recovery_point() < start.up_to.min(log.log_end_offset()) || start.rolls {
+            // The last batch of the pass keeps its tombstones unless a later one is durable too.
+            let flushed = log.recovery_point();
+            if (flushed <= start.up_to && flushed < log.log_end_offset()) || start.rolls {
                 unflushed.push(Arc::clone(log));
             }
         }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 
 use weir_protocol::ids::Offset;
 
-use super::choice::{Choice, Demands};
+use super::choice::{Choice, Demands, LEAST_DIRTY_BYTES_IF_FULL};
 use super::status::LastPass;
 use crate::config::LogConfig;
 use crate::log::{CleanedMark, Log};
@@ -42,14 +42,18 @@ pub(super) struct Memory {
     pub(super) failure: Option<Setback>,
     /// Tombstones or markers could go, but other replicas were not cleaned so far.
     pub(super) lagging_replicas: Option<Setback>,
+    /// Size of the log when the last pass found no room for anything. What is written after that may need none.
+    pub(super) stuck_at_bytes: Option<u64>,
+    /// Tombstones or a marker could go, but their batch was the log's last. It ends at this offset.
+    pub(super) kept_end: Option<Offset>,
 }
 
 /// What a decision about a log depends on, besides the time and earlier passes.
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct Basis {
     pub(super) config: Arc<LogConfig>,
     pub(super) mark: CleanedMark,
-    pub(super) is_disk_full: bool,
+    is_disk_full: bool,
     log_end: Offset,
     last_stable: Offset,
     size_bytes: u64,
@@ -136,13 +140,16 @@ impl Memory {
     }
 
     /// What follows from the past for the next pass.
-    pub(super) fn demands(&self, mark: &CleanedMark, is_disk_full: bool, now_ms: i64) -> Demands {
+    pub(super) fn demands(&self, basis: &Basis, now_ms: i64) -> Demands {
         let (failure, lagging) = (lasting(&self.failure, now_ms), lasting(&self.lagging_replicas, now_ms));
+        let has_grown = self.stuck_at_bytes.is_some_and(|bytes| basis.size_bytes >= bytes + LEAST_DIRTY_BYTES_IF_FULL);
+        let failure = failure.filter(|_| !(basis.is_disk_full && has_grown));
+        let has_successor = self.kept_end.is_some_and(|end| basis.last_stable > end);
         Demands {
             is_requested: self.requested.is_some(),
-            due_ms: mark.horizon_ms.into_iter().chain(self.retry_ms).min(),
+            due_ms: [basis.mark.horizon_ms, self.retry_ms, has_successor.then_some(now_ms)].into_iter().flatten().min(),
             postponed_ms: failure.map(|failure| failure.until_ms),
-            is_disk_full,
+            is_disk_full: basis.is_disk_full,
             blocked_by: failure.into_iter().chain(lagging).find_map(|setback| setback.reason.clone()),
         }
     }
@@ -198,8 +205,18 @@ mod tests {
             (UNREADABLE_RETRY_MS, &[][..], 0, None),
         ] {
             assert_eq!(memory.note_unreadable(found(offsets), now_ms).len(), new);
-            assert_eq!(memory.demands(&CleanedMark::default(), false, now_ms).due_ms, retry_ms);
+            assert_eq!(memory.demands(&Basis::default(), now_ms).due_ms, retry_ms);
         }
+    }
+
+    #[test]
+    fn a_log_that_found_no_room_is_tried_again_once_new_records_have_filled_the_disk() {
+        let failure = Some(Setback::after(None, Some("no room".to_owned()), Offset(0), 0));
+        let memory = Memory { failure, stuck_at_bytes: Some(1 << 20), ..Memory::default() };
+        let is_postponed = |(size_bytes, is_disk_full)| {
+            memory.demands(&Basis { size_bytes, is_disk_full, ..Basis::default() }, 0).postponed_ms.is_some()
+        };
+        assert_eq!([(1 << 20, true), (2 << 20, false), (2 << 20, true)].map(is_postponed), [true, true, false]);
     }
 
     #[test]
@@ -207,7 +224,7 @@ mod tests {
         const YEAR_MS: i64 = 365 * 86_400_000;
         let setback = Setback::after(None, None, Offset(0), YEAR_MS);
         let memory = Memory { failure: Some(setback), ..Memory::default() };
-        let postponed = |now_ms| memory.demands(&CleanedMark::default(), false, now_ms).postponed_ms.is_some();
+        let postponed = |now_ms| memory.demands(&Basis::default(), now_ms).postponed_ms.is_some();
         let end_ms = YEAR_MS + FIRST_DELAY_MS;
         assert_eq!([YEAR_MS, end_ms - 1, end_ms, 0].map(postponed), [true, true, false, false]);
     }

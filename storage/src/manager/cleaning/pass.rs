@@ -12,7 +12,7 @@ use weir_protocol::ids::Offset;
 
 use super::choice::{Demands, choose};
 use super::look;
-use super::memory::{Memory, Setback};
+use super::memory::{Basis, Memory, Setback};
 use super::status::LastPass;
 use super::turn::Turn;
 use crate::cleaner::{self, CleanError, Cleaned, Interrupted, Pace, Pass};
@@ -77,12 +77,13 @@ impl Progress {
 
 /// Cleans a log that was taken from the queue. Returns whether that has changed anything.
 pub(super) fn run(shared: &Shared, log: &Arc<Log>, thread: Option<usize>) -> bool {
-    let (began, now_ms, mark) = (Instant::now(), shared.now_ms(), log.cleaned_mark());
+    let (began, now_ms, basis) = (Instant::now(), shared.now_ms(), Basis::of(log));
+    let mark = basis.mark;
     let Some(directory) = shared.directory_of(log) else { return false };
     let task = {
         let mut work = shared.cleaning.work.lock();
         let Some(memory) = work.known(log) else { return false };
-        let demands = memory.demands(&mark, log.context().is_full(), now_ms);
+        let demands = memory.demands(&basis, now_ms);
         let demands = Demands { is_requested: memory.answers_request, ..demands };
         let retries = demands.is_requested || memory.retry_ms.is_some_and(|retry_ms| retry_ms <= now_ms);
         let unreadable = if retries { BTreeMap::new() } else { memory.unreadable.clone() };
@@ -206,11 +207,11 @@ impl Pace for Conditions<'_> {
     }
 
     fn cleaned_everywhere(&self) -> Offset {
-        let ask = || match &self.shared.config.cleaned_everywhere {
-            Some(ask) => ask(self.log.topic_partition()),
-            None => Ok(Offset(i64::MAX)),
-        };
-        self.bound(self.others.get_or_init(ask))
+        self.bound(self.ask_others())
+    }
+
+    fn others_cleaned_to(&self) -> Offset {
+        self.ask_others().as_ref().copied().unwrap_or_default()
     }
 
     fn room(&self) -> u64 {
@@ -242,6 +243,14 @@ impl Conditions<'_> {
         matches!(found, Some(Slot::Online { log, .. }) if Arc::ptr_eq(log, self.log))
     }
 
+    /// The offset up to which the other replicas were cleaned. They are asked once.
+    fn ask_others(&self) -> &Result<Offset, String> {
+        self.others.get_or_init(|| match &self.shared.config.cleaned_everywhere {
+            Some(ask) => ask(self.log.topic_partition()),
+            None => Ok(Offset(i64::MAX)),
+        })
+    }
+
     /// The offset up to which every replica was cleaned before this pass, this one included: another may have copied an
     /// old record from here a moment ago, and may go on behind the tombstone.
     fn bound(&self, others: &Result<Offset, String>) -> Offset {
@@ -267,6 +276,9 @@ impl Conditions<'_> {
         let mut work = self.shared.cleaning.work.lock();
         let Some(memory) = work.known(self.log) else { return Progress::Nothing };
         memory.is_running = false;
+        if matches!(outcome, Outcome::Postponed | Outcome::Failed(_)) {
+            memory.stuck_at_bytes = None;
+        }
         match outcome {
             Outcome::Early => {}
             Outcome::Interrupted => memory.request_again(),
@@ -280,7 +292,7 @@ impl Conditions<'_> {
             Outcome::Waits => {
                 let setback = self.lagging_replicas(task, now_ms);
                 self.log.set_cleaned_mark(CleanedMark { horizon_ms: Some(setback.until_ms), ..self.mark });
-                memory.lagging_replicas = Some(setback);
+                (memory.lagging_replicas, memory.kept_end) = (Some(setback), None);
             }
             Outcome::Cleaned { cleaned, from, to } => {
                 memory.last = Some(LastPass {
@@ -289,6 +301,7 @@ impl Conditions<'_> {
                     bytes_before: cleaned.bytes_before,
                     bytes_after: cleaned.bytes_after,
                 });
+                memory.kept_end = cleaned.waits_for_successor.then_some(to);
                 let progress = Progress::of(&cleaned, from, to);
                 if progress == Progress::Part {
                     memory.request_again();
@@ -321,6 +334,7 @@ impl Conditions<'_> {
         // Some keys always fit in memory.
         let reason = || Some("its disk has no room for the new segments".to_owned());
         memory.failure = is_stuck.then(|| Setback::after(earlier.as_ref(), reason(), Offset::NONE, now_ms));
+        memory.stuck_at_bytes = is_stuck.then(|| self.log.size_bytes());
         memory.lagging_replicas = cleaned.waits_for_replicas.then(|| self.lagging_replicas(task, now_ms));
         let not_before_ms = memory.lagging_replicas.as_ref().map(|lagging| lagging.until_ms);
         let unreadable = memory.note_unreadable(cleaned.unreadable, now_ms);

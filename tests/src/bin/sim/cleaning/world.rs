@@ -109,6 +109,8 @@ struct World {
     maker: Maker,
     producers: Vec<Producer>,
     committed: Committed,
+    /// The highest offset up to which all replicas have had the committed batches at one time.
+    agreed: Offset,
     delete_retention_ms: i64,
     bug: Option<Bug>,
     /// Whether nothing goes wrong any more.
@@ -152,6 +154,7 @@ impl World {
             maker,
             producers,
             committed: Committed::default(),
+            agreed: Offset(0),
             delete_retention_ms,
             bug,
             is_healed: false,
@@ -428,6 +431,12 @@ impl World {
                 noted.map_err(|broken| format!("broker {}: {broken}", node.id))?;
             }
         }
+        let shared_end = |broker: &BrokerId| {
+            let history = &self.nodes[index(*broker)].history;
+            history.all()[..self.committed.shared_with(history)].last().map_or(Offset(0), |last| last.next_offset())
+        };
+        let agreed = self.metadata.registration().replicas.iter().map(shared_end).min();
+        self.agreed = self.agreed.max(agreed.unwrap_or_default());
         Ok(())
     }
 
@@ -442,7 +451,7 @@ impl World {
         let checked = Reader::of(log)
             .and_then(|reader| rules::check_values(&reader, &self.facts()))
             .and_then(|()| rules::check_stable_offset(log, history))
-            .and_then(|()| rules::check_epochs(log, history))
+            .and_then(|()| rules::check_epochs(log, history, self.agreed))
             .and_then(|()| if has_all { rules::check_producers(log, history, self.now_ms()) } else { Ok(()) });
         checked.map_err(|broken| format!("broker {id}: {broken}"))
     }
