@@ -19,6 +19,8 @@ pub enum Toolchain {
     Java,
     /// The virtual environment in the cache.
     Python,
+    /// That environment, and Quix Streams in the cache.
+    Quix,
     /// The Go binaries in the cache.
     Go,
     /// `node` and the packages in the cache.
@@ -60,7 +62,7 @@ pub enum Brokers {
 }
 
 /// Every driver, the slow ones first so that they overlap with the rest.
-pub const DRIVERS: [Driver; 18] = [
+pub const DRIVERS: [Driver; 20] = [
     driver("jvm-tools", Toolchain::Java, "JvmTools", 300),
     driver("java", Toolchain::Java, "JavaClient", 300),
     driver("java-consumer-protocol", Toolchain::Java, "ConsumerProtocol", 300),
@@ -74,6 +76,8 @@ pub const DRIVERS: [Driver; 18] = [
     driver("sarama", Toolchain::Go, "sarama", 180),
     driver("sarama-1.43", Toolchain::Go, "sarama-1.43", 180),
     driver("kafkajs", Toolchain::Node, "driver.js", 180),
+    Driver { at: Brokers::One, ..driver("quix-streams", Toolchain::Quix, "quix_driver.py", 180) },
+    Driver { at: Brokers::One, ..driver("kafka-go", Toolchain::Go, "kafka-go", 180) },
     Driver { at: Brokers::One, ..driver("wire", Toolchain::Cargo, "wire-driver", 180) },
     Driver { at: Brokers::One, ..driver("compaction", Toolchain::Cargo, "compaction-driver", 180) },
     Driver { at: Brokers::One, ..driver("answers", Toolchain::Python, "answers_driver.py", 180) },
@@ -132,6 +136,7 @@ impl Driver {
             Toolchain::Rust => cache.join("rust/debug").join(self.program),
             Toolchain::Java => cache.join("java/classes").join(format!("{}.class", self.program)),
             Toolchain::Python => cache.join("python/bin/python"),
+            Toolchain::Quix => cache.join("quix/.installed"),
             Toolchain::Go => cache.join("go").join(self.program),
             Toolchain::Node => cache.join("node/node_modules/kafkajs"),
         }
@@ -153,11 +158,15 @@ impl Driver {
                 command.arg(self.program);
                 command
             }
-            Toolchain::Python => {
-                let mut command = Command::new(self.needs());
+            Toolchain::Python | Toolchain::Quix => {
+                let mut command = Command::new(paths::cache_dir().join("python/bin/python"));
                 command.arg("-u").arg(clients.join("python").join(self.program));
                 command.env("PYTHONDONTWRITEBYTECODE", "1");
                 command.envs(self.needs_signers.then(|| ("PYTHONPATH", signers_dir().join("python"))));
+                if self.toolchain == Toolchain::Quix {
+                    // With a token it would call Quix's cloud.
+                    command.env("PYTHONPATH", paths::cache_dir().join("quix")).env_remove("Quix__Sdk__Token");
+                }
                 command
             }
             Toolchain::Node => {
