@@ -71,6 +71,29 @@ fn the_offset_of_an_earlier_topic_of_that_name_is_none() {
     }
 }
 
+#[test]
+fn offsets_that_have_outlived_their_topic_are_told_to_no_client() {
+    let mut bench = Bench::new();
+    let commit = |bench: &mut Bench, partition, offset| {
+        let mut commit = commit_request("g", "topic", partition, offset);
+        commit.topics[0].topic_id = bench.cluster.id("topic");
+        bench.commit(&commit, 9);
+    };
+    bench.cluster.grow("topic", 2);
+    commit(&mut bench, 0, 500);
+    let (by_name, all) = (fetch("g", Some(("topic", &[0]))), fetch("g", None));
+    assert_eq!(offsets(&bench, &by_name, true), [(0, 500, ErrorCode::None)]);
+    // The shard is not told.
+    bench.cluster.delete("topic");
+    for _ in ["deleted", "created again"] {
+        assert_eq!(offsets(&bench, &by_name, true), [(0, -1, ErrorCode::None)]);
+        assert!(bench.shard.fetch_offsets(&all, false).topics.is_empty());
+        bench.cluster.grow("topic", 2);
+    }
+    commit(&mut bench, 1, 3);
+    assert_eq!(offsets(&bench, &all, false), [(1, 3, ErrorCode::None)]);
+}
+
 /// Commits an offset of group `g` in partition 0 of `topic`, in a transaction that stays open.
 pub(crate) fn transactional(bench: &mut Bench, producer: i64, offset: i64) {
     let at = Offset(bench.log.len() as i64);

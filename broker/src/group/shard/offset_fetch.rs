@@ -3,7 +3,11 @@
 //! Reads the replayed state, which the log may still lose: the shell sends the answer once everything appended so far
 //! is replicated. A partition whose offset an open transaction may still change is unstable, and is refused to clients
 //! that ask for stable offsets.
+//!
+//! Only the shard that is active when a topic is deleted removes its offsets, and there may be none. So each offset is
+//! compared with the topic that has the name now.
 
+use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::StrBytes;
 use weir_protocol::messages::TopicName;
@@ -28,15 +32,19 @@ impl GroupCoordinatorShard {
         {
             return response.with_error_code(code.code());
         }
+        let image = self.cluster.image();
         let topics = match &request.topics {
-            Some(topics) => topics.iter().map(|topic| self.fetch_topic(request, topic, require_stable)).collect(),
-            None => self.fetch_all(&request.group_id.0, require_stable),
+            Some(topics) => {
+                topics.iter().map(|topic| self.fetch_topic(&image, request, topic, require_stable)).collect()
+            }
+            None => self.fetch_all(&image, &request.group_id.0, require_stable),
         };
         response.with_topics(topics)
     }
 
     fn fetch_topic(
         &self,
+        image: &MetadataImage,
         request: &OffsetFetchRequestGroup,
         topic: &OffsetFetchRequestTopics,
         require_stable: bool,
@@ -48,6 +56,7 @@ impl GroupCoordinatorShard {
                 return unstable(*partition);
             }
             let offset = self.durable.offsets().get(group_id, &topic.name, *partition);
+            let offset = offset.filter(|offset| !has_outlived_its_topic(image, &topic.name, offset));
             answer(*partition, offset.filter(|offset| exists && !offset.is_of_another_topic(topic.topic_id)))
         });
         OffsetFetchResponseTopics::default()
@@ -56,13 +65,14 @@ impl GroupCoordinatorShard {
             .with_partitions(partitions.collect())
     }
 
-    fn fetch_all(&self, group_id: &str, require_stable: bool) -> Vec<OffsetFetchResponseTopics> {
+    fn fetch_all(&self, image: &MetadataImage, group_id: &str, require_stable: bool) -> Vec<OffsetFetchResponseTopics> {
         if self.durable.group(group_id).is_none() {
             return Vec::new();
         }
         let topics = self.durable.offsets().of_group(group_id).into_iter().flatten();
         let answer_topic = |(topic, offsets): (&StrBytes, &std::collections::BTreeMap<i32, OffsetAndMetadata>)| {
-            let partitions = offsets.iter().map(|(partition, offset)| {
+            let offsets = offsets.iter().filter(|(_, offset)| !has_outlived_its_topic(image, topic, offset));
+            let partitions = offsets.map(|(partition, offset)| {
                 if require_stable && self.durable.pending().holds(group_id, topic, *partition) {
                     unstable(*partition)
                 } else {
@@ -73,8 +83,15 @@ impl GroupCoordinatorShard {
                 .with_name(TopicName(topic.clone()))
                 .with_partitions(partitions.collect())
         };
-        topics.map(answer_topic).collect()
+        topics.map(answer_topic).filter(|topic| !topic.partitions.is_empty()).collect()
     }
+}
+
+/// Whether the topic for which the offset was committed is deleted. A coordinator's metadata are never older than a commit
+/// that it has loaded: they name it as the leader. An offset without a topic id cannot tell.
+fn has_outlived_its_topic(image: &MetadataImage, name: &str, offset: &OffsetAndMetadata) -> bool {
+    let id = offset.value.topic_id;
+    !id.is_nil() && image.applied().is_some() && image.topic_id(name) != Some(id)
 }
 
 fn answer(partition: i32, offset: Option<&OffsetAndMetadata>) -> OffsetFetchResponsePartitions {
