@@ -3,6 +3,7 @@
 
 use std::fs::OpenOptions;
 use std::io::Write;
+use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,6 +15,7 @@ use tempfile::TempDir;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::{BatchBuilder, batches, patch};
+use weir_tests::paths;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{self, NewTopic, Wire};
 
@@ -90,6 +92,29 @@ fn clients_write_no_internal_topic_and_delete_nothing_there() {
     }
     let fetched = wire.fetch(OFFSETS, 0, 0, 1 << 20).expect("an answer");
     assert_eq!(ErrorCode::from_code(fetched.error_code), ErrorCode::None, "reading is allowed");
+}
+
+/// Runs a command; returns whether it succeeded, and its errors.
+fn command(weir: &Weir, line: &str) -> (bool, String) {
+    let mut command = Command::new(paths::weir_binary());
+    let output = command.args(line.split(' ')).args(["--bootstrap", &weir.bootstrap()]).output().expect("it runs");
+    (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+#[test]
+fn the_number_of_partitions_changes_only_with_a_new_topic_and_then_for_the_coordinator_too() {
+    let dir = TempDir::new().expect("a directory");
+    let (weir, mut wire) = start(&dir);
+    wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");
+    commit(&mut wire, "b");
+    let (succeeded, said) = command(&weir, "topic alter __consumer_offsets --partitions 3");
+    assert!(!succeeded && said.contains("would lose those that exist"), "{said}");
+
+    assert_eq!(command(&weir, "topic delete __consumer_offsets --yes"), (true, String::new()));
+    wire.create_topics(&[NewTopic { name: OFFSETS.to_owned(), partitions: 3, configs: &[] }]).expect("created");
+    commit(&mut wire, "b");
+    // Its hash is 98.
+    assert_eq!(wire.fetch(OFFSETS, 2, 0, 1 << 20).expect("an answer").high_watermark, 1);
 }
 
 #[test]

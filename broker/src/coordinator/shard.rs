@@ -37,6 +37,12 @@ pub trait CoordinatorShard: Sized + Send + 'static {
     /// Starts the shard: its log has been replayed, and requests follow.
     fn on_loaded(&mut self, now: Now, effects: &mut Effects<Self>);
 
+    /// Follows [`Self::on_loaded`]. Finds the keys that requests look for in another partition, because an earlier release
+    /// has let the topic grow. Returns their number.
+    fn on_misplaced(&mut self, _now: Now, _is_misplaced: &dyn Fn(&str) -> bool) -> usize {
+        0
+    }
+
     /// Removes the state that belongs to deleted topics.
     fn on_topics_deleted(&mut self, _topics: &[DeletedTopic], _effects: &mut Effects<Self>) {}
 

@@ -72,8 +72,9 @@ impl TransactionCoordinator {
         let (shards, attempts) = (AtomicU64::new(0), AtomicU64::new(0));
         let new_shard = move || TransactionShard::new(config, shards.fetch_add(1, Ordering::Relaxed));
         let runtime = CoordinatorRuntime::new(new_shard, log, clock, REPLICATION_TIMEOUT);
-        let runtime = runtime.with_observer(move |shard, leader_epoch| {
-            for decision in shard.take_decided() {
+        let runtime = runtime.with_observer(move |shard, partition, leader_epoch| {
+            for mut decision in shard.take_decided() {
+                decision.home = partition;
                 // Nothing receives once the broker stops. The next coordinator finds the decision in the log.
                 let _ = decided.send((decision, leader_epoch));
             }
@@ -160,7 +161,7 @@ impl TransactionCoordinator {
 
     /// Whether this broker has still to finish `decision`.
     pub fn awaits(&self, decision: &Decision) -> bool {
-        self.runtime.read(self.runtime.partition_of(&decision.id), |shard| shard.awaits(decision)) == Ok(true)
+        self.runtime.read(decision.home, |shard| shard.awaits(decision)) == Ok(true)
     }
 
     /// A number for the next attempt to send markers, higher than all before. Take it before asking whether the decision
@@ -171,14 +172,14 @@ impl TransactionCoordinator {
 
     /// Waits until `decision` is replicated.
     pub async fn confirm(&self, decision: &Decision) -> Result<(), ErrorCode> {
-        let done = self.runtime.run(self.runtime.partition_of(&decision.id), |shard, _, _| shard.awaits(decision))?;
+        let done = self.runtime.run(decision.home, |shard, _, _| shard.awaits(decision))?;
         let answer = if done.value { Ok(()) } else { Err(ErrorCode::NotCoordinator) };
         self.runtime.release(done.barrier, answer, |_, code| Err(code)).await
     }
 
     /// See [`TransactionShard::complete`]. Does not wait for replicas: the id's next request does.
     pub async fn complete(&self, ids: &impl ProducerIdSource, decision: &Decision) -> Result<(), ErrorCode> {
-        let partition = self.runtime.partition_of(&decision.id);
+        let partition = decision.home;
         let run = |id| self.runtime.run(partition, |shard, now, effects| shard.complete(now, decision, id, effects));
         if run(None)?.value == Err(Refusal::NeedsProducerId) {
             run(Some(ids.unused_id().await?))?;
@@ -240,4 +241,56 @@ impl TransactionCoordinator {
 
 fn check_id(id: &str) -> Result<(), ErrorCode> {
     if (1..=MAX_ID_BYTES).contains(&id.len()) { Ok(()) } else { Err(ErrorCode::InvalidRequest) }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+
+    use super::*;
+    use crate::clock::SystemClock;
+    use crate::coordinator::tests::memory_log::MemoryLog;
+
+    const FIRST: PartitionIndex = PartitionIndex(0);
+
+    struct Seven;
+
+    impl ProducerIdSource for Seven {
+        async fn unused_id(&self) -> Result<ProducerId, ErrorCode> {
+            Ok(ProducerId(7))
+        }
+    }
+
+    /// A coordinator that has loaded the first partition.
+    fn start(log: &Arc<MemoryLog>) -> (TransactionCoordinator, mpsc::UnboundedReceiver<Decided>) {
+        let config =
+            TransactionConfig { max_timeout_ms: 900_000, id_expiration_ms: 900_000, expiration_interval_ms: 900_000 };
+        let (coordinator, decisions) = TransactionCoordinator::new(config, log.clone(), SystemClock::start());
+        coordinator.runtime.load(FIRST, LeaderEpoch(1), log.batches().into_iter().map(Ok::<_, Infallible>)).unwrap();
+        (coordinator, decisions)
+    }
+
+    #[tokio::test]
+    async fn a_transaction_ends_although_its_topic_has_grown_and_its_id_belongs_elsewhere() {
+        for is_committed in [false, true] {
+            let log = Arc::new(MemoryLog::default());
+            let (before, _) = start(&log);
+            let (id, version) = ("b", TransactionVersion::One);
+            let producer = before.init(&Seven, Init { id, timeout_ms: 900_000, current: None, client: "" }).await;
+            let (producer, partitions) = (producer.unwrap(), Partitions::from_iter([("t", FIRST)]));
+            before.add(&Seven, (id, producer), &partitions, version).await.unwrap();
+            if is_committed {
+                before.end(&Seven, End { id, producer, committed: true, version }).await.unwrap();
+            }
+            log.add_partitions(2);
+
+            let (after, mut decisions) = start(&log);
+            assert_ne!(after.runtime.partition_of(id), FIRST);
+            let (decision, _) = decisions.try_recv().expect("it does not wait for its timeout");
+            assert_eq!((decision.committed, &decision.partitions), (is_committed, &partitions));
+            assert_eq!((after.awaits(&decision), after.confirm(&decision).await), (true, Ok(())));
+            after.complete(&Seven, &decision).await.unwrap();
+            assert_eq!(after.unfinished(std::time::Instant::now()).0, 0);
+        }
+    }
 }

@@ -105,9 +105,8 @@ impl Finisher {
     where
         F: Future<Output: Send> + Send + 'static,
     {
-        let shard = self.broker.transactions.runtime().partition_of(&self.decision.id);
         let step = step(self.broker.clone(), self.decision.clone());
-        match self.disks.of(&self.broker, TRANSACTION_STATE.name, shard) {
+        match self.disks.of(&self.broker, TRANSACTION_STATE.name, self.decision.home) {
             Some(thread) => thread.spawn(step).await.ok(),
             None => Some(step.await),
         }

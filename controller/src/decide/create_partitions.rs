@@ -1,7 +1,8 @@
 //! CreatePartitions: adds partitions to topics; never removes any.
 //!
 //! Counterpart of Kafka's `ReplicationControlManager.createPartitions`. While the first partition is being reassigned,
-//! Kafka counts its old and its new replicas together; here the new partitions get as many as it will have.
+//! Kafka counts its old and its new replicas together; here the new partitions get as many as it will have. The
+//! coordinators' topics get none, although Kafka allows it: their keys would be looked for in other partitions.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
+use weir_protocol::usage::USAGE_TOPIC;
 
 use super::placement::ReplicaPlacer;
 use super::{ApiError, Context, Decision, MAX_PARTITIONS_PER_REQUEST, manual_assignment};
@@ -70,6 +72,13 @@ pub(super) fn decide(
                 continue;
             }
             Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+        } else if context.defaults.internal_replication.contains_key(&topic.name) && &*topic.name != USAGE_TOPIC {
+            let message = format!(
+                "The partitions of {} cannot be changed: coordinators find each group and transaction by their number, \
+                 and would lose those that exist. Move partitions to other brokers to spread the load.",
+                topic.name
+            );
+            Err(ApiError::new(ErrorCode::InvalidRequest, message))
         } else {
             let room = MAX_PARTITIONS_PER_REQUEST - records.len();
             let placer = placer.get_or_insert_with(|| ReplicaPlacer::new(image, context.seed));

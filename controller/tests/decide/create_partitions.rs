@@ -136,3 +136,16 @@ fn all_topics_of_a_request_together_grow_by_a_named_number_of_partitions_at_most
     assert_eq!(outcomes, [Ok(()), Ok(()), Err(refused)]);
     assert_eq!(records.len(), MAX_PARTITIONS_PER_REQUEST);
 }
+
+#[test]
+fn the_topic_of_a_coordinator_keeps_its_partitions() {
+    let mut cluster = cluster();
+    cluster.defaults.internal_replication.insert("orders".into(), 2);
+    for topic in [grow(3, None), grow(3, Some(&[&[1, 2]]))] {
+        let (records, outcomes) = create(&mut cluster, vec![topic]);
+        assert_eq!(
+            (records, outcomes[0].as_ref().map_err(|error| error.code)),
+            (vec![], Err(ErrorCode::InvalidRequest))
+        );
+    }
+}

@@ -13,6 +13,7 @@ use super::loading::Loading;
 use super::replayer::Replayer;
 use super::slot::{ActiveShard, Slot};
 use crate::clock::Now;
+use crate::coordinator::partitioner::partition_for;
 use crate::coordinator::{CoordinatorShard, DeletedTopic, Effects};
 
 /// The reason why a shard could not be loaded.
@@ -92,7 +93,7 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         let mut replayer = Replayer::new((self.new_shard)(), partition, &self.unreadable_records);
         let read = chunks.into_iter().try_for_each(|chunk| replayer.replay_chunk(chunk.map_err(LoadError::Read)?));
         let slot = self.slot(partition).ok_or(LoadError::Superseded)?;
-        let now = self.clock.now();
+        let (now, partitions) = (self.clock.now(), self.log.partition_count() as i32);
         let mut locked = slot.lock();
         let loading = match &mut *locked {
             Slot::Loading(loading) if loading.is_read_by(attempt, leader_epoch) => loading,
@@ -116,6 +117,15 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         let start = |shard: &mut S, now: Now, effects: &mut Effects<S>| {
             shard.on_loaded(now, effects);
             shard.on_topics_deleted(&deleted, effects);
+            let keys = shard.on_misplaced(now, &|key| partition_for(key, partitions) != partition);
+            if keys > 0 {
+                let topic = S::TOPIC.name;
+                tracing::warn!(
+                    topic, %partition, keys,
+                    "partitions were added to this topic: clients no longer reach the groups or transactional ids that \
+                     lie here, and their open transactions are aborted"
+                );
+            }
         };
         // A refusal needs no answer here: `run_locked` has logged it and restored the shard.
         let _ = self.run_locked(locked, now, partition, None, start);

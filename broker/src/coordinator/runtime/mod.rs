@@ -24,11 +24,12 @@ mod loading;
 mod release;
 mod replayer;
 mod slot;
+mod slots;
 mod timers;
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -46,6 +47,7 @@ use crate::clock::{Clock, Now};
 use loading::Loading;
 use release::Barrier;
 use slot::{Outcome, Slot};
+use slots::Slots;
 
 /// Value for no deadline in any shard.
 const NO_DEADLINE: i64 = i64::MAX;
@@ -62,8 +64,7 @@ pub struct CoordinatorRuntime<S: CoordinatorShard> {
     clock: Box<dyn Clock>,
     /// Time that an answer waits for its records to be replicated.
     replication_timeout: Duration,
-    /// One for each partition of the topic, created once the topic exists: a key's partition depends on their number.
-    slots: OnceLock<Box<[Mutex<Slot<S>>]>>,
+    slots: Slots<S>,
     next_ticket: AtomicU64,
     /// Counter that numbers the loads of all partitions.
     next_load: AtomicU64,
@@ -75,7 +76,7 @@ pub struct CoordinatorRuntime<S: CoordinatorShard> {
 }
 
 /// See [`CoordinatorRuntime::with_observer`].
-type Observer<S> = Box<dyn Fn(&mut S, LeaderEpoch) + Send + Sync>;
+type Observer<S> = Box<dyn Fn(&mut S, PartitionIndex, LeaderEpoch) + Send + Sync>;
 
 /// The result of one operation, and the condition that its answer waits for.
 pub(crate) struct Completed<R> {
@@ -102,7 +103,7 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
             log,
             clock: Box::new(clock),
             replication_timeout,
-            slots: OnceLock::new(),
+            slots: Slots::new(),
             next_ticket: AtomicU64::new(0),
             next_load: AtomicU64::new(0),
             wakes_at_ms: AtomicI64::new(NO_DEADLINE),
@@ -113,18 +114,21 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
 
     /// Shows each shard to `observer` after its load, its operations and its timers, for work that they leave to the shell.
     /// The shard is locked meanwhile.
-    pub(crate) fn with_observer(self, observer: impl Fn(&mut S, LeaderEpoch) + Send + Sync + 'static) -> Self {
+    pub(crate) fn with_observer(
+        self,
+        observer: impl Fn(&mut S, PartitionIndex, LeaderEpoch) + Send + Sync + 'static,
+    ) -> Self {
         CoordinatorRuntime { observer: Some(Box::new(observer)), ..self }
     }
 
     /// The partition that holds a key, such as a group's id.
     pub fn partition_of(&self, key: &str) -> PartitionIndex {
-        partition_for(key, self.slots().len() as i32)
+        partition_for(key, self.log.partition_count() as i32)
     }
 
     /// All partitions of the topic; none while it does not exist.
     pub fn partitions(&self) -> impl Iterator<Item = PartitionIndex> + use<S> {
-        (0..self.slots().len() as i32).map(PartitionIndex)
+        (0..self.log.partition_count() as i32).map(PartitionIndex)
     }
 
     /// Number of records that loads of this process could not read.
@@ -132,19 +136,9 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         &self.unreadable_records
     }
 
-    /// The slots; empty while the topic does not exist.
-    fn slots(&self) -> &[Mutex<Slot<S>>] {
-        if let Some(slots) = self.slots.get() {
-            return slots;
-        }
-        match self.log.partition_count() {
-            0 => &[],
-            count => self.slots.get_or_init(|| (0..count).map(|_| Mutex::new(Slot::Absent)).collect()),
-        }
-    }
-
     fn slot(&self, partition: PartitionIndex) -> Option<&Mutex<Slot<S>>> {
-        usize::try_from(partition.0).ok().and_then(|index| self.slots().get(index))
+        let index = usize::try_from(partition.0).ok()?;
+        self.slots.get(index, || index < self.log.partition_count())
     }
 
     /// Runs one operation on a partition's shard. Fails with the error for the client if there is no shard, or if the
@@ -238,7 +232,7 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
             due = shard.perform(&*self.log, partition, now, effects, &mut outcome);
         }
         if let Some(observer) = &self.observer {
-            observer(&mut shard.core, shard.leader_epoch);
+            observer(&mut shard.core, partition, shard.leader_epoch);
         }
         let leader_epoch = shard.leader_epoch;
         let barrier = Barrier { partition, leader_epoch, end: shard.log_end };
@@ -336,7 +330,7 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
 
 impl<S: CoordinatorShard> fmt::Debug for CoordinatorRuntime<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (topic, partitions) = (S::TOPIC.name, self.slots().len());
+        let (topic, partitions) = (S::TOPIC.name, self.log.partition_count());
         f.debug_struct("CoordinatorRuntime")
             .field("topic", &topic)
             .field("partitions", &partitions)

@@ -18,6 +18,7 @@ struct State {
     refusal: Option<(usize, ErrorCode)>,
     max_batch_bytes: Option<usize>,
     is_held: bool,
+    added_partitions: usize,
     callbacks: Vec<ReplicatedCallback>,
     requested_loads: Vec<LeaderEpoch>,
 }
@@ -25,6 +26,11 @@ struct State {
 impl MemoryLog {
     pub(crate) fn batches(&self) -> Vec<Bytes> {
         self.0.lock().batches.clone()
+    }
+
+    /// Adds partitions, which are not to be written.
+    pub(crate) fn add_partitions(&self, count: usize) {
+        self.0.lock().added_partitions += count;
     }
 
     pub(crate) fn limit_batches(&self, max_batch_bytes: usize) {
@@ -58,7 +64,7 @@ impl MemoryLog {
 
 impl CoordinatorLog for MemoryLog {
     fn partition_count(&self) -> usize {
-        1
+        1 + self.0.lock().added_partitions
     }
 
     fn append(&self, _: PartitionIndex, _: LeaderEpoch, mut batch: BytesMut) -> Result<Offset, ErrorCode> {

@@ -159,6 +159,10 @@ impl CoordinatorShard for GroupCoordinatorShard {
         self.run_due(now, effects);
     }
 
+    fn on_misplaced(&mut self, _: Now, is_misplaced: &dyn Fn(&str) -> bool) -> usize {
+        self.durable.groups().filter(|(group_id, _)| is_misplaced(group_id.as_str())).count()
+    }
+
     fn key_count(&self) -> usize {
         self.durable.group_count()
     }

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 
 use ahash::AHashMap;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerId};
 use weir_protocol::messages::StrBytes;
 
 pub(crate) use claim::{Claims, OpenTransaction, Question, Search};
@@ -81,6 +81,9 @@ pub struct Decision {
     pub raises_epoch: bool,
     /// The partitions.
     pub partitions: Partitions,
+    /// The partition of `__transaction_state` that holds the decision, as the shell notes it. It does not follow from the
+    /// id if the topic has grown.
+    pub(super) home: PartitionIndex,
     /// The number of the shard that has made or found the decision. A later one finds it again.
     shard: u64,
 }
@@ -159,6 +162,7 @@ impl TransactionShard {
             committed: transaction.state == TransactionState::PrepareCommit,
             raises_epoch: transaction.version == TransactionVersion::Two,
             partitions: transaction.partitions.clone(),
+            home: PartitionIndex(0),
             shard: self.number,
         })
     }
@@ -225,6 +229,17 @@ impl CoordinatorShard for TransactionShard {
     fn on_loaded(&mut self, now: Now, _: &mut Effects) {
         self.decided = self.transactions().filter_map(|(id, transaction)| self.decision(id, transaction)).collect();
         self.start_timers(now);
+    }
+
+    /// No producer can end such a transaction, and no operator finds it. So it does not wait for its timeout.
+    fn on_misplaced(&mut self, now: Now, is_misplaced: &dyn Fn(&str) -> bool) -> usize {
+        let misplaced: Vec<_> = self.entries.keys().filter(|id| is_misplaced(id.as_str())).cloned().collect();
+        for id in &misplaced {
+            if self.get(id).is_some_and(|transaction| transaction.state == TransactionState::Ongoing) {
+                self.set_deadline(id, Some(now.monotonic_ms));
+            }
+        }
+        misplaced.len()
     }
 
     /// Nothing is to be taken back: a deadline without an open transaction is dropped when it is due.
