@@ -34,7 +34,8 @@ impl Connection {
             }
             _ => None,
         };
-        Ok(Some(TlsConfig::new(Trust { store, checks_host_name: true }, identity.as_ref(), &Offer::default())?))
+        let trust = Trust { store: store.into(), checks_host_name: true };
+        Ok(Some(TlsConfig::new(trust, identity.as_ref(), &Offer::default())?))
     }
 }
 

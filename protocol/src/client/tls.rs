@@ -6,6 +6,8 @@ mod error;
 mod host_name;
 mod identity;
 mod offer;
+mod path;
+mod relaxed;
 pub mod signatures;
 mod ssl_keys;
 mod trust_store;
@@ -42,7 +44,7 @@ impl From<rustls::ClientConfig> for TlsConfig {
 #[derive(Debug)]
 pub struct Trust {
     /// The authorities that must have signed a broker's certificate.
-    pub store: TrustStore,
+    pub store: Arc<TrustStore>,
     /// Whether the certificate must also be for the host that is dialled.
     pub checks_host_name: bool,
 }
@@ -51,7 +53,7 @@ impl TlsConfig {
     /// Trusts brokers whose certificate one of these CAs (PEM) has signed for the host name that is dialled.
     pub fn with_ca_pem(ca: &[u8]) -> Result<Self, TlsConfigError> {
         let store = TrustStore::new(&Store::new("the CA file", ca), Revocations::default())?;
-        Self::new(Trust { store, checks_host_name: true }, None, &Offer::default())
+        Self::new(Trust { store: store.into(), checks_host_name: true }, None, &Offer::default())
     }
 
     /// Trusts brokers by `trust`, and shows `identity` to those that ask for a certificate.

@@ -69,6 +69,22 @@ fn a_key_store_of_each_tool_gives_the_key_and_its_chain_whatever_type_is_set() {
 }
 
 #[test]
+fn keys_that_cannot_sign_a_handshake_are_passed_over() {
+    let identity = identity("jdk17-three-keys.p12", &[STORE_PASSWORD]).unwrap();
+    assert_eq!(identity.chain(), [certificate("broker.pem"), certificate("ca.pem")]);
+}
+
+#[test]
+fn a_key_and_its_chain_may_have_a_file_each() {
+    let load = |lines: &[&str]| keys(lines).identity().map(Option::unwrap).map_err(|error| error.to_string());
+    for chain in ["certificate.location=broker.pem", "keystore.location=broker.pem"] {
+        assert_eq!(load(&["key.location=key.pem", chain]).unwrap().chain(), [certificate("broker.pem")]);
+    }
+    let misplaced = load(&[&format!("keystore.key={DIRECTORY}/key.pem"), "certificate.location=broker.pem"]);
+    assert!(misplaced.unwrap_err().contains("that belongs in ssl.key.location"));
+}
+
+#[test]
 fn an_encrypted_key_in_pem_opens_with_its_password_alone() {
     let chain = Store::new("chain", bytes("broker.pem"));
     let open =

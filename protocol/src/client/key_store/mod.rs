@@ -16,8 +16,11 @@ mod pkcs12;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+use std::sync::Arc;
 
+use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::sign::SigningKey;
 
 use super::TlsConfigError;
 use super::pem::{self, PemError};
@@ -30,6 +33,8 @@ pub use fault::StoreFault;
 const MAX_FILE_BYTES: u64 = 16 << 20;
 /// The largest JKS or PKCS #12 store, in bytes. The JDK's own trust store has a fifth of it.
 const MAX_BINARY_STORE_BYTES: usize = 1 << 20;
+/// The most keys of a store that are tried. Each may cost a key derivation.
+const MAX_KEYS: usize = 16;
 
 const KEY_STORE_PASSWORD: &str = "ssl.keystore.password";
 const TRUST_STORE_PASSWORD: &str = "ssl.truststore.password";
@@ -101,25 +106,32 @@ impl Store {
         Self { password, ..self }
     }
 
-    /// The certificate chain of the store's first private key, or all certificates of PEM. Never empty.
-    pub(super) fn chain(&self) -> Result<Vec<CertificateDer<'static>>, StoreFault> {
+    /// The certificate chain of each private key, or all certificates of PEM as one chain. No chain is empty.
+    pub(super) fn chains(&self) -> Result<Vec<Vec<CertificateDer<'static>>>, StoreFault> {
         let chain = match self.format() {
             Format::Text => pem::certificates(&self.bytes)?,
             Format::Der => vec![self.bytes.clone().into()],
-            _ => self.first_key()?.chain,
+            _ => return Ok(self.keys()?.map(|entry| entry.chain).collect()),
         };
-        if chain.is_empty() { Err(StoreFault::NoCertificate) } else { Ok(chain) }
+        if chain.is_empty() { Err(StoreFault::NoCertificate) } else { Ok(vec![chain]) }
     }
 
-    /// The first private key. An encrypted one has `key_password`, or else the store's password.
-    pub(super) fn private_key(&self, key_password: Option<&str>) -> Result<PrivateKeyDer<'static>, StoreFault> {
-        let key = match self.format() {
+    /// The first private key that can sign a handshake. If none can, the fault is that of the first.
+    pub(super) fn signing_key(&self, key_password: Option<&str>) -> Result<Arc<dyn SigningKey>, StoreFault> {
+        let signing = |key: PrivateKeyDer<'_>| any_supported_type(&key).map_err(|_| StoreFault::UnusableKey);
+        let stored = match self.format() {
             Format::Text | Format::Der => match pem::encrypted_private_key(&self.bytes)? {
-                Some(encrypted) => StoredKey::Encrypted(encrypted),
-                None => return Ok(pem::private_key(&self.bytes)?),
+                Some(encrypted) => vec![StoredKey::Encrypted(encrypted)],
+                None => return signing(pem::private_key(&self.bytes)?),
             },
-            _ => self.first_key()?.key,
+            _ => self.keys()?.map(|entry| entry.key).collect(),
         };
+        let mut keys = stored.into_iter().map(|key| signing(self.open(key, key_password)?));
+        keys.next().ok_or(StoreFault::NoKey)?.or_else(|fault| keys.find_map(Result::ok).ok_or(fault))
+    }
+
+    /// An encrypted key has `key_password`, or else the store's password.
+    fn open(&self, key: StoredKey, key_password: Option<&str>) -> Result<PrivateKeyDer<'static>, StoreFault> {
         let encrypted = match key {
             StoredKey::Plain(key) => return Ok(PrivatePkcs8KeyDer::from(key).into()),
             StoredKey::Encrypted(encrypted) => encrypted,
@@ -168,8 +180,10 @@ impl Store {
         TlsConfigError::Store { store: self.name.clone(), fault }
     }
 
-    fn first_key(&self) -> Result<KeyEntry, StoreFault> {
-        self.entries(KEY_STORE_PASSWORD)?.keys.into_iter().next().ok_or(StoreFault::NoKey)
+    /// The first keys of a binary store; at least one.
+    fn keys(&self) -> Result<impl Iterator<Item = KeyEntry>, StoreFault> {
+        let keys = self.entries(KEY_STORE_PASSWORD)?.keys;
+        if keys.is_empty() { Err(StoreFault::NoKey) } else { Ok(keys.into_iter().take(MAX_KEYS)) }
     }
 
     /// Opens a binary store. `password_key` is the setting that holds its password.

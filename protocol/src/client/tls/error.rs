@@ -27,7 +27,7 @@ pub enum TlsConfigError {
          damaged, of another key, or signed with SHA-1 or MD5: get it again from its authority"
     )]
     ListSignature(String),
-    /// A requested cipher suite is not implemented, or not safe.
+    /// None of the requested cipher suites is implemented and safe.
     #[error("ssl.cipher.suites: {0} is not offered; there are {1}")]
     UnknownCipherSuite(String, String),
     /// No suite is left for the requested protocols.

@@ -10,6 +10,7 @@ use rustls::{CertificateError, Error, OtherError};
 use std::sync::Arc;
 
 use super::super::x509::Certificate;
+use super::relaxed::Relaxed;
 
 /// The certificate names the host in its common name only.
 #[derive(Debug, thiserror::Error)]
@@ -26,7 +27,7 @@ pub(super) fn verify(der: &CertificateDer<'_>, host: &ServerName<'_>) -> Result<
         true => {
             Err(CertificateError::NotValidForNameContext { expected: host.to_owned(), presented: Vec::new() }.into())
         }
-        false => verify_server_name(&ParsedCertificate::try_from(der)?, host),
+        false => verify_server_name(&ParsedCertificate::try_from(&Relaxed::own(der).der())?, host),
     };
     match verdict {
         Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))

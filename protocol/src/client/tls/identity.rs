@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use rustls::crypto::aws_lc_rs::sign::any_supported_type;
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use super::super::key_store::{Store, StoreFault};
 use super::super::x509::Certificate;
-use super::TlsConfigError;
+use super::{TlsConfigError, host_name};
 
 /// A certificate chain and its private key. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -17,20 +16,25 @@ pub struct Identity(Arc<CertifiedKey>);
 impl Identity {
     /// Takes the chain from one store and the key from another, or from the same.
     pub fn new(chain: &Store, key: &Store, key_password: Option<&str>) -> Result<Self, TlsConfigError> {
-        let private = key.private_key(key_password).map_err(|fault| key.error(fault))?;
-        let signing = any_supported_type(&private).map_err(|_| key.error(StoreFault::UnusableKey))?;
-        let certificates = chain.chain().map_err(|fault| chain.error(fault))?;
-        // rustls would compare the keys too, but it refuses certificates of version 1.
-        let own = Certificate::parse(&certificates[0]).map_err(|malformed| chain.error(malformed.into()))?;
-        if signing.public_key().is_some_and(|public| *public != *own.public_key.encoded) {
-            return Err(key.error(StoreFault::KeyMismatch));
+        let signing = key.signing_key(key_password).map_err(|fault| key.error(fault))?;
+        for certificates in chain.chains().map_err(|fault| chain.error(fault))? {
+            // rustls would compare the keys too, but it refuses certificates of version 1.
+            let own = Certificate::parse(&certificates[0]).map_err(|malformed| chain.error(malformed.into()))?;
+            if signing.public_key().is_none_or(|public| *public == *own.public_key.encoded) {
+                return Ok(Self(Arc::new(CertifiedKey::new(certificates, signing))));
+            }
         }
-        Ok(Self(Arc::new(CertifiedKey::new(certificates, signing))))
+        Err(key.error(StoreFault::KeyMismatch))
     }
 
     /// The own certificate, then its issuers.
     pub fn chain(&self) -> &[CertificateDer<'static>] {
         &self.0.cert
+    }
+
+    /// Checks that a peer that dials `host` would take the certificate for that host's.
+    pub fn verify_host(&self, host: &ServerName<'_>) -> Result<(), rustls::Error> {
+        host_name::verify(&self.chain()[0], host)
     }
 
     /// The identity in the form that rustls takes, for either side.

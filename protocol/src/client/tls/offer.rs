@@ -13,17 +13,22 @@ use super::{AesLibrary, TlsConfigError};
 pub struct Offer {
     provider: Arc<CryptoProvider>,
     versions: Vec<&'static SupportedProtocolVersion>,
+    passed_over: Vec<String>,
 }
 
 impl Default for Offer {
     fn default() -> Self {
-        Self { provider: Arc::new(AesLibrary::fastest().provider()), versions: vec![&TLS13, &TLS12] }
+        Self {
+            provider: Arc::new(AesLibrary::fastest().provider()),
+            versions: vec![&TLS13, &TLS12],
+            passed_over: Vec::new(),
+        }
     }
 }
 
 impl Offer {
     /// Offers these protocols and suites, by their standard names; an empty list means all. Versions before 1.2 are
-    /// passed over, as the JDK has disabled them.
+    /// passed over, as the JDK has disabled them. So are suites that are not implemented, if another one is left.
     pub fn new(protocols: &[&str], cipher_suites: &[&str]) -> Result<Self, TlsConfigError> {
         let known = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)].into_iter();
         let asked = known.filter(|(name, _)| protocols.is_empty() || protocols.contains(name));
@@ -34,13 +39,20 @@ impl Offer {
         }
         let mut provider = AesLibrary::fastest().provider();
         let offered: Vec<String> = provider.cipher_suites.iter().map(standard_name).collect();
-        if let Some(unknown) = cipher_suites.iter().find(|asked| !offered.iter().any(|offered| offered == *asked)) {
-            return Err(TlsConfigError::UnknownCipherSuite((*unknown).to_owned(), offered.join(", ")));
-        }
+        let passed_over = cipher_suites.iter().map(|asked| (*asked).to_owned()).filter(|it| !offered.contains(it));
+        let passed_over: Vec<_> = passed_over.collect();
         if !cipher_suites.is_empty() {
             provider.cipher_suites.retain(|suite| cipher_suites.contains(&&*standard_name(suite)));
         }
-        Ok(Self { provider: Arc::new(provider), versions })
+        if provider.cipher_suites.is_empty() {
+            return Err(TlsConfigError::UnknownCipherSuite(passed_over.join(", "), offered.join(", ")));
+        }
+        Ok(Self { provider: Arc::new(provider), versions, passed_over })
+    }
+
+    /// The suites that were asked for and are not offered.
+    pub fn passed_over(&self) -> &[String] {
+        &self.passed_over
     }
 
     /// Begins a configuration of rustls. `start` is `builder_with_provider` of a client's or a server's configuration.
@@ -60,6 +72,13 @@ fn standard_name(suite: &SupportedCipherSuite) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_suite_that_is_not_implemented_is_passed_over_if_another_is_left() {
+        let offer = Offer::new(&[], &["TLS_DHE_RSA_WITH_AES_256_GCM_SHA384", "TLS_AES_256_GCM_SHA384"]).unwrap();
+        assert_eq!(Vec::from_iter(offer.provider.cipher_suites.iter().map(standard_name)), ["TLS_AES_256_GCM_SHA384"]);
+        assert_eq!(offer.passed_over(), ["TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"]);
+    }
 
     #[test]
     fn only_the_protocols_and_suites_asked_for_are_offered() {

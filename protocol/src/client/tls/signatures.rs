@@ -13,6 +13,7 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 
 use super::super::x509::der::{Reader, SEQUENCE};
 use super::super::x509::{Certificate, SignedList};
+use super::relaxed::Relaxed;
 
 pub(super) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
     LazyLock::new(|| aws_lc_rs::default_provider().signature_verification_algorithms);
@@ -29,7 +30,7 @@ pub fn verify_tls12(
     signed: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
     let Some(old) = version_1(certificate) else {
-        return crypto::verify_tls12_signature(message, certificate, signed, &ALGORITHMS);
+        return crypto::verify_tls12_signature(message, &Relaxed::own(certificate).der(), signed, &ALGORITHMS);
     };
     let of_scheme = ALGORITHMS.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
     let algorithms = of_scheme.flat_map(|(_, algorithms)| algorithms.iter().copied());
@@ -49,7 +50,7 @@ pub fn verify_tls13(
         Some(old) => {
             crypto::verify_tls13_signature_with_raw_key(message, &old.public_key.encoded.into(), signed, &ALGORITHMS)
         }
-        None => crypto::verify_tls13_signature(message, certificate, signed, &ALGORITHMS),
+        None => crypto::verify_tls13_signature(message, &Relaxed::own(certificate).der(), signed, &ALGORITHMS),
     }
 }
 

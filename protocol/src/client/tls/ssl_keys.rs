@@ -5,6 +5,7 @@
 //! chain from different places.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use super::super::key_store::Store;
 use super::super::pem;
@@ -19,12 +20,16 @@ pub struct SslKeys {
 
 const KEY_STORE: &str = "ssl.keystore.location";
 const TRUST_STORE: &str = "ssl.truststore.location";
-/// Not a key of Kafka; librdkafka has one of this name.
+/// These three are not keys of Kafka; librdkafka has keys of these names.
+const KEY_FILE: &str = "ssl.key.location";
+const CHAIN_FILE: &str = "ssl.certificate.location";
 const REVOCATION_LISTS: &str = "ssl.crl.location";
 const HOST_CHECK: &str = "ssl.endpoint.identification.algorithm";
 
-const KEYS: [&str; 14] = [
+const KEYS: [&str; 16] = [
     KEY_STORE,
+    KEY_FILE,
+    CHAIN_FILE,
     "ssl.keystore.type",
     "ssl.keystore.password",
     "ssl.keystore.certificate.chain",
@@ -52,7 +57,8 @@ impl SslKeys {
 
     /// The files that the keys name.
     pub fn files(&self) -> impl Iterator<Item = &Path> {
-        [KEY_STORE, TRUST_STORE, REVOCATION_LISTS].into_iter().filter_map(|key| self.value(key)).map(Path::new)
+        let keys = [KEY_STORE, KEY_FILE, CHAIN_FILE, TRUST_STORE, REVOCATION_LISTS];
+        keys.into_iter().filter_map(|key| self.value(key)).map(Path::new)
     }
 
     /// The own certificate and key, if the keys name them.
@@ -60,8 +66,9 @@ impl SslKeys {
         const CHAIN: &str = "ssl.keystore.certificate.chain";
         const KEY: &str = "ssl.keystore.key";
         let file = self.file(KEY_STORE)?.map(|store| store.with_password(self.owned("ssl.keystore.password")));
-        let (chain, key) = (self.inline(CHAIN), self.inline(KEY));
-        let reason = "is missing: a certificate chain and a private key belong together";
+        let (chain, key) = (self.part(CHAIN, CHAIN_FILE)?, self.part(KEY, KEY_FILE)?);
+        let reason = "is missing: a certificate chain and a private key belong together; ssl.certificate.location and \
+                      ssl.key.location name them as files";
         match (chain.as_ref().or(file.as_ref()), key.as_ref().or(file.as_ref())) {
             (Some(chain), Some(key)) => {
                 self.check_type("ssl.keystore.type")?;
@@ -99,9 +106,18 @@ impl SslKeys {
 
     /// The settings for dialling brokers. Their certificates must name the host that is dialled, unless
     /// `ssl.endpoint.identification.algorithm` is set and empty.
-    pub fn dialling(&self, trust_store: TrustStore, identity: Option<&Identity>) -> Result<TlsConfig, TlsConfigError> {
-        let checks_host_name = self.set(HOST_CHECK) != Some("");
-        TlsConfig::new(super::Trust { store: trust_store, checks_host_name }, identity, &self.offer()?)
+    pub fn dialling(
+        &self,
+        trust_store: impl Into<Arc<TrustStore>>,
+        identity: Option<&Identity>,
+    ) -> Result<TlsConfig, TlsConfigError> {
+        let trust = super::Trust { store: trust_store.into(), checks_host_name: self.checks_host_name() };
+        TlsConfig::new(trust, identity, &self.offer()?)
+    }
+
+    /// Whether a broker's certificate must name the host that is dialled.
+    pub fn checks_host_name(&self) -> bool {
+        self.set(HOST_CHECK) != Some("")
     }
 
     /// Whether `ssl.endpoint.identification.algorithm` has a value that the JDK does not know. It counts as https.
@@ -124,6 +140,19 @@ impl SslKeys {
 
     fn inline(&self, key: &'static str) -> Option<Store> {
         self.value(key).map(|text| Store::new(key, text))
+    }
+
+    /// The chain or the key, as the value of `inline` or else in the file that `location` names.
+    fn part(&self, inline: &'static str, location: &'static str) -> Result<Option<Store>, TlsConfigError> {
+        match self.value(inline) {
+            None => self.file(location),
+            Some(text) if !pem::is_key_material(text) && Path::new(text).is_file() => {
+                let reason = "takes the PEM text itself, and was given the name of a file: that belongs in \
+                              ssl.key.location or ssl.certificate.location";
+                Err(TlsConfigError::Setting { key: inline, reason })
+            }
+            Some(_) => Ok(self.inline(inline)),
+        }
     }
 
     fn file(&self, key: &'static str) -> Result<Option<Store>, TlsConfigError> {

@@ -5,24 +5,20 @@
 //! | is revoked | refused |
 //! | is in the trust store itself | trusted, even after it has expired, as by the JDK's `PKIXValidator` |
 //! | has version 1 | trusted if it is valid now and its issuer is in the trust store, without name constraints |
-//! | any other | trusted if rustls finds a valid path to the trust store that has no revoked certificate |
+//! | any other | trusted if [`super::path`] finds a valid path to the trust store that has no revoked certificate |
 //!
-//! A certificate of the store vouches for others only if it is an authority's. rustls does not check that.
+//! A certificate of the store vouches for others only if it is an authority's. webpki does not check that.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 
 use super::super::key_store::{Store, StoreFault};
 use super::super::x509::{Certificate, Malformed, Revocations, SignedList};
 use super::TlsConfigError;
-use super::signatures::{ALGORITHMS, is_issued_by, is_list_of};
+use super::path::{self, Purpose};
+use super::signatures::{is_issued_by, is_list_of};
 
 /// The certificates that are trusted, and those that are revoked.
 #[derive(Debug)]
@@ -32,9 +28,7 @@ pub struct TrustStore {
     /// Their subjects.
     names: Vec<DistinguishedName>,
     /// The authorities among them.
-    roots: Arc<RootCertStore>,
-    /// Finds paths for clients; `None` without an authority.
-    clients: Option<Arc<dyn ClientCertVerifier>>,
+    roots: RootCertStore,
     revocations: Revocations,
     unusable: usize,
 }
@@ -68,9 +62,7 @@ impl TrustStore {
         roots.roots.retain(|_| {
             each.next().is_some_and(|der| Certificate::parse(der).and_then(|it| it.is_authority()) == Ok(true))
         });
-        let (roots, provider) = (Arc::new(roots), Arc::new(aws_lc_rs::default_provider()));
-        let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider).build().ok();
-        Ok(Self { certificates, names, roots, clients, revocations, unusable })
+        Ok(Self { certificates, names, roots, revocations, unusable })
     }
 
     /// The trusted certificates.
@@ -95,23 +87,17 @@ impl TrustStore {
         issuers: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
-        self.verify(own, issuers, now, |issuers| {
-            let clients = self.clients.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-            clients.verify_client_cert(own, issuers, now).map(drop)
-        })
+        self.verify(own, issuers, now, Purpose::Client)
     }
 
     /// Verifies a broker's certificate, except for the host that it names.
-    pub(super) fn verify_broker(
+    pub fn verify_broker(
         &self,
         own: &CertificateDer<'_>,
         issuers: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
-        self.verify(own, issuers, now, |issuers| {
-            let own = ParsedCertificate::try_from(own)?;
-            verify_server_cert_signed_by_trust_anchor(&own, &self.roots, issuers, now, ALGORITHMS.all)
-        })
+        self.verify(own, issuers, now, Purpose::Server)
     }
 
     fn verify(
@@ -119,7 +105,7 @@ impl TrustStore {
         own: &CertificateDer<'_>,
         issuers: &[CertificateDer<'_>],
         now: UnixTime,
-        find_path: impl FnOnce(&[CertificateDer<'_>]) -> Result<(), Error>,
+        purpose: Purpose,
     ) -> Result<(), Error> {
         let certificate = Certificate::parse(own).map_err(|_| CertificateError::BadEncoding)?;
         if self.revocations.contains(&certificate) {
@@ -134,8 +120,9 @@ impl TrustStore {
         // An issuer that cannot be read cannot be looked up in the revocation lists, so it is no part of a path either.
         let readable = issuers.iter().filter_map(|der| Some((der, Certificate::parse(der).ok()?)));
         let (revoked, usable): (Vec<_>, Vec<_>) = readable.partition(|(_, it)| self.revocations.contains(it));
-        let usable: Vec<_> = usable.into_iter().map(|(der, _)| CertificateDer::from(&**der)).collect();
-        find_path(&usable).map_err(|error| if revoked.is_empty() { error } else { CertificateError::Revoked.into() })
+        let usable: Vec<_> = usable.into_iter().map(|(der, _)| der).collect();
+        path::verify(own, &usable, &self.roots.roots, purpose, now)
+            .map_err(|error| if revoked.is_empty() { error } else { CertificateError::Revoked.into() })
     }
 
     fn verify_version_1(&self, certificate: &Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {

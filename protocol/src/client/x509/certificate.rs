@@ -1,6 +1,6 @@
 //! The fields of a certificate (RFC 5280, 4.1).
 
-use super::der::{BOOLEAN, EXPLICIT_0, Element, INTEGER, Malformed, Reader, SEQUENCE};
+use super::der::{BOOLEAN, EXPLICIT_0, Element, INTEGER, Malformed, OCTET_STRING, Reader, SEQUENCE};
 use super::name;
 
 const UTC_TIME: u8 = 0x17;
@@ -10,7 +10,8 @@ const UNIQUE_IDS: [u8; 2] = [0x81, 0x82];
 const EXTENSIONS: u8 = 0xa3;
 const BASIC_CONSTRAINTS: &str = "2.5.29.19";
 const KEY_USAGE: &str = "2.5.29.15";
-/// `keyCertSign`, in the first byte of the usages.
+/// `digitalSignature` and `keyCertSign`, in the first byte of the usages.
+const SIGNS_HANDSHAKES: u8 = 0x80;
 const SIGNS_CERTIFICATES: u8 = 0x04;
 
 /// A certificate that has been read, not verified.
@@ -36,6 +37,14 @@ pub struct Certificate<'a> {
     /// Content of the signature's `AlgorithmIdentifier`.
     pub(crate) signature_algorithm: &'a [u8],
     pub(crate) signature: &'a [u8],
+}
+
+/// An extension of a certificate.
+pub(crate) struct Extension<'a> {
+    pub(crate) identifier: String,
+    /// The content of `critical`, if it is written.
+    pub(crate) critical_flag: Option<&'a [u8]>,
+    value: Reader<'a>,
 }
 
 impl<'a> Certificate<'a> {
@@ -87,22 +96,40 @@ impl<'a> Certificate<'a> {
         if self.is_version_1 {
             return Ok(self.issuer == self.subject);
         }
-        let (mut extensions, mut is_authority, mut signs) =
-            (Reader::new(self.extensions).nested(SEQUENCE)?, false, true);
-        while !extensions.is_empty() {
-            let mut extension = extensions.nested(SEQUENCE)?;
-            let (identifier, _critical, value) =
-                (extension.identifier()?, extension.optional(BOOLEAN)?, extension.octets()?);
-            let mut value = Reader::new(&value);
-            match &*identifier {
-                BASIC_CONSTRAINTS => {
-                    is_authority = value.nested(SEQUENCE)?.optional(BOOLEAN)?.is_some_and(|it| it.content != [0])
-                }
-                KEY_USAGE => signs = value.any()?.content.get(1).is_some_and(|bits| bits & SIGNS_CERTIFICATES != 0),
-                _ => {}
-            }
+        Ok(self.authority_flag()?.is_some_and(|flag| flag != [0]) && self.has_usage(SIGNS_CERTIFICATES)?)
+    }
+
+    /// Whether its key may sign a handshake.
+    pub(crate) fn signs_handshakes(&self) -> Result<bool, Malformed> {
+        self.has_usage(SIGNS_HANDSHAKES)
+    }
+
+    /// The content of `cA` in the basic constraints, if it is written.
+    pub(crate) fn authority_flag(&self) -> Result<Option<&'a [u8]>, Malformed> {
+        let Some(mut constraints) = self.extension(BASIC_CONSTRAINTS)? else { return Ok(None) };
+        Ok(constraints.nested(SEQUENCE)?.optional(BOOLEAN)?.map(|flag| flag.content))
+    }
+
+    pub(crate) fn extensions(&self) -> Result<Vec<Extension<'a>>, Malformed> {
+        let list = Reader::new(self.extensions).optional(SEQUENCE)?;
+        let (mut list, mut extensions) = (Reader::new(list.map_or(&[], |it| it.content)), Vec::new());
+        while !list.is_empty() {
+            let mut fields = list.nested(SEQUENCE)?;
+            let identifier = fields.identifier()?;
+            let critical_flag = fields.optional(BOOLEAN)?.map(|flag| flag.content);
+            extensions.push(Extension { identifier, critical_flag, value: fields.nested(OCTET_STRING)? });
         }
-        Ok(is_authority && signs)
+        Ok(extensions)
+    }
+
+    fn extension(&self, identifier: &str) -> Result<Option<Reader<'a>>, Malformed> {
+        Ok(self.extensions()?.into_iter().find(|it| it.identifier == identifier).map(|it| it.value))
+    }
+
+    /// A certificate that names no key usages has all.
+    fn has_usage(&self, usage: u8) -> Result<bool, Malformed> {
+        let Some(mut usages) = self.extension(KEY_USAGE)? else { return Ok(true) };
+        Ok(usages.any()?.content.get(1).is_some_and(|bits| bits & usage != 0))
     }
 
     /// Whether a common name of the subject is `host`.
