@@ -18,6 +18,7 @@ use weir_controller::forward::{
 use weir_controller::quorum::{Controller, QuorumRequest, QuorumResponse, SubmitError};
 use weir_protocol::ids::Offset;
 use weir_protocol::private_api::PrivateApi;
+use weir_protocol::troubles::Trouble;
 
 use crate::clock::now_ms;
 use crate::quorum::{Lane, PeerLinks};
@@ -38,6 +39,9 @@ const VISIBLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time limit for the status of scaling: longer than an election.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Time for which a broker waits for the troubles of controllers.
+const TROUBLES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// No active controller is known, or it did not answer.
 const NO_ACTIVE_CONTROLLER: SubmitError = SubmitError::NotController { leader: None };
@@ -171,6 +175,24 @@ impl ControllerClient {
                 return status;
             }
         }
+    }
+
+    /// The troubles of the nodes that are only controllers, which clients cannot ask. One that is silent has none.
+    pub(crate) async fn troubles_of_controllers(&self) -> Vec<Trouble> {
+        let Some(links) = &self.links else { return Vec::new() };
+        let (image, deadline) = (self.controller.image(), Instant::now() + TROUBLES_TIMEOUT);
+        let mut questions = Vec::new();
+        for voter in self.controller.describe_quorum().voters().filter(|it| image.broker(it.id.node_id).is_none()) {
+            let (links, endpoint) = (Arc::clone(links), voter.endpoints.first().cloned());
+            let question = async move { timeout_at(deadline, links.troubles(&endpoint?)).await.ok()? };
+            questions.push((voter.id.node_id, self.controller.runtime().spawn(question)));
+        }
+        let mut troubles = Vec::new();
+        for (id, question) in questions {
+            let named = |it: Trouble| Trouble { what: format!("{} on controller {id}, reported by", it.what), ..it };
+            troubles.extend(question.await.ok().flatten().into_iter().flatten().map(named));
+        }
+        troubles
     }
 
     /// Waits until a change made by another node is visible here.

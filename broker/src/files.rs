@@ -20,8 +20,6 @@ pub(crate) enum FileTask {
     ForgetTopics(Vec<DeletedTopic>),
     /// Look up the host names in the per-host connection limits.
     LookUpHosts(Arc<Reconfigurer>, Arc<MetadataImage>),
-    /// Read the listeners' certificates again.
-    ReloadCertificates(Arc<Reconfigurer>, Arc<MetadataImage>),
 }
 
 /// Runs file tasks until the broker stops.
@@ -51,7 +49,6 @@ pub(crate) fn work(tasks: &Receiver<FileTask>, coordinators: &Weak<Coordinators>
             }
             FileTask::Delete(partition) => delete(coordinators, &partition),
             FileTask::LookUpHosts(reconfigurer, image) => reconfigurer.look_up_hosts(&image),
-            FileTask::ReloadCertificates(reconfigurer, image) => reconfigurer.reload_certificates(&image),
             FileTask::ForgetTopics(topics) => coordinators.on_topics_deleted(&topics),
         }
     }

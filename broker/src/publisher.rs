@@ -88,11 +88,6 @@ impl Publisher {
         if self.reconfigurer.must_look_up_hosts(image) {
             let _ = self.files.send(FileTask::LookUpHosts(self.reconfigurer.clone(), image.clone()));
         }
-        if self.reconfigurer.certificates.are_used() {
-            let task = FileTask::ReloadCertificates(self.reconfigurer.clone(), image.clone());
-            // The receiver ends only when the broker stops.
-            let _ = self.files.send(task);
-        }
     }
 }
 

@@ -1,13 +1,13 @@
-//! Applies changes of a broker's configuration while it runs (KIP-226): connection limits, certificates, the expiration
-//! of producer ids, the rates of throttled replicas, the log cleaner. [`crate::publisher`] applies changed defaults of
-//! topics.
+//! Applies changes of a broker's configuration while it runs (KIP-226): connection limits, the expiration of producer
+//! ids, the rates of throttled replicas, the log cleaner. [`crate::publisher`] applies changed defaults of topics, and
+//! [`crate::tls_settings`] certificates.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
+use weir_controller::image::{MetadataImage, ResourceConfigs};
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::LogManager;
 
@@ -22,9 +22,6 @@ use crate::config::settings::listener_key;
 use crate::cordon::check_cordon;
 use crate::net::ConnectionQuota;
 use crate::partition::{PartitionTable, ReplicaSide};
-use crate::sealed_settings;
-use crate::security::Security;
-use crate::tls_settings::Certificates;
 
 /// Applies the current configuration of this broker.
 #[derive(Debug)]
@@ -34,8 +31,6 @@ pub(crate) struct Reconfigurer {
     pub(crate) quota: Arc<ConnectionQuota>,
     pub(crate) logs: Arc<LogManager>,
     pub(crate) partitions: Arc<PartitionTable>,
-    pub(crate) certificates: Arc<Certificates>,
-    pub(crate) security: Arc<Security>,
     /// Addresses of the hosts that [`OVERRIDES_KEY`] names; `None` until it has named one.
     pub(crate) hosts: Mutex<Option<HashMap<String, Vec<IpAddr>>>>,
 }
@@ -103,23 +98,6 @@ impl Reconfigurer {
         self.apply_limits(image);
     }
 
-    /// Applies the TLS settings, for listeners and for dialling other nodes. If they are not usable, the old ones stay.
-    pub(crate) fn reload_certificates(&self, image: &MetadataImage) {
-        let layers = layers(self.id, &self.settings, image);
-        for setting in sealed_settings::in_clear(layers.broker) {
-            tracing::warn!(
-                setting,
-                "a password lies readable in the metadata; with secrets.key.file on all nodes, a new one is encrypted"
-            );
-        }
-        self.certificates.reconfigure(Layers { broker: &self.opened(layers.broker), ..layers });
-    }
-
-    /// Settings of this broker, with their passwords in clear. No password can be set for all brokers.
-    fn opened(&self, set: &ResourceConfigs) -> ResourceConfigs {
-        sealed_settings::open(self.security.logins.sealing_key.as_ref(), &ConfigResource::broker(self.id), set)
-    }
-
     /// Checks new settings of all brokers, as far as they concern this one: whether its log cleaner could change to
     /// them. The controller checks the rest.
     pub(crate) fn check_of_all(&self, image: &MetadataImage, set: &ResourceConfigs) -> Result<(), String> {
@@ -127,25 +105,23 @@ impl Reconfigurer {
         cleaner::check_change(current, Layers { cluster: set, ..current }).map_err(|error| error.to_string())
     }
 
-    /// Checks new settings of this broker: whether clients could still connect, whether every listener could use its
-    /// certificates, whether the log cleaner could change to them, and whether the cordoned directories exist. Reads
-    /// files.
+    /// Checks new settings of this broker: whether clients could still connect, whether the log cleaner could change to
+    /// them, and whether the cordoned directories exist.
     pub(crate) fn check(&self, image: &MetadataImage, set: &ResourceConfigs) -> Result<(), String> {
         let current = layers(self.id, &self.settings, image);
-        let layers = Layers { broker: &self.opened(set), ..current };
+        let layers = Layers { broker: set, ..current };
         // If the current limits are invalid already, that is no reason to refuse another setting.
         if connection_limits(current, |_| Vec::new()).is_ok() {
             connection_limits(layers, |_| Vec::new()).map_err(|error| error.to_string())?;
         }
         cleaner::check_change(current, layers).map_err(|error| error.to_string())?;
-        self.certificates.check(layers).map_err(|error| error.to_string())?;
         let cordoned = set.get(CORDONED_LOG_DIRS).map_or("", |value| value);
         check_cordon(cordoned, &self.logs).map_err(|error| error.to_string())
     }
 }
 
 /// The directories of a broker that take no new replicas (KIP-1066).
-pub(crate) const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
+const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
 /// Whether only the broker itself can check a value of `key`.
 pub(crate) fn is_judged_by_the_broker(key: &str) -> bool {
@@ -155,7 +131,7 @@ pub(crate) fn is_judged_by_the_broker(key: &str) -> bool {
 }
 
 /// Whether `key` belongs to the TLS settings of a listener.
-fn is_about_certificates(key: &str) -> bool {
+pub(crate) fn is_about_certificates(key: &str) -> bool {
     let plain_key = || broker_key(key).filter(|key| !STORE_KEYS.contains(&key.name));
     listener_key(key).or_else(plain_key).is_some_and(|definition| definition.name.starts_with("ssl."))
 }

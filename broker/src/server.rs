@@ -111,7 +111,8 @@ impl Server {
     fn start(config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
         let troubles = Troubles::default();
         let (security, audit_events) = security_settings::security(&config, &troubles)?;
-        let (security, certificates) = (Arc::new(security), Certificates::new(&config.settings));
+        let security = Arc::new(security);
+        let certificates = Certificates::new(&config, &security, &troubles);
         let network = bind(&config, &certificates)?;
         let controllers = controller::bind(&config, &certificates)?;
         security_settings::check_controller_principal(&config, &security)?;
@@ -188,8 +189,6 @@ impl Server {
             quota: network.connection_quota(),
             logs: logs.clone(),
             partitions: partitions.clone(),
-            certificates: certificates.clone(),
-            security: security.clone(),
             hosts: Mutex::default(),
         });
         let departures = Arc::new(Departures::new(config.node_id, lifecycle.epoch(), Instant::now()));
@@ -208,7 +207,7 @@ impl Server {
         if reconfigurer.must_look_up_hosts(&controller.image()) {
             reconfigurer.look_up_hosts(&controller.image());
         }
-        reconfigurer.reload_certificates(&controller.image());
+        certificates.join(&controller);
         let administration = Arc::new(Administration {
             quotas: Quotas::follow(&controller, config.node_id, &config.settings),
             id: config.node_id,
@@ -432,8 +431,8 @@ fn replica_settings(config: &BrokerConfig, certificates: &Arc<Certificates>) -> 
     let settings = &config.settings;
     let name = &config.inter_broker_listener;
     // A node that is a cluster by itself dials no other node, and needs no trust store.
-    let is_encrypted = Dialled::Brokers.listener(config).is_some_and(|(_, protocol)| protocol.uses_tls());
-    let tls = is_encrypted.then(|| certificates.dialling(name)).transpose()?;
+    let encrypted = Dialled::Brokers.listener(config).filter(|(_, protocol)| protocol.uses_tls());
+    let tls = encrypted.map(|(name, protocol)| certificates.dialling(name, protocol)).transpose()?;
     Ok(ReplicaSettings::new(settings, name.clone(), tls, security_settings::own_login(config, Dialled::Brokers)?))
 }
 

@@ -39,6 +39,11 @@ impl Troubles {
         }
     }
 
+    /// [`Troubles::raise`] for a caller that has logged the trouble in its own words.
+    pub fn raise_unlogged(&self, key: &str, trouble: Trouble) {
+        self.0.lock().raised.insert(key.to_owned(), trouble);
+    }
+
     /// Takes the trouble with this key off the list, if there is one.
     pub fn clear(&self, key: &str) {
         self.0.lock().raised.remove(key);

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 /// The tag of the field.
 pub const TROUBLES_TAG: i32 = 10_000;
 
+/// The first words of each trouble with certificates. `weir security check` shows these too.
+pub const ABOUT_TLS: &str = "TLS settings";
+
 /// A problem of a node that lasts until its cause is removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trouble {

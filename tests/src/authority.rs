@@ -66,8 +66,14 @@ impl Authority {
 
     /// A certificate with the common name `name` that is valid from long ago until `end`.
     pub fn issue_until(&self, name: &str, end: SystemTime) -> Result<Issued, Error> {
+        let end = date_time_ymd(1970, 1, 1) + end.duration_since(UNIX_EPOCH).map_err(|_| Error::Time)?;
+        self.issue_with(name, |params| params.not_after = end)
+    }
+
+    /// A certificate with the common name `name`, and with the changes that `change` makes.
+    pub fn issue_with(&self, name: &str, change: impl FnOnce(&mut CertificateParams)) -> Result<Issued, Error> {
         let (mut params, serial_number) = params(name, IsCa::NoCa)?;
-        params.not_after = date_time_ymd(1970, 1, 1) + end.duration_since(UNIX_EPOCH).map_err(|_| Error::Time)?;
+        change(&mut params);
         let key = KeyPair::generate_for(self.algorithm)?;
         let certificate = params.signed_by(&key, &self.issuer)?;
         let pem = key.serialize_pem() + &certificate.pem() + &self.chain;

@@ -2,6 +2,8 @@
 
 #[path = "cluster_tls/passwords.rs"]
 mod passwords;
+#[path = "cluster_tls/renewals.rs"]
+mod renewals;
 #[path = "cluster_tls/securing.rs"]
 mod securing;
 

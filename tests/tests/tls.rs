@@ -115,6 +115,37 @@ fn a_swapped_volume_gives_new_connections_the_new_certificate_and_keeps_the_old_
 }
 
 #[test]
+fn a_key_and_its_chain_in_two_files_are_followed_by_their_own_keys_and_through_a_config_provider() {
+    let by_keys = ["ssl.key.location=@/tls.key", "ssl.certificate.location=@/tls.crt"];
+    let by_provider = [
+        "config.providers=dir",
+        "config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider",
+        "ssl.keystore.key=${dir:@:tls.key}",
+        "ssl.keystore.certificate.chain=${dir:@:tls.crt}",
+    ];
+    for lines in [&by_keys[..], &by_provider[..]] {
+        let (secret, authority) = (TempDir::new().unwrap(), Authority::new("of the secret").unwrap());
+        let write = |name: &str, own: &Issued| {
+            let (key, chain) = own.pem.split_at(own.pem.find("-----BEGIN CERTIFICATE").unwrap());
+            fs::write(secret.path().join(name), if name == "tls.key" { key } else { chain }).unwrap();
+        };
+        let [first, renewed] = ["first", "renewed"].map(|name| authority.issue(name).unwrap());
+        ["tls.key", "tls.crt"].into_iter().for_each(|name| write(name, &first));
+        let lines: Vec<_> = lines.iter().map(|line| line.replace('@', secret.path().to_str().unwrap())).collect();
+        let broker = Broker::start(&Vec::from_iter(lines.iter().map(|it| &**it).chain(["ssl.client.auth=none"])));
+        let client = TlsClient::new(&authority.pem(), None, &TLS13).unwrap().without_resumption();
+        let shows = |own: &Issued| client.connect(broker.port).unwrap().certificate() == Some(&own.der);
+        write("tls.key", &renewed);
+        broker.wait_for_log("does not belong to the first certificate");
+        fs::remove_file(secret.path().join("tls.crt")).unwrap();
+        broker.wait_for_log("No such file");
+        assert!(shows(&first));
+        write("tls.crt", &renewed);
+        wait_until(|| shows(&renewed), || broker.log());
+    }
+}
+
+#[test]
 fn a_broken_or_expired_new_file_keeps_the_old_certificate_and_is_logged_once() {
     let broker = Broker::start(&[]);
     let client = broker.client(&broker.authority.issue("client").unwrap()).without_resumption();

@@ -23,8 +23,11 @@ use super::call::Call;
 use super::table::ListenerKind;
 use super::wire::{error_fields, owned, text};
 use crate::administration::Administration;
+use crate::config::broker_keys::broker_key;
+use crate::config::definition::{Definition, list};
+use crate::config::settings::definition_of;
 use crate::net::Dispatch;
-use crate::reconfigure::{CORDONED_LOG_DIRS, is_judged_by_the_broker};
+use crate::reconfigure::{is_about_certificates, is_judged_by_the_broker};
 use crate::sealed_settings;
 use crate::security::{Operation, Resource};
 
@@ -134,34 +137,65 @@ fn audit_detail(verb: &str, resource: &ConfigResource, keys: Vec<String>) -> Str
     format!("{verb} the settings of {resource}: {keys}")
 }
 
-/// The settings that a broker would have after the change, if any of the changed ones is for the broker itself to check.
-type Proposal = (ConfigResource, ResourceConfigs);
-
-fn replaced(_: &MetadataImage, asked: &ResourceConfigValues) -> Option<Proposal> {
-    let is_asked = asked.configs.iter().any(|(key, _)| is_judged_by_the_broker(key));
-    let configs = asked.configs.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?)));
-    is_asked.then(|| (asked.resource.clone(), configs.collect()))
+/// A change of a broker's settings, of which some are for the broker itself to check.
+struct Proposal {
+    resource: ConfigResource,
+    /// The settings after the change.
+    configs: ResourceConfigs,
+    /// The keys that the change sets or removes.
+    keys: Vec<Arc<str>>,
 }
 
-fn changed(image: &MetadataImage, asked: &ResourceConfigOperations) -> Option<Proposal> {
-    if !asked.operations.iter().any(|operation| is_judged_by_the_broker(&operation.key)) {
-        return None;
+impl Proposal {
+    /// Only the node whose settings they are can check them. Reads files, and may ask other nodes.
+    fn check(&self, node: &Administration, image: &MetadataImage) -> Result<(), String> {
+        let reconfigurer = node.reconfigurer.as_ref();
+        if self.resource == ConfigResource::default_broker() {
+            return reconfigurer.map_or(Ok(()), |it| it.check_of_all(image, &self.configs));
+        }
+        if self.resource != ConfigResource::broker(node.id()) {
+            return Ok(());
+        }
+        reconfigurer.map_or(Ok(()), |it| it.check(image, &self.configs))?;
+        node.certificates.check(&self.configs, &self.keys).map_err(|error| error.to_string())
     }
+}
+
+fn replaced(_: &Administration, image: &MetadataImage, asked: &ResourceConfigValues) -> Option<Proposal> {
+    // The request removes the stores that it leaves out.
+    let before = image.configs(&asked.resource).into_iter().flat_map(|set| set.keys());
+    let before = before.filter(|key| is_about_certificates(key));
+    let keys = judged(asked.configs.iter().map(|(key, _)| key).chain(before))?;
+    let configs = asked.configs.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))).collect();
+    Some(Proposal { resource: asked.resource.clone(), configs, keys })
+}
+
+fn changed(node: &Administration, image: &MetadataImage, asked: &ResourceConfigOperations) -> Option<Proposal> {
+    let keys = judged(asked.operations.iter().map(|operation| &operation.key))?;
     let mut configs = image.configs(&asked.resource).map(|set| ResourceConfigs::clone(set)).unwrap_or_default();
-    for operation in &asked.operations {
-        match (&operation.value, operation.operation) {
-            (Some(value), ConfigOperationType::Set) => drop(configs.insert(operation.key.clone(), value.clone())),
-            (_, ConfigOperationType::Delete) => drop(configs.remove(&operation.key)),
-            (Some(value), ConfigOperationType::Append) if *operation.key == *CORDONED_LOG_DIRS => {
-                let before = configs.get(&operation.key).map_or("", |set| set);
-                let longer = if before.is_empty() { value.to_string() } else { format!("{before},{value}") };
-                configs.insert(operation.key.clone(), longer.into());
+    for ConfigOperation { key, operation, value } in &asked.operations {
+        match (value, *operation) {
+            (_, ConfigOperationType::Delete) => drop(configs.remove(key)),
+            (Some(value), ConfigOperationType::Set) => drop(configs.insert(key.clone(), value.clone())),
+            (Some(value), operation) if definition_of(key).is_some_and(Definition::is_list) => {
+                let default = || broker_key(key).and_then(|key| node.settings.value(key.name));
+                let before = configs.get(key).map(|set| &**set).or_else(default).unwrap_or_default();
+                let kept = list(before).filter(|element| list(value).all(|named| named != *element));
+                let added = list(value).filter(|_| operation == ConfigOperationType::Append);
+                let after = kept.chain(added).collect::<Vec<_>>().join(",");
+                configs.insert(key.clone(), after.into());
             }
-            // Appending an element cannot invalidate any other list among these keys.
+            // The controller refuses these.
             _ => {}
         }
     }
-    Some((asked.resource.clone(), configs))
+    Some(Proposal { resource: asked.resource.clone(), configs, keys })
+}
+
+/// Those of `keys` that are for the broker itself to check, if there are any.
+fn judged<'a>(keys: impl Iterator<Item = &'a Arc<str>>) -> Option<Vec<Arc<str>>> {
+    let keys: Vec<_> = keys.filter(|key| is_judged_by_the_broker(key)).cloned().collect();
+    (!keys.is_empty()).then_some(keys)
 }
 
 /// The resources of a request: those that go to the controller, and the outcomes that need no controller.
@@ -200,23 +234,17 @@ impl<T> Work<T> {
     async fn check_on_broker(
         &mut self,
         call: &Call<Administration>,
-        proposed: fn(&MetadataImage, &T) -> Option<Proposal>,
+        proposed: fn(&Administration, &MetadataImage, &T) -> Option<Proposal>,
     ) {
         let image = call.image();
         let mut at = 0;
         while let Some(item) = self.items.get(at) {
-            let Some((resource, configs)) = proposed(&image, item) else {
+            let Some(proposal) = proposed(&call.node, &image, item) else {
                 at += 1;
                 continue;
             };
-            let checked = match call.node.reconfigurer.clone() {
-                Some(judge) if resource == ConfigResource::broker(call.node.id()) => {
-                    let image = image.clone();
-                    tokio::task::spawn_blocking(move || judge.check(&image, &configs)).await
-                }
-                Some(judge) if resource == ConfigResource::default_broker() => Ok(judge.check_of_all(&image, &configs)),
-                _ => Ok(Ok(())),
-            };
+            let (node, image) = (Arc::clone(&call.node), image.clone());
+            let checked = tokio::task::spawn_blocking(move || proposal.check(&node, &image)).await;
             match checked {
                 Ok(Ok(())) => at += 1,
                 refused => {

@@ -20,6 +20,9 @@ const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
 pub(super) fn handle(call: Call<Administration>, request: DescribeClusterRequest) -> Dispatch {
+    if request.unknown_tagged_fields.contains_key(&TROUBLES_TAG) {
+        return troubles(call);
+    }
     // Controllers are for administrators alone.
     if call.listener_kind == ListenerKind::Controller
         && let Err(code) = call.authorise(Operation::Alter, Resource::Cluster)
@@ -34,9 +37,6 @@ pub(super) fn handle(call: Call<Administration>, request: DescribeClusterRequest
     };
     if asked != told {
         return call.ready(&wrong_endpoint(asked, told_name));
-    }
-    if request.unknown_tagged_fields.contains_key(&TROUBLES_TAG) {
-        return troubles(call);
     }
     let image = call.image();
     let (controller, nodes) = match call.listener_kind {
@@ -58,16 +58,21 @@ pub(super) fn handle(call: Call<Administration>, request: DescribeClusterRequest
     call.ready(&response)
 }
 
+/// A broker also tells those of the nodes that are only controllers.
 fn troubles(call: Call<Administration>) -> Dispatch {
     if let Err(code) = call.authorise(Operation::Describe, Resource::Cluster) {
         return call.ready(&refused(code, code.message().to_owned()));
     }
     call.later(async move |call| {
-        let troubles = call.node.troubles.clone();
-        match tokio::task::spawn_blocking(move || serde_json::to_vec(&troubles.all())).await {
-            Ok(Ok(field)) => DescribeClusterResponse::default().with_unknown_tagged_field(TROUBLES_TAG, field.into()),
-            _ => refused(ErrorCode::UnknownServerError, "The broker's checks have failed.".to_owned()),
+        let own = call.node.troubles.clone();
+        let Ok(mut troubles) = tokio::task::spawn_blocking(move || own.all()).await else {
+            return refused(ErrorCode::UnknownServerError, "The broker's checks have failed.".to_owned());
+        };
+        if call.listener_kind == ListenerKind::Broker {
+            troubles.extend(call.node.controller_client.troubles_of_controllers().await);
         }
+        let field = serde_json::to_vec(&troubles).unwrap_or_default();
+        DescribeClusterResponse::default().with_unknown_tagged_field(TROUBLES_TAG, field.into())
     })
 }
 

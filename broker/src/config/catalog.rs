@@ -10,7 +10,7 @@ use super::broker_keys::{STORE_KEYS, broker_key};
 use super::cleaner::cleaner_config;
 use super::client_metrics_keys::{self, client_metrics_key};
 use super::connection_limits::{LISTENER_LIMIT_KEYS, MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
-use super::definition::{ConfigError, Definition, Effect, Update};
+use super::definition::{ConfigError, Definition, Update};
 use super::effective::Layers;
 use super::group_keys::{self, group_key};
 use super::serverless::checked_policy;
@@ -178,7 +178,7 @@ fn validate_broker(
                 return Err(invalid_request(format!("{message}: [{name}]")));
             }
             // Only a start reads them, and a JAAS line would leave its passwords in the metadata.
-            Update::PerBroker if definition.name.starts_with("sasl.") && definition.effect == Effect::Acts => {
+            Update::PerBroker if definition.is_read_only_at_start() => {
                 return Err(invalid_request(format!("Cannot update these configs of a listener that runs: [{name}]")));
             }
             Update::PerBroker | Update::ClusterWide => {}

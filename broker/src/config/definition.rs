@@ -110,6 +110,11 @@ impl Definition {
         matches!(self.kind, Kind::Password)
     }
 
+    /// Whether the key has an effect that only a start gives it, although Kafka lists it as dynamic.
+    pub(super) fn is_read_only_at_start(&self) -> bool {
+        self.effect == Effect::Acts && (self.name.starts_with("sasl.") || self.name == super::providers::PROVIDERS)
+    }
+
     /// Whether the value is a list that APPEND and SUBTRACT apply to (KIP-339).
     pub fn is_list(&self) -> bool {
         matches!(self.kind, Kind::List | Kind::ListOf(_) | Kind::ThrottledReplicas)

@@ -19,6 +19,7 @@ pub(crate) mod in_metadata;
 pub mod kafka_images;
 pub mod listener;
 pub mod properties;
+pub mod providers;
 pub mod quorum;
 pub mod reference;
 pub mod roles;

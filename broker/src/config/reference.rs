@@ -27,7 +27,9 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("queued.max.request.bytes", "-1 (no limit)", "-1 means 1 GiB"),
     ("replica.lag.time.max.ms", "30000", "a replica that lags leaves the in-sync replicas sooner"),
     ("socket.listen.backlog.size", "50", "a value below 1024 counts as 1024, so that a burst of clients is accepted"),
+    ("ssl.certificate.location", "(none)", "Weir's own: the certificate chain in a file of its own"),
     ("ssl.crl.location", "(none)", "Weir's own: revoked certificates are refused"),
+    ("ssl.key.location", "(none)", "Weir's own: the private key in a file of its own"),
     ("socket.receive.buffer.bytes", "102400", "the operating system tunes the buffer"),
     ("socket.send.buffer.bytes", "102400", "the operating system tunes the buffer"),
 ];
@@ -54,6 +56,7 @@ pub fn page() -> String {
     for definition in BROKER_KEYS.iter().filter(|definition| acts(definition)) {
         let Definition { name, kind, update, doc, .. } = definition;
         let update = match update {
+            _ if definition.is_read_only_at_start() => "at start",
             Update::ReadOnly => "at start",
             Update::PerBroker => "at once, for one broker",
             Update::ClusterWide => "at once",

@@ -10,9 +10,10 @@ use std::path::Path;
 use super::broker_keys::{BROKER_KEYS, broker_key, is_inapplicable};
 use super::connection_limits::LISTENER_LIMIT_KEYS;
 use super::consumer_intervals;
-use super::definition::{ConfigError, Definition, Effect, Kind, list};
+use super::definition::{ConfigError, Definition, Effect, Kind};
 use super::kafka_images::{self, FormerDataDir, ImageSettings};
 use super::properties::{self, Property};
+use super::providers::{self, LookupError, Providers};
 use super::{secrets, serverless};
 
 /// The prefix of environment variables that set keys: `WEIR_LOG_RETENTION_MS` sets `log.retention.ms`.
@@ -21,7 +22,11 @@ pub const ENVIRONMENT_PREFIX: &str = "WEIR_";
 /// Broker keys with the values this node was started with.
 #[derive(Clone, Default)]
 pub struct Settings {
+    /// References to config providers are resolved, except for keys that [`providers::is_followed`] names.
     values: BTreeMap<String, String>,
+    /// The secrets that came from a config provider, as they were written.
+    references: BTreeMap<String, String>,
+    providers: Providers,
     /// Whether `min.insync.replicas` was derived from other settings.
     derives_min_insync_replicas: bool,
     /// Where the first releases of the image would have kept this node's data.
@@ -75,17 +80,16 @@ pub enum SettingsError {
         /// The values that the key accepts.
         allowed: Kind,
     },
-    /// A value that refers to a config provider (KIP-297).
+    /// A reference to a config provider has no value.
     #[error(
-        "{key} refers to the config provider {provider}, and Weir looks no value up: give the value itself, in the file or in the \
-         environment variable {}",
+        "{key} {error}; mend that, or give the value itself, in the file or in the environment variable {}",
         environment_variable(key)
     )]
     Reference {
         /// The key.
         key: String,
-        /// One of `config.providers`.
-        provider: String,
+        /// The provider and the reason.
+        error: LookupError,
     },
     /// A `-o` argument without an equals sign, with the known key at its start, if there is one.
     #[error("-o{}: expected key=value", .0.as_ref().map_or(String::new(), |key| format!(" {key}")))]
@@ -115,6 +119,8 @@ pub enum SettingsWarning {
     Variables(BTreeMap<&'static str, Vec<String>>),
     /// Keys that are not set, and that `KAFKA_OPTS` would set in the image.
     UnreadJavaOptions(Vec<String>),
+    /// A key whose listener is not written in small letters, so that no listener reads it.
+    Capitals(String),
     /// Keys of other versions and of plugins, which Kafka itself does not list.
     Inapplicable(Vec<String>),
     /// Lines of the file that are not settings. They are not shown, because they may be parts of a secret.
@@ -156,6 +162,11 @@ impl std::fmt::Display for SettingsWarning {
                  they are meant for this node, set {}",
                 keys.join(", ")
             ),
+            Self::Capitals(key) => {
+                let key = secrets::shown_name(key);
+                let meant = key.to_ascii_lowercase();
+                write!(f, "{key} is ignored, as by Kafka: a key names its listener in small letters; write {meant}")
+            }
             Self::Inapplicable(keys) => {
                 let names: Vec<_> = keys.iter().map(|key| secrets::shown_name(key)).collect();
                 write!(
@@ -199,7 +210,7 @@ impl Settings {
             .data_dir
             .and_then(|dir| FormerDataDir::new(dir, file.map(|file| (file, &from_file)), &environment, overrides));
         let mut unread = kafka_images::unread_options(&environment);
-        let ours = environment.into_iter().filter_map(|(name, value)| Some((environment_key(&name)?, value)));
+        let ours = environment.iter().filter_map(|(name, value)| Some((environment_key(name)?, value.clone())));
         let mut pairs: Vec<_> =
             image.defaults.into_iter().chain(from_file).chain(image.variables).chain(ours).collect();
         for pair in overrides {
@@ -207,7 +218,7 @@ impl Settings {
             let (key, value) = pair.split_once('=').ok_or_else(not_a_pair)?;
             pairs.push((key.trim().to_owned(), value.to_owned()));
         }
-        let (mut settings, mut warnings) = Self::from_values(pairs.into_iter().collect())?;
+        let (mut settings, mut warnings) = Self::from_values(pairs.into_iter().collect(), &environment)?;
         settings.former_data_dir = former_data_dir;
         unread.retain(|key| settings.set(key).is_none());
         warnings.extend((!unread.is_empty()).then_some(SettingsWarning::UnreadJavaOptions(unread)));
@@ -215,23 +226,23 @@ impl Settings {
         Ok((settings, warnings))
     }
 
-    fn from_values(values: BTreeMap<String, String>) -> Result<(Self, Vec<SettingsWarning>), SettingsError> {
-        let mut settings = Self::default();
+    fn from_values(
+        values: BTreeMap<String, String>,
+        environment: &BTreeMap<String, String>,
+    ) -> Result<(Self, Vec<SettingsWarning>), SettingsError> {
+        let mut settings = Self { providers: Providers::new(&values, environment), ..Self::default() };
         let mut warnings = Vec::new();
         let mut inapplicable = Vec::new();
         let mut without_effect: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        let providers = values.get("config.providers").cloned().unwrap_or_default();
-        let provider_of = |value: &str| list(&providers).find(|name| value.contains(&format!("${{{name}:")));
         for (key, value) in values {
             match definition_of(&key) {
                 Some(definition) => {
-                    if let Some(provider) = provider_of(&value).filter(|_| definition.effect == Effect::Acts) {
-                        // PEM files need no password. A store that needs this one stops the start by itself.
-                        if definition.name.starts_with("ssl.") && definition.name.ends_with(".password") {
-                            without_effect.entry("Weir looks no value up at a config provider").or_default().push(key);
-                            continue;
-                        }
-                        return Err(SettingsError::Reference { key, provider: provider.to_owned() });
+                    let Some(value) = settings.resolve(&key, definition, value)? else {
+                        without_effect.entry("their config provider gives no value").or_default().push(key);
+                        continue;
+                    };
+                    if key.contains(|letter: char| letter.is_ascii_uppercase()) {
+                        warnings.push(SettingsWarning::Capitals(key.clone()));
                     }
                     let allowed = definition.kind;
                     let value = definition.check(&value).map_err(|error| SettingsError::Invalid {
@@ -243,6 +254,8 @@ impl Settings {
                     }
                     settings.values.insert(key, value.to_owned());
                 }
+                // Brokers that this node starts need them too.
+                None if providers::is_about_a_provider(&key) => drop(settings.values.insert(key, value)),
                 None if is_inapplicable(&key) => inapplicable.push(key),
                 None => warnings.push(SettingsWarning::Unknown { nearest: nearest(&key), key }),
             }
@@ -257,6 +270,25 @@ impl Settings {
             warnings.push(SettingsWarning::Inapplicable(inapplicable));
         }
         Ok((settings, warnings))
+    }
+
+    /// The value of `key` with its references to config providers resolved. `None` for a store's password that has no
+    /// value: PEM files need none, and a store that needs it stops the start by itself.
+    fn resolve(&mut self, key: &str, definition: &Definition, value: String) -> Result<Option<String>, SettingsError> {
+        if definition.effect != Effect::Acts {
+            return Ok(Some(value));
+        }
+        let is_followed = providers::is_followed(definition);
+        let resolved = match self.providers.resolve(&value) {
+            Ok(_) if is_followed => return Ok(Some(value)),
+            Ok(resolved) => resolved,
+            Err(_) if is_followed && definition.name.ends_with(".password") => return Ok(None),
+            Err(error) => return Err(SettingsError::Reference { key: key.to_owned(), error }),
+        };
+        if definition.is_sensitive() && resolved != value {
+            self.references.insert(key.to_owned(), value);
+        }
+        Ok(Some(resolved))
     }
 
     /// Sets `node.id` and `broker.id` from each other, as in Kafka.
@@ -308,6 +340,15 @@ impl Settings {
     /// The key's value, if it was set.
     pub fn set(&self, key: &str) -> Option<&str> {
         self.values.get(key).map(String::as_str)
+    }
+
+    /// The key's value for another node: a secret that came from a config provider stays a reference.
+    pub(crate) fn passed_on(&self, key: &str) -> Option<&str> {
+        self.references.get(key).map(String::as_str).or_else(|| self.set(key))
+    }
+
+    pub(crate) fn providers(&self) -> &Providers {
+        &self.providers
     }
 
     /// The key's value, or its default.
@@ -509,7 +550,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_a_config_provider_would_look_up_is_refused_where_it_counts() {
+    fn a_reference_to_a_provider_without_a_known_class_is_refused_where_it_counts() {
         let reference = "log.dirs=${env:DATA}/kafka";
         let error = load(&[], &["config.providers=file,env", reference]).unwrap_err().to_string();
         assert!(error.starts_with("log.dirs refers to the config provider env"), "{error}");
@@ -519,6 +560,26 @@ mod tests {
         load(&[], &["config.providers=env", "ssl.keystore.password=${env:PASSWORD}"]).unwrap();
         let key = "listener.name.my-own_one.ssl.keystore.key";
         assert_eq!(environment_key(&environment_variable(key)).as_deref(), Some(key));
+    }
+
+    #[test]
+    fn a_provider_gives_the_value_before_it_is_checked_and_a_secret_is_passed_on_as_its_reference() {
+        let overrides = [
+            "config.providers=env",
+            "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+            "num.partitions=${env:N}",
+            "sasl.jaas.config=a ${env:N};",
+        ];
+        let (settings, warnings) = load(&[("N", "7")], &overrides).unwrap();
+        assert_eq!((settings.number("num.partitions"), settings.text("sasl.jaas.config")), (7, "a 7;"));
+        assert_eq!((settings.passed_on("sasl.jaas.config"), warnings), (Some("a ${env:N};"), Vec::new()));
+        assert!(load(&[], &overrides).unwrap_err().to_string().contains("the variable N is not set"));
+    }
+
+    #[test]
+    fn a_listener_in_capitals_is_warned_of() {
+        let (_, warnings) = load(&[], &["listener.name.EXT.ssl.client.auth=required"]).unwrap();
+        assert!(warnings[0].to_string().ends_with("write listener.name.ext.ssl.client.auth"), "{warnings:?}");
     }
 
     #[test]

@@ -19,7 +19,8 @@ pub(super) fn certificates(encoder: &mut DescriptorEncoder<'_>, status: &Status)
         let labels = [("listener", listener.as_str()), ("store", store)];
         ConstGauge::new(*seconds).encode(family.encode_family(&labels)?)?;
     }
-    let help = "1 while older certificates are in use because the present files cannot be loaded.";
+    let help =
+        "1 while older certificates are in use because the present ones cannot be loaded, or nodes would refuse them.";
     let mut family = encoder.encode_descriptor("tls_reload_failed", help, None, GAUGE)?;
     for (listener, has_failed) in &status.failed {
         ConstGauge::new(i64::from(*has_failed)).encode(family.encode_family(&[("listener", listener.as_str())])?)?;

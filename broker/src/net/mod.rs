@@ -61,4 +61,5 @@ pub use principal_rules::{InvalidRule, PrincipalRules};
 pub use response::{Chunk, FileSlice, Response};
 pub use server::{BoundNetwork, Network, SHUTDOWN_BOUND};
 pub use threads::SuperviseThreads;
+pub(crate) use tls_config::NEXT_CERTIFICATE_PROTOCOL;
 pub use tls_config::{ClientAuth, TlsConfigError, TlsServerConfig, TlsSettings};

@@ -6,9 +6,11 @@
 
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use rustls::crypto::aws_lc_rs::Ticketer;
 use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{CertificateError, ServerConfig};
 use weir_protocol::client::x509::{Certificate, Revocations};
 use weir_protocol::client::{self, Identity, Offer, Store, TrustStore};
@@ -16,6 +18,10 @@ use weir_protocol::client::{self, Identity, Offer, Store, TrustStore};
 use super::client_certificates::TrustedClients;
 use super::principal_rules::PrincipalRules;
 use super::transport::HandshakeError;
+
+/// A node that offers this protocol (ALPN) is shown the certificate that the listener waits to take, if there is one. So
+/// nodes that all got files of a new authority learn that none of them is alone with those.
+pub(crate) const NEXT_CERTIFICATE_PROTOCOL: &[u8] = b"weir-next-certificate/1";
 
 /// `ssl.client.auth`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -73,6 +79,22 @@ pub(super) struct Handshakes {
     pub(super) config: Arc<ServerConfig>,
     trust_store: Option<Arc<TrustStore>>,
     rules: PrincipalRules,
+    next: Arc<ArcSwapOption<SingleCertAndKey>>,
+}
+
+/// Chooses between the certificate in use and the next one.
+#[derive(Debug)]
+struct OwnCertificates {
+    in_use: Arc<SingleCertAndKey>,
+    next: Arc<ArcSwapOption<SingleCertAndKey>>,
+}
+
+impl ResolvesServerCert for OwnCertificates {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let asks_for_next = hello.alpn().is_some_and(|mut offered| offered.any(|it| it == NEXT_CERTIFICATE_PROTOCOL));
+        let next = asks_for_next.then(|| self.next.load_full()).flatten();
+        next.as_ref().unwrap_or(&self.in_use).resolve(hello)
+    }
 }
 
 impl TlsServerConfig {
@@ -88,14 +110,16 @@ impl TlsServerConfig {
                 builder.with_client_cert_verifier(Arc::new(TrustedClients { store, is_required }))
             }
         };
-        let mut config = builder.with_cert_resolver(identity.resolver());
+        let next = Arc::new(ArcSwapOption::empty());
+        let own = OwnCertificates { in_use: identity.resolver(), next: Arc::clone(&next) };
+        let mut config = builder.with_cert_resolver(Arc::new(own));
         // Clients keep their own sessions, so any number of them can resume at no cost in memory.
         config.ticketer = Ticketer::new().map_err(TlsConfigError::Tickets)?;
         // A resumed session gets a new ticket, so one is enough, and each costs a part of the handshake's time.
         config.send_tls13_tickets = 1;
         // For `transport::tls::bulk`. The keys stay in this process.
         config.enable_secret_extraction = true;
-        let handshakes = Handshakes { config: Arc::new(config), trust_store, rules };
+        let handshakes = Handshakes { config: Arc::new(config), trust_store, rules, next };
         Ok(TlsServerConfig { current: ArcSwap::from_pointee(handshakes) })
     }
 
@@ -118,6 +142,16 @@ impl TlsServerConfig {
         self.current.store(other.current.load_full());
     }
 
+    /// Shows `next` to those that ask by [`NEXT_CERTIFICATE_PROTOCOL`], until the settings are replaced.
+    pub(crate) fn announce(&self, next: Option<Identity>) {
+        self.current().next.store(next.map(|identity| identity.resolver()));
+    }
+
+    /// The present settings, in the form that rustls takes.
+    pub(crate) fn rustls(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.current().config)
+    }
+
     pub(super) fn current(&self) -> Arc<Handshakes> {
         self.current.load_full()
     }
@@ -125,7 +159,8 @@ impl TlsServerConfig {
 
 impl From<ServerConfig> for TlsServerConfig {
     fn from(config: ServerConfig) -> Self {
-        let handshakes = Handshakes { config: Arc::new(config), trust_store: None, rules: PrincipalRules::default() };
+        let (rules, next) = Default::default();
+        let handshakes = Handshakes { config: Arc::new(config), trust_store: None, rules, next };
         TlsServerConfig { current: ArcSwap::from_pointee(handshakes) }
     }
 }

@@ -14,7 +14,9 @@ use tokio::time::Instant;
 use weir_controller::forward::MAX_FORWARDED_BYTES;
 use weir_controller::quorum::{ControllerEndpoint, MAX_PEER_RPC_BYTES, PeerError};
 use weir_protocol::client::{Address, ClientConfig, Login, PrivateCallError, TlsConfig};
+use weir_protocol::messages::DescribeClusterRequest;
 use weir_protocol::private_api::PrivateApi;
+use weir_protocol::troubles::{TROUBLES_TAG, Trouble};
 
 use super::link::{LONGEST_PAUSE, Link};
 
@@ -40,6 +42,8 @@ pub(crate) enum Lane {
     Changes,
     /// Requests for calls to this node, which has no listener that others could dial.
     Session,
+    /// Questions for troubles. A node that still starts closes the connection at one.
+    Troubles,
 }
 
 /// Connections to controllers. All of them run on one runtime.
@@ -113,6 +117,17 @@ impl PeerLinks {
         let links = Arc::clone(self);
         let call = runtime.spawn(async move { links.call(&endpoint, lane, api, &body, timeout).await });
         call.await.unwrap_or_else(|_| Err(PeerError::Unreachable("the node is stopping".to_owned())))
+    }
+
+    /// The troubles of the controller at `endpoint`; `None` if it tells none. Must be awaited on the runtime that drives
+    /// the links.
+    pub(crate) async fn troubles(&self, endpoint: &ControllerEndpoint) -> Option<Vec<Trouble>> {
+        const CONTROLLERS: i8 = 2;
+        let request = DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS);
+        let request = request.with_unknown_tagged_field(TROUBLES_TAG, Bytes::new());
+        let connection = self.link(endpoint, Lane::Troubles).connection().await.ok()?;
+        let response = connection.call(&request, 1).await.ok()?;
+        serde_json::from_slice(response.unknown_tagged_fields.get(&TROUBLES_TAG)?).ok()
     }
 
     fn link(&self, endpoint: &ControllerEndpoint, lane: Lane) -> Link {

@@ -140,7 +140,9 @@ fn check(
     image: Option<&MetadataImage>,
     dialled: Dialled,
 ) -> Result<(), StartError> {
-    let Some(authoriser) = &security.authoriser else { return Ok(()) };
+    if security.authoriser.is_none() {
+        return Ok(());
+    }
     let (Some((listener, protocol)), settings) = (dialled.listener(config), &config.settings) else { return Ok(()) };
     let principal = match protocol {
         SecurityProtocol::Plaintext => Principal::ANONYMOUS.clone(),
@@ -152,16 +154,7 @@ fn check(
             None => return Ok(()),
         },
     };
-    // An ACL for one host cannot be judged here: this node's address depends on the node that it dials.
-    let acls = image.into_iter().flat_map(|image| image.acls().iter()).map(|stored| &stored.acl);
-    let own = acls.filter(|acl| [principal.as_str(), WILDCARD_PRINCIPAL].contains(&&*acl.principal));
-    let named = own.filter_map(|acl| acl.range().as_ref().map(AddressRange::first).or_else(|| acl.host.parse().ok()));
-    let mut hosts = named.chain([[0, 0, 0, 0].into()]);
-    let may = |host, (operation, resource)| {
-        let asker = Asker { principal: &principal, host, decisions: None };
-        authoriser.allows(image.map(MetadataImage::acls), asker, operation, resource)
-    };
-    if hosts.any(|host| NEEDED.into_iter().all(|right| may(host, right))) {
+    if has_rights_of_a_node(security, image, &principal) {
         return Ok(());
     }
     let line: Vec<&str> = super_users(settings).chain([principal.as_str()]).collect();
@@ -177,4 +170,19 @@ fn check(
         reason += " (then every client that does not log in may do everything; `weir security init` gives nodes certificates)";
     }
     Err(wrong(settings, SUPER_USERS, reason).into())
+}
+
+/// Whether nodes with these settings would take the calls of `principal`. Without an `image` no ACL counts.
+pub(crate) fn has_rights_of_a_node(security: &Security, image: Option<&MetadataImage>, principal: &Principal) -> bool {
+    let Some(authoriser) = &security.authoriser else { return true };
+    // An ACL for one host cannot be judged here: this node's address depends on the node that it dials.
+    let acls = image.into_iter().flat_map(|image| image.acls().iter()).map(|stored| &stored.acl);
+    let own = acls.filter(|acl| [principal.as_str(), WILDCARD_PRINCIPAL].contains(&&*acl.principal));
+    let named = own.filter_map(|acl| acl.range().as_ref().map(AddressRange::first).or_else(|| acl.host.parse().ok()));
+    let mut hosts = named.chain([[0, 0, 0, 0].into()]);
+    let may = |host, (operation, resource)| {
+        let asker = Asker { principal, host, decisions: None };
+        authoriser.allows(image.map(MetadataImage::acls), asker, operation, resource)
+    };
+    hosts.any(|host| NEEDED.into_iter().all(|right| may(host, right)))
 }

@@ -37,6 +37,7 @@ use crate::security::{DelegationTokens, SealingKey, Security};
 use crate::troubles::Troubles;
 pub(crate) use authoriser::{
     check_broker_principal, check_changed_setting, check_controller_principal, check_stored_settings,
+    has_rights_of_a_node,
 };
 pub(crate) use first_credentials::store_first_credentials;
 pub(crate) use listener::{Dialled, own_login};

@@ -28,7 +28,7 @@ use crate::controller_client::ControllerClient;
 use crate::coordinator::{CONSUMER_OFFSETS, INTERNAL_TOPICS};
 use crate::features::FEATURES;
 use crate::gate::Gate;
-use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig};
+use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig, SecurityProtocol};
 use crate::quorum::{ControllerListener, PeerLinks, SessionCalls, Sessions, TcpPeerTransport, liveness_config};
 use crate::security::Security;
 use crate::security_settings::{Dialled, own_login};
@@ -238,8 +238,10 @@ fn links(
     quorum: &QuorumConfig,
     certificates: &Arc<Certificates>,
 ) -> Result<PeerLinks, StartError> {
-    let tls = |name, is_encrypted: bool| is_encrypted.then(|| certificates.dialling(name)).transpose();
-    let first = tls(&quorum.listener_name, quorum.protocol.uses_tls())?;
+    let tls = |name, protocol: SecurityProtocol| {
+        protocol.uses_tls().then(|| certificates.dialling(name, protocol)).transpose()
+    };
+    let first = tls(&quorum.listener_name, quorum.protocol)?;
     let mut links = PeerLinks::new(first, own_login(config, Dialled::Controllers)?);
     for (name, protocol) in &quorum.other_listeners {
         if protocol.uses_sasl() {
@@ -250,7 +252,7 @@ fn links(
             continue;
         }
         // A further listener may be for tools alone, and then needs no settings for dialling.
-        match tls(name, protocol.uses_tls()) {
+        match tls(name, *protocol) {
             Ok(tls) => links.add_listener(name, tls),
             Err(error) => tracing::info!(listener = name, %error, "controllers cannot be dialled at this listener"),
         }

@@ -44,7 +44,7 @@ impl ControllerNode {
     pub(super) fn start(config: &BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
         let troubles = Troubles::default();
         let security = Arc::new(security_settings::security(config, &troubles)?.0);
-        let certificates = Certificates::new(&config.settings);
+        let certificates = Certificates::new(config, &security, &troubles);
         let bound = controller::bind(config, &certificates)?;
         security_settings::check_controller_principal(config, &security)?;
         let addresses = bound.iter().flat_map(|bound| bound.local_addresses()).collect();
@@ -57,6 +57,7 @@ impl ControllerNode {
             controller::start(config, &security, &logs, bound, &certificates, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
         security_settings::check_stored_settings(config, &controller.image())?;
+        certificates.join(&controller);
         let administration = Arc::new(Administration {
             quotas: Quotas::follow(&controller, config.node_id, &config.settings),
             id: config.node_id,

@@ -38,7 +38,7 @@ pub(super) fn order(
     let is_derived = |key: &str| key == "min.insync.replicas" && own.derives_min_insync_replicas();
     let inherited = own.keys().filter(|key| !OWN_KEYS.contains(key) && !is_derived(key));
     let mut settings: BTreeMap<_, _> =
-        inherited.filter_map(|key| Some((key.to_owned(), own.set(key)?.to_owned()))).collect();
+        inherited.filter_map(|key| Some((key.to_owned(), own.passed_on(key)?.to_owned()))).collect();
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
     set("node.id", broker.to_string());
     set("process.roles", "broker".to_owned());

@@ -3,6 +3,7 @@
 use weir_protocol::client;
 
 use crate::config::ConfigError;
+use crate::config::providers::LookupError;
 use crate::net::TlsConfigError;
 
 /// The TLS settings of a listener cannot be used.
@@ -32,6 +33,28 @@ pub(super) enum Fault {
     NoTrustStore,
     #[error("the new certificate {0} is expired or not valid yet")]
     NotValid(String),
+    #[error("{0} {1}")]
+    Lookup(&'static str, LookupError),
+    /// Nodes with these settings would refuse each other.
+    #[error("{0}")]
+    Refused(String),
+    /// Another node does not fit these settings.
+    #[error(
+        "{0}; to change the authority, first add the new one to the trust store of every node, then replace every key \
+         store, then remove the old one"
+    )]
+    Objection(String),
     #[error("cannot start the thread that watches its files: {0}")]
     Thread(std::io::Error),
+}
+
+impl Fault {
+    /// A copy, if the settings can be loaded and are refused only for the sake of the nodes.
+    pub(super) fn of_nodes(&self) -> Option<Self> {
+        match self {
+            Self::Refused(reason) => Some(Self::Refused(reason.clone())),
+            Self::Objection(reason) => Some(Self::Objection(reason.clone())),
+            _ => None,
+        }
+    }
 }

@@ -2,36 +2,54 @@
 //!
 //! One thread looks at the files of all listeners twice a second, and loads those that have changed. It starts with the
 //! first listener that uses TLS, so a node without TLS has none, and a node that still waits for its quorum has it
-//! already. Settings that cannot be loaded leave the old ones in use. No connection is closed by a change.
+//! already. Settings that cannot be loaded, or that nodes would refuse, leave the old ones in use. No connection is closed
+//! by a change.
 //!
 //! | file | owns |
 //! |---|---|
 //! | `source` | the keys and files of a listener, and the settings that they make |
 //! | `in_use` | when and how one listener's settings are replaced |
+//! | `reload` | the replacement for all listeners together |
+//! | `flaws`, `peers` | the checks of new settings: against themselves, and against the other nodes |
+//! | `nodes` | the facts about the cluster that those checks need |
+//! | `report` | the troubles that `weir health` shows |
 //! | `expiry` | the certificates that expire first |
 
 mod error;
 mod expiry;
+mod flaws;
 mod in_use;
+mod nodes;
+mod peers;
+mod reload;
+mod report;
 mod source;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Weak};
-use std::thread;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock, Weak};
+use std::thread::{self, Thread};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use weir_controller::image::ResourceConfigs;
+use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, ResourceConfigs};
+use weir_controller::quorum::{Controller, MetadataPublisher};
+use weir_controller::record::ConfigResourceType;
 use weir_protocol::client::TlsConfig;
 
 use crate::clock::now_ms;
-use crate::config::Settings;
 use crate::config::effective::Layers;
+use crate::config::in_metadata::layers;
+use crate::config::{BrokerConfig, Settings};
 use crate::net::{SecurityProtocol, TlsServerConfig};
+use crate::sealed_settings;
+use crate::security::Security;
+use crate::troubles::Troubles;
 use error::Fault;
-use in_use::{InUse, Outcome, Target};
-use source::Source;
+use in_use::{InUse, Outcome};
+use nodes::Nodes;
+use reload::Reload;
+use source::{Source, Uses};
 
 pub use error::TlsSettingsError;
 
@@ -51,18 +69,28 @@ pub(crate) fn own_name(settings: &Settings, listener: &str) -> Result<Option<Str
 
 /// The TLS settings of all listeners of a node, and of its connections to other nodes.
 pub(crate) struct Certificates {
-    settings: Settings,
-    /// Held while files are read.
+    nodes: Nodes,
+    troubles: Troubles,
+    /// Not under the lock, because the controller's thread must not wait for a disk or for another node.
+    changed: ArcSwap<Changed>,
+    /// Held while files are read and other nodes are asked.
     state: Mutex<State>,
-    /// For metrics, which must not wait for a disk.
+    /// For metrics, which must not wait either.
     status: ArcSwap<Status>,
+    /// The thread that looks at the files.
+    watcher: OnceLock<Thread>,
+}
+
+/// The settings that were changed at run time, for this node and for all. Passwords are in clear.
+#[derive(Default)]
+struct Changed {
+    own: ResourceConfigs,
+    cluster: ResourceConfigs,
 }
 
 #[derive(Default)]
 struct State {
-    /// The settings that were changed at run time, for this broker and for all.
-    broker: ResourceConfigs,
-    cluster: ResourceConfigs,
+    /// One for each listener.
     in_use: Vec<InUse>,
     /// Time of the last warning about each certificate that is due for one, by subject, end and whether it has passed.
     warned: BTreeMap<(String, i64, bool), i64>,
@@ -73,7 +101,7 @@ struct State {
 pub(crate) struct Status {
     /// The first expiry in seconds since 1970, by listener and store.
     pub(crate) expiries: BTreeMap<(String, &'static str), i64>,
-    /// Whether older settings are in use because the present ones cannot be loaded, by listener.
+    /// Whether older settings are in use because the present ones were not taken, by listener.
     pub(crate) failed: BTreeMap<String, bool>,
 }
 
@@ -85,8 +113,15 @@ impl std::fmt::Debug for Certificates {
 
 impl Certificates {
     /// No listener yet.
-    pub(crate) fn new(settings: &Settings) -> Arc<Self> {
-        Arc::new(Self { settings: settings.clone(), state: Mutex::default(), status: ArcSwap::default() })
+    pub(crate) fn new(config: &BrokerConfig, security: &Arc<Security>, troubles: &Troubles) -> Arc<Self> {
+        Arc::new(Self {
+            nodes: Nodes { config: config.clone(), security: security.clone(), controller: OnceLock::new() },
+            troubles: troubles.clone(),
+            changed: ArcSwap::default(),
+            state: Mutex::default(),
+            status: ArcSwap::default(),
+            watcher: OnceLock::new(),
+        })
     }
 
     /// The settings with which `listener` accepts connections. They follow later changes.
@@ -95,19 +130,28 @@ impl Certificates {
         listener: &str,
         protocol: SecurityProtocol,
     ) -> Result<Arc<TlsServerConfig>, TlsSettingsError> {
-        self.add(listener, protocol == SecurityProtocol::SaslSsl, |source| {
-            let (config, expiries) = source.accepting(now_seconds())?;
-            let config = Arc::new(config);
-            Ok((config.clone(), InUse::new(listener, Target::Accepting(config), source, expiries)))
-        })
+        let uses = Uses { accepts: true, dials: false };
+        self.add(listener, protocol, uses, |used| used.accepting.clone().ok_or(Fault::NoKeyStore))
     }
 
     /// The settings for dialling a listener of this name on other nodes. They follow later changes.
-    pub(crate) fn dialling(self: &Arc<Self>, listener: &str) -> Result<TlsConfig, TlsSettingsError> {
-        self.add(listener, false, |source| {
-            let (config, expiries) = source.dialling(now_seconds())?;
-            Ok((config.clone(), InUse::new(listener, Target::Dialling(config), source, expiries)))
-        })
+    pub(crate) fn dialling(
+        self: &Arc<Self>,
+        listener: &str,
+        protocol: SecurityProtocol,
+    ) -> Result<TlsConfig, TlsSettingsError> {
+        let uses = Uses { accepts: false, dials: true };
+        self.add(listener, protocol, uses, |used| used.dialling.clone().ok_or(Fault::NoTrustStore))
+    }
+
+    /// Takes the settings that were changed in an earlier run, and follows the metadata from now on. Only later changes
+    /// are tried on the other nodes: those of an earlier run were tried then.
+    pub(crate) fn join(self: &Arc<Self>, controller: &Arc<Controller>) {
+        if self.are_used() {
+            controller.subscribe(Box::new(Follower(self.clone())));
+            self.reload(&mut self.state.lock(), Duration::ZERO);
+            self.nodes.controller.get_or_init(|| Arc::downgrade(controller));
+        }
     }
 
     /// Whether the node uses TLS at all.
@@ -119,62 +163,77 @@ impl Certificates {
         self.status.load_full()
     }
 
-    /// Follows settings that were changed at run time. Reads files.
-    pub(crate) fn reconfigure(&self, layers: Layers<'_>) {
-        let mut state = self.state.lock();
-        (state.broker, state.cluster) = (layers.broker.clone(), layers.cluster.clone());
-        self.reload(&mut state, Duration::ZERO);
-    }
-
-    /// Checks that every listener could use these settings. Reads files.
-    pub(crate) fn check(&self, layers: Layers<'_>) -> Result<(), TlsSettingsError> {
-        self.state.lock().in_use.iter().try_for_each(|used| {
-            let checked = used.check(&used.present_source(layers), now_seconds());
+    /// Checks that the listeners that `keys` concern would take `set` as this node's own settings. Reads files, and asks
+    /// other nodes.
+    pub(crate) fn check(&self, set: &ResourceConfigs, keys: &[Arc<str>]) -> Result<(), TlsSettingsError> {
+        let changed = Changed { own: self.opened(set), cluster: self.changed.load().cluster.clone() };
+        let is_concerned = |used: &&InUse| {
+            let prefix = format!("listener.name.{}.ssl.", used.listener.to_ascii_lowercase());
+            keys.iter().any(|key| key.starts_with(&prefix) || key.starts_with("ssl."))
+        };
+        self.state.lock().in_use.iter().filter(is_concerned).try_for_each(|used| {
+            let loaded = used.load(&used.present_source(self.layers(&changed)), &self.nodes, now_seconds());
+            let checked = loaded.and_then(|new| used.ask_peers(&new, &self.nodes));
             checked.map_err(|fault| TlsSettingsError { listener: used.listener.clone(), fault })
         })
     }
 
+    /// Loads a listener's settings for one more use.
     fn add<T>(
         self: &Arc<Self>,
         listener: &str,
-        has_login: bool,
-        load: impl FnOnce(Source) -> Result<(T, InUse), Fault>,
+        protocol: SecurityProtocol,
+        uses: Uses,
+        handle: impl FnOnce(&InUse) -> Result<T, Fault>,
     ) -> Result<T, TlsSettingsError> {
         let error = |fault| TlsSettingsError { listener: listener.to_owned(), fault };
         let mut state = self.state.lock();
-        let (config, used) = load(Source::of(self.layers(&state), listener, has_login)).map_err(error)?;
-        if state.in_use.is_empty() {
+        let index = state.in_use.iter().position(|used| used.listener == listener).unwrap_or(state.in_use.len());
+        let before = state.in_use.get(index).map(InUse::uses).unwrap_or_default();
+        let uses = Uses { accepts: uses.accepts || before.accepts, dials: uses.dials || before.dials };
+        let source = Source::of(self.layers(&self.changed.load()), listener, protocol.uses_sasl());
+        let loaded = source.load(uses, now_seconds()).map_err(error)?;
+        if self.watcher.get().is_none() {
             let certificates = Arc::downgrade(self);
             let spawned = thread::Builder::new().name("weir-tls".into()).spawn(move || watch(&certificates));
-            spawned.map_err(|source| error(Fault::Thread(source)))?;
+            let watcher = spawned.map_err(|source| error(Fault::Thread(source)))?;
+            self.watcher.get_or_init(|| watcher.thread().clone());
         }
-        state.in_use.push(used);
+        match state.in_use.get_mut(index) {
+            Some(used) => used.take(loaded, &self.nodes),
+            None => state.in_use.push(InUse::new(listener, loaded, &self.nodes)),
+        }
         self.publish(&state);
-        Ok(config)
+        handle(&state.in_use[index]).map_err(error)
     }
 
-    fn layers<'a>(&'a self, state: &'a State) -> Layers<'a> {
-        Layers { broker: &state.broker, cluster: &state.cluster, settings: &self.settings }
+    fn layers<'a>(&'a self, changed: &'a Changed) -> Layers<'a> {
+        Layers { broker: &changed.own, cluster: &changed.cluster, settings: &self.nodes.config.settings }
+    }
+
+    /// Settings of this node, with their passwords in clear. No password can be set for all nodes.
+    fn opened(&self, set: &ResourceConfigs) -> ResourceConfigs {
+        let Nodes { config, security, .. } = &self.nodes;
+        sealed_settings::open(security.logins.sealing_key.as_ref(), &ConfigResource::broker(config.node_id), set)
+    }
+
+    fn present_sources(&self, state: &State) -> Vec<Source> {
+        let changed = self.changed.load_full();
+        state.in_use.iter().map(|used| used.present_source(self.layers(&changed))).collect()
     }
 
     /// Loads the settings whose source has changed. Listeners that share a file share a line of the log.
     fn reload(&self, state: &mut State, settle_time: Duration) {
-        let due = state.in_use.iter().enumerate().filter_map(|(index, used)| {
-            let source = used.present_source(self.layers(state));
-            used.is_due(&source, now_seconds()).then_some((index, source))
-        });
-        let due: Vec<_> = due.collect();
-        if due.is_empty() {
+        let sources = self.present_sources(state);
+        if !state.in_use.iter().zip(&sources).any(|(used, source)| used.is_due(source, now_seconds())) {
             return;
         }
         thread::sleep(settle_time);
-        let mut news: BTreeMap<Outcome, BTreeSet<String>> = BTreeMap::new();
-        for (index, source) in due {
-            let used = &mut state.in_use[index];
-            if let Some(outcome) = used.reload(source, now_seconds()) {
-                news.entry(outcome).or_default().insert(used.listener.clone());
-            }
+        let reload = Reload::load(&state.in_use, &sources, &self.nodes, now_seconds());
+        if self.present_sources(state) != sources {
+            return;
         }
+        let news = reload.finish(&mut state.in_use, &self.nodes, now_seconds());
         self.publish(state);
         for (outcome, listeners) in news {
             let listeners = Vec::from_iter(listeners).join(",");
@@ -185,16 +244,51 @@ impl Certificates {
         }
     }
 
+    /// Looks again at the settings in use whose flaws depend on the time.
+    fn review(&self, state: &mut State, now_seconds: i64) {
+        let doubtful = state.in_use.iter_mut().filter(|used| used.is_in_doubt(now_seconds));
+        let mut has_looked = false;
+        for used in doubtful {
+            used.look_for_flaw(&self.nodes);
+            has_looked = true;
+        }
+        if has_looked {
+            self.publish(state);
+        }
+    }
+
     fn publish(&self, state: &State) {
         let mut status = Status::default();
         for used in &state.in_use {
-            *status.failed.entry(used.listener.clone()).or_default() |= used.has_failed();
-            for (store, expiry) in used.expiries.by_store() {
-                let first = status.expiries.entry((used.listener.clone(), store)).or_insert(i64::MAX);
-                *first = expiry.not_after.min(*first);
+            status.failed.insert(used.listener.clone(), used.failure().is_some());
+            for (store, expiry) in used.loaded.expiries.by_store() {
+                status.expiries.insert((used.listener.clone(), store), expiry.not_after);
             }
         }
         self.status.store(Arc::new(status));
+        report::report(&state.in_use, self.nodes.is_alone(), &self.troubles);
+    }
+}
+
+/// Hands the settings in the metadata to the thread that looks at the files.
+struct Follower(Arc<Certificates>);
+
+impl MetadataPublisher for Follower {
+    fn on_delta(&self, delta: &MetadataDelta, image: &Arc<MetadataImage>) {
+        if !delta.configs.iter().any(|resource| resource.resource_type == ConfigResourceType::Broker) {
+            return;
+        }
+        let (Self(certificates), config) = (self, &self.0.nodes.config);
+        let layers = layers(config.node_id, &config.settings, image);
+        for setting in sealed_settings::in_clear(layers.broker) {
+            tracing::warn!(
+                setting,
+                "a password lies readable in the metadata; with secrets.key.file on all nodes, a new one is encrypted"
+            );
+        }
+        let changed = Changed { own: certificates.opened(layers.broker), cluster: layers.cluster.clone() };
+        certificates.changed.store(Arc::new(changed));
+        certificates.watcher.get().into_iter().for_each(Thread::unpark);
     }
 }
 
@@ -203,7 +297,7 @@ impl State {
     fn warn_of_expiries(&mut self, now_seconds: i64) {
         self.warned.retain(|_, at_seconds| now_seconds.abs_diff(*at_seconds) < WARNING_INTERVAL_SECONDS);
         for used in &self.in_use {
-            for (store, expiry) in used.expiries.by_store() {
+            for (store, expiry) in used.loaded.expiries.by_store() {
                 let Some(warning) = expiry.warning(now_seconds) else { continue };
                 let key = (expiry.subject.clone(), expiry.not_after, expiry.not_after < now_seconds);
                 self.warned.entry(key).or_insert_with(|| {
@@ -219,10 +313,11 @@ impl State {
 /// Looks at the files until the node has stopped.
 fn watch(certificates: &Weak<Certificates>) {
     loop {
-        thread::sleep(LOOK_INTERVAL);
+        thread::park_timeout(LOOK_INTERVAL);
         let Some(certificates) = certificates.upgrade() else { return };
         let mut state = certificates.state.lock();
         certificates.reload(&mut state, SETTLE_TIME);
+        certificates.review(&mut state, now_seconds());
         state.warn_of_expiries(now_seconds());
     }
 }

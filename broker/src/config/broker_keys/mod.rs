@@ -74,8 +74,10 @@ static UNLISTED_KEYS: [Definition; 9] = [
 ];
 
 /// Keys of a listener's stores. While brokers run, they can be set only for single listeners.
-pub const STORE_KEYS: [&str; 11] = [
+pub const STORE_KEYS: [&str; 13] = [
+    "ssl.certificate.location",
     "ssl.crl.location",
+    "ssl.key.location",
     "ssl.key.password",
     "ssl.keystore.certificate.chain",
     "ssl.keystore.key",
@@ -104,7 +106,6 @@ pub fn unlisted_key(name: &str) -> Option<&'static Definition> {
 const INAPPLICABLE_PREFIXES: &[&str] = &[
     "auto.include.jmx",
     "broker.id.generation",
-    "config.providers.",
     "confluent.",
     "control.plane.",
     "controller.performance.",

@@ -22,7 +22,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("client.quota.callback.class", Class, None, ReadOnly,
         "Class that decides on quotas.").without_effect(JVM),
     key("config.providers", List, Some(""), ClusterWide,
-        "Names of providers that look up values outside the configuration.").without_effect("no value is looked up, and a start fails if a setting needs it"),
+        "Names of providers that look up values in files and variables; Kafka's own three classes are known."),
     key("connection.failed.authentication.delay.ms", Int(0, MAX_INT), Some("100"), ReadOnly,
         "Delay of the answer to a failed login, in milliseconds."),
     key("connections.max.idle.ms", Long(-1, MAX_LONG), Some("600000"), ReadOnly,

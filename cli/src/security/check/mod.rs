@@ -3,6 +3,7 @@
 //! Only `survey` talks to the cluster. The checks are pure. A node that is only a controller tells no settings, so its
 //! listener is judged by the brokers' settings for it.
 
+mod certificates;
 mod rights;
 mod settings;
 mod survey;
@@ -22,9 +23,10 @@ use survey::Survey;
 type Check = fn(&Survey) -> Outcome;
 
 /// Every check by its name in the output, the gravest first.
-const CHECKS: [(&str, Check); 14] = [
+const CHECKS: [(&str, Check); 15] = [
     ("logins", settings::logins),
     ("encryption", settings::encryption),
+    ("certificates", certificates::refused),
     ("authoriser", settings::authoriser),
     ("super-users", settings::super_users),
     ("node-logins", rights::node_logins),
@@ -126,6 +128,7 @@ mod tests {
             acls: Ok(Vec::new()),
             with_stored_passwords: [].into(),
             users: Ok(["admin".to_owned()].into()),
+            troubles: [].into(),
         }
     }
 

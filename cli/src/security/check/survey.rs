@@ -10,6 +10,7 @@ use weir_protocol::acl::{Acl, AclFilter};
 use weir_protocol::client::{Admin, ClientError, ConfigResource};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::troubles::Trouble;
 
 use crate::command_error::{CommandError, reason};
 use crate::security::design::is_loopback;
@@ -27,6 +28,8 @@ pub(super) struct Survey {
     pub(super) with_stored_passwords: BTreeSet<BrokerId>,
     /// Users with a password or an access key.
     pub(super) users: Result<BTreeSet<String>, String>,
+    /// The problems that each broker reports about itself.
+    pub(super) troubles: BTreeMap<BrokerId, Result<Vec<Trouble>, String>>,
 }
 
 /// Every key that a broker knows, with its value if it tells one.
@@ -108,7 +111,9 @@ pub(super) async fn ask(admin: &Admin) -> Result<Survey, CommandError> {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(Vec::new()),
         answer => answer.map_err(|error| reason(&error)),
     };
-    let mut survey = Survey { brokers, acls, with_stored_passwords, users: Ok(BTreeSet::new()) };
+    let troubles = metadata.brokers.keys().map(async |id| (*id, admin.troubles(*id).await.map_err(|it| reason(&it))));
+    let troubles = join_all(troubles).await.into_iter().collect();
+    let mut survey = Survey { brokers, acls, with_stored_passwords, users: Ok(BTreeSet::new()), troubles };
     survey.users = admin.scram_users().await.map(|users| users.into_keys().collect()).map_err(|error| reason(&error));
     let has_keys = survey.brokers.values().any(|broker| !broker.text("secrets.key.file").is_empty());
     if let (true, Ok(users)) = (has_keys, &mut survey.users)
