@@ -50,7 +50,7 @@ impl BenchTopic {
     ) -> Result<Vec<TopicPartition>, CommandError> {
         if self.is_temporary {
             let partitions = Some(partitions.unwrap_or(PARTITIONS));
-            let topic = NewTopic { name: self.name.clone(), partitions, replication_factor, configs: Vec::new() };
+            let topic = NewTopic { name: self.name.clone(), partitions, replication_factor, ..NewTopic::default() };
             let failed = |error| CommandError::client("create a temporary topic", error);
             for (_, created) in admin.create_topics(&[topic], false).await.map_err(failed)? {
                 created.map_err(failed)?;

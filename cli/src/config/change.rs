@@ -134,6 +134,7 @@ fn set_on<'a>(resource: &ConfigResource, setting: &'a Setting) -> Option<&'a Syn
         ConfigResource::Broker(_) => Source::Broker,
         ConfigResource::ClusterDefault => Source::Cluster,
         ConfigResource::Group(_) => Source::Group,
+        ConfigResource::ClientMetrics(_) => return None,
     };
     setting.synonyms.iter().find(|synonym| synonym.source == layer && synonym.name == setting.name)
 }

@@ -60,6 +60,7 @@ pub(super) async fn run(admin: &Admin, arguments: Arguments, format: Format) -> 
         partitions: arguments.partitions,
         replication_factor: arguments.replication_factor,
         configs: arguments.configs.into_iter().map(|config| (config.name, config.value)).collect(),
+        assignments: Vec::new(),
     };
     let name = &arguments.name;
     let failed = |error| CommandError::client(format!("create topic {name}"), error);

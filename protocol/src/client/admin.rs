@@ -7,8 +7,8 @@ use super::cluster::topic_name;
 use super::{Client, ClientError, TopicMetadata, retry};
 use crate::error_code::ErrorCode;
 use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
-use crate::messages::create_partitions_request::CreatePartitionsTopic;
-use crate::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use crate::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
+use crate::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
 use crate::messages::create_topics_response::CreatableTopicResult;
 use crate::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use crate::messages::delete_topics_request::DeleteTopicState;
@@ -16,9 +16,9 @@ use crate::messages::describe_configs_request::DescribeConfigsResource;
 use crate::messages::describe_configs_response::DescribeConfigsResourceResult;
 use crate::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::messages::{
-    ApiKey, CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
-    DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest, DescribeConfigsResponse,
-    IncrementalAlterConfigsRequest, StrBytes,
+    ApiKey, BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest,
+    DeleteTopicsRequest, DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest,
+    DescribeConfigsResponse, IncrementalAlterConfigsRequest, ListConfigResourcesRequest, StrBytes,
 };
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -28,6 +28,10 @@ use std::sync::Arc;
 const RESOURCES_PER_REQUEST: usize = 500;
 /// `config_source` of a config that is set on the topic itself (Kafka: `DYNAMIC_TOPIC_CONFIG`).
 const TOPIC_CONFIG_SOURCE: i8 = 1;
+/// `resource_type` of a subscription to the metrics of clients.
+const CLIENT_METRICS_RESOURCE: i8 = 16;
+/// `resource_type` of a group.
+const GROUP_RESOURCE: i8 = 32;
 
 /// A topic to create.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,6 +44,8 @@ pub struct NewTopic {
     pub replication_factor: Option<i16>,
     /// Topic configs.
     pub configs: Vec<(String, String)>,
+    /// The replicas of each partition, in place of the two numbers; if it is empty, the cluster chooses.
+    pub assignments: Vec<Vec<BrokerId>>,
 }
 
 /// A resource that has configs.
@@ -53,6 +59,8 @@ pub enum ConfigResource {
     ClusterDefault,
     /// A consumer group (KIP-848).
     Group(String),
+    /// A subscription to the metrics of clients (KIP-714).
+    ClientMetrics(String),
 }
 
 /// A change of one config.
@@ -90,13 +98,18 @@ pub(super) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 
+fn wire_ids(brokers: &[BrokerId]) -> Vec<WireBrokerId> {
+    brokers.iter().map(|broker| WireBrokerId(broker.get())).collect()
+}
+
 impl ConfigResource {
     fn wire(&self) -> (i8, StrBytes) {
         match self {
             Self::Topic(name) => (2, text(name)),
             Self::Broker(id) => (4, text(&id.to_string())),
             Self::ClusterDefault => (4, StrBytes::new()),
-            Self::Group(name) => (32, text(name)),
+            Self::Group(name) => (GROUP_RESOURCE, text(name)),
+            Self::ClientMetrics(name) => (CLIENT_METRICS_RESOURCE, text(name)),
         }
     }
 }
@@ -108,6 +121,7 @@ impl fmt::Display for ConfigResource {
             Self::Broker(id) => write!(f, "broker {id}"),
             Self::ClusterDefault => write!(f, "all brokers"),
             Self::Group(name) => write!(f, "group {name}"),
+            Self::ClientMetrics(name) => write!(f, "client-metric {name}"),
         }
     }
 }
@@ -179,7 +193,11 @@ impl Admin {
             let config = |(name, value): &(String, String)| {
                 CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
             };
+            let assignment = |(index, replicas): (i32, &Vec<BrokerId>)| {
+                CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(wire_ids(replicas))
+            };
             CreatableTopic::default()
+                .with_assignments((0..).zip(&topic.assignments).map(assignment).collect())
                 .with_name(topic_name(&topic.name))
                 .with_num_partitions(topic.partitions.unwrap_or(-1))
                 .with_replication_factor(topic.replication_factor.unwrap_or(-1))
@@ -220,9 +238,10 @@ impl Admin {
         let Ok(metadata) = self.client.retry(|_| self.client.metadata_of(name)).await else { return false };
         let Some(topic) = metadata.topics.get(name) else { return false };
         let has_partitions = wanted.partitions.is_none_or(|count| topic.partitions.len() == count as usize);
-        let has_replicas = wanted.replication_factor.is_none_or(|factor| {
-            topic.partitions.values().all(|partition| partition.replicas.len() == factor as usize)
-        });
+        let replicas = || topic.partitions.values().map(|partition| &partition.replicas);
+        let has_replicas =
+            wanted.replication_factor.is_none_or(|factor| replicas().all(|it| it.len() == factor as usize))
+                && (wanted.assignments.is_empty() || replicas().eq(&wanted.assignments));
         let configs: Vec<&str> = wanted.configs.iter().map(|(name, _)| &**name).collect();
         if !has_partitions || !has_replicas || configs.is_empty() {
             return has_partitions && has_replicas;
@@ -295,8 +314,23 @@ impl Admin {
 
     /// CreatePartitions: raises a topic's partitions to `count`.
     pub async fn create_partitions(&self, topic: &str, count: i32, validate_only: bool) -> Result<(), ClientError> {
-        let grown =
-            CreatePartitionsTopic::default().with_name(topic_name(topic)).with_count(count).with_assignments(None);
+        self.create_partitions_on(topic, count, None, validate_only).await
+    }
+
+    /// The same with the replicas of each new partition; with `None` the cluster chooses them.
+    pub async fn create_partitions_on(
+        &self,
+        topic: &str,
+        count: i32,
+        assignments: Option<&[Vec<BrokerId>]>,
+        validate_only: bool,
+    ) -> Result<(), ClientError> {
+        let assignment =
+            |replicas: &Vec<BrokerId>| CreatePartitionsAssignment::default().with_broker_ids(wire_ids(replicas));
+        let grown = CreatePartitionsTopic::default()
+            .with_name(topic_name(topic))
+            .with_count(count)
+            .with_assignments(assignments.map(|partitions| partitions.iter().map(assignment).collect()));
         let request = CreatePartitionsRequest::default()
             .with_topics(vec![grown])
             .with_timeout_ms(self.timeout_ms())
@@ -347,6 +381,20 @@ impl Admin {
             results.push((resource.clone(), checked.map(|()| first.configs)));
         }
         Ok(results)
+    }
+
+    /// ListConfigResources (KIP-1142): the groups and the subscriptions to client metrics that have configs.
+    pub async fn configured_resources(&self) -> Result<Vec<ConfigResource>, ClientError> {
+        let types = vec![CLIENT_METRICS_RESOURCE, GROUP_RESOURCE];
+        let request = ListConfigResourcesRequest::default().with_resource_types(types);
+        let response = self.client.retry(|_| self.client.ask_any(&request)).await?;
+        self.check_code(ApiKey::ListConfigResources, "the cluster", response.error_code, None)?;
+        let resources = response.config_resources.iter().filter_map(|it| match it.resource_type {
+            CLIENT_METRICS_RESOURCE => Some(ConfigResource::ClientMetrics(it.resource_name.to_string())),
+            GROUP_RESOURCE => Some(ConfigResource::Group(it.resource_name.to_string())),
+            _ => None,
+        });
+        Ok(resources.collect())
     }
 
     /// DescribeConfigs: the meaning of one config in the cluster's words, if it tells (KIP-569).

@@ -1,12 +1,16 @@
-//! Transactions as an administrator sees them: ListTransactions, DescribeTransactions (KIP-664), and their abort.
+//! Transactions as an administrator sees them: ListTransactions, DescribeTransactions, DescribeProducers (KIP-664),
+//! and their abort.
 
+use super::cluster::by_topic;
 use super::{Admin, ClientError, CoordinatorKind};
 use crate::error_code::ErrorCode;
 use crate::ids::{BrokerId, TopicPartition};
+use crate::messages::describe_producers_request::TopicRequest;
+use crate::messages::describe_producers_response::ProducerState;
 use crate::messages::describe_transactions_response::TransactionState;
 use crate::messages::{
-    ApiKey, DescribeTransactionsRequest, DescribeTransactionsResponse, InitProducerIdRequest, InitProducerIdResponse,
-    ListTransactionsRequest, StrBytes, TransactionalId,
+    ApiKey, DescribeProducersRequest, DescribeTransactionsRequest, DescribeTransactionsResponse, InitProducerIdRequest,
+    InitProducerIdResponse, ListTransactionsRequest, StrBytes, TransactionalId,
 };
 use crate::private_api::TRANSACTION_CLIENT_TAG;
 use bytes::Bytes;
@@ -76,7 +80,12 @@ impl Admin {
         Ok(listed)
     }
 
-    async fn transactions_of(&self, broker: BrokerId, all: bool) -> Result<Vec<TransactionDescription>, ClientError> {
+    /// The same of the ids that `broker` coordinates, in its order. Asks once.
+    pub async fn transactions_of(
+        &self,
+        broker: BrokerId,
+        all: bool,
+    ) -> Result<Vec<TransactionDescription>, ClientError> {
         let states = UNFINISHED.into_iter().filter(|_| !all).map(StrBytes::from_static_str);
         let request = ListTransactionsRequest::default().with_state_filters(states.collect());
         let listed = self.client().ask_broker(broker, &request).await?;
@@ -105,6 +114,28 @@ impl Admin {
         let state = response.transaction_states.into_iter().next().ok_or_else(|| self.missing(api, id))?;
         self.check_code(api, id, state.error_code, None)?;
         Ok(TransactionDescription::new(state))
+    }
+
+    /// DescribeProducers: the producers that `broker` knows in its replicas of these partitions. Asks once.
+    pub async fn describe_producers(
+        &self,
+        broker: BrokerId,
+        partitions: &[TopicPartition],
+    ) -> Result<Vec<(TopicPartition, ProducerState)>, ClientError> {
+        let topics = by_topic(partitions.iter().map(|it| (it, it.partition.get())));
+        let topics =
+            topics.map(|(name, indexes)| TopicRequest::default().with_name(name).with_partition_indexes(indexes));
+        let request = DescribeProducersRequest::default().with_topics(topics.collect());
+        let mut producers = Vec::new();
+        for topic in self.client().ask_broker(broker, &request).await?.topics {
+            for answer in topic.partitions {
+                let partition = TopicPartition::new(&**topic.name, answer.partition_index);
+                let (code, message) = (answer.error_code, answer.error_message.as_ref());
+                self.check_code(ApiKey::DescribeProducers, &partition.to_string(), code, message)?;
+                producers.extend(answer.active_producers.into_iter().map(|producer| (partition.clone(), producer)));
+            }
+        }
+        Ok(producers)
     }
 
     /// Takes a transactional id from its producer, as a new producer would. An open transaction is aborted; one that is
