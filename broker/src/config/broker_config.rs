@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use weir_controller::record::UserScramCredentialRecord;
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::CleanerConfig;
 
@@ -50,6 +51,8 @@ pub struct BrokerConfig {
     pub cleaner: CleanerConfig,
     /// Takes the place of the authoriser that the settings name.
     pub(crate) authoriser: Option<Arc<dyn Authoriser>>,
+    /// The users that `kafka-storage format` has left for the first start.
+    pub(crate) formatted_users: Vec<UserScramCredentialRecord>,
     /// Everything else, by key.
     pub settings: Settings,
 }
@@ -92,6 +95,7 @@ impl BrokerConfig {
             connections_max_idle: u64::try_from(idle_ms).ok().map(Duration::from_millis),
             cleaner: cleaner_config(Layers::of_settings(&settings))?,
             authoriser: None,
+            formatted_users: Vec::new(),
             settings,
         })
     }

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The last form is Weir's own, and is of no use for a login to a reader of the file. The credentials are stored once in
-//! the life of a cluster; afterwards the setting has no effect.
+//! the life of a cluster; afterwards the setting has no effect. The users of `kafka-storage format` are stored with them.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -20,13 +20,29 @@ use weir_protocol::sasl::{Mechanism, ScramCredential, ScramMechanism, Secret, sc
 
 use super::wrong;
 use crate::administration::Administration;
-use crate::config::{ConfigError, Settings};
+use crate::config::{BrokerConfig, ConfigError, Settings};
 
 const KEY: &str = "sasl.scram.first.credentials";
+const FORM: &str = "is not of the form SCRAM-SHA-512=[name=NAME,password=PASSWORD]";
 /// Interval between checks whether the cluster can store them yet.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-pub(super) fn read(settings: &Settings) -> Result<Vec<UserScramCredentialRecord>, ConfigError> {
+/// The credentials of the setting, and those of `kafka-storage format` for which the setting has none.
+pub(super) fn read(config: &BrokerConfig) -> Result<Vec<UserScramCredentialRecord>, ConfigError> {
+    let set = of_setting(&config.settings)?;
+    let is_set =
+        |user: &UserScramCredentialRecord| set.iter().any(|it| it.name == user.name && it.mechanism == user.mechanism);
+    Ok(set.iter().chain(config.formatted_users.iter().filter(|user| !is_set(user))).cloned().collect())
+}
+
+/// Reads a text that is one credential, in which a password may have a `]`. The error repeats nothing of the text.
+pub(crate) fn parse_credential(text: &str) -> Result<UserScramCredentialRecord, &'static str> {
+    let mut rest = text.trim();
+    let credential = next(&mut rest, |value| value.find(',').or(value.rfind(']')))?;
+    if rest.is_empty() { Ok(credential) } else { Err(FORM) }
+}
+
+fn of_setting(settings: &Settings) -> Result<Vec<UserScramCredentialRecord>, ConfigError> {
     let (mut rest, mut credentials) = (settings.text(KEY), Vec::new());
     loop {
         rest = rest.trim_start_matches([';', ',', ' ', '\t', '\n', '\r']);
@@ -34,14 +50,13 @@ pub(super) fn read(settings: &Settings) -> Result<Vec<UserScramCredentialRecord>
             return Ok(credentials);
         }
         let number = credentials.len() + 1;
-        credentials
-            .push(next(&mut rest).map_err(|reason| wrong(settings, KEY, format!("Credential {number} {reason}")))?);
+        let credential = next(&mut rest, |value| value.find([',', ']']));
+        credentials.push(credential.map_err(|reason| wrong(settings, KEY, format!("Credential {number} {reason}")))?);
     }
 }
 
-/// Takes one credential from the front of `text`.
-fn next(text: &mut &str) -> Result<UserScramCredentialRecord, &'static str> {
-    const FORM: &str = "is not of the form SCRAM-SHA-512=[name=NAME,password=PASSWORD]";
+/// Takes one credential from the front of `text`. `end_of` finds the end of a value that has no quotes.
+fn next(text: &mut &str, end_of: fn(&str) -> Option<usize>) -> Result<UserScramCredentialRecord, &'static str> {
     let (mechanism, mut rest) = text.split_once("=[").ok_or(FORM)?;
     let Some(Mechanism::Scram(mechanism)) = Mechanism::from_name(mechanism.trim()) else { return Err(FORM) };
     let mut fields = BTreeMap::new();
@@ -49,7 +64,7 @@ fn next(text: &mut &str) -> Result<UserScramCredentialRecord, &'static str> {
         let (name, after) = rest.split_once('=').ok_or(FORM)?;
         let (value, after) = match after.strip_prefix('"') {
             Some(quoted) => quoted.split_once('"'),
-            None => after.find([',', ']']).map(|end| after.split_at(end)),
+            None => end_of(after).map(|end| after.split_at(end)),
         }
         .ok_or(FORM)?;
         fields.insert(name.trim(), value);

@@ -39,7 +39,7 @@ pub(crate) use authoriser::{
     check_broker_principal, check_changed_setting, check_controller_principal, check_stored_settings,
     has_rights_of_a_node,
 };
-pub(crate) use first_credentials::store_first_credentials;
+pub(crate) use first_credentials::{parse_credential, store_first_credentials};
 pub(crate) use listener::{Dialled, own_login};
 
 /// The longest key file that is read.
@@ -59,7 +59,7 @@ pub(crate) fn security(
     let logins = Logins {
         node: config.node_id,
         listeners: listeners.collect::<Result<_, ConfigError>>()?,
-        credentials: Credentials::new(first_credentials::read(settings)?, decoy_key),
+        credentials: Credentials::new(first_credentials::read(config)?, decoy_key),
         delegation_tokens: delegation_tokens(settings),
         sealing_key,
         failure_delay: Duration::from_millis(

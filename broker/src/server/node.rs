@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::Server;
 use super::controller_node::ControllerNode;
 use crate::config::BrokerConfig;
-use crate::start::{StartError, StartInterrupt};
+use crate::start::{Formatted, StartError, StartInterrupt};
 
 /// A running node.
 pub enum Node {
@@ -20,7 +20,8 @@ pub enum Node {
 impl Node {
     /// Starts the node that the configuration describes, and returns once it is up. `interrupt` ends a start that waits
     /// for other nodes.
-    pub fn start(config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
+    pub fn start(mut config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
+        Formatted::read(&config.metadata_log_dir)?.apply_to(&mut config);
         match config.roles.is_controller_only() {
             true => ControllerNode::start(&config, interrupt).map(|node| Self::Controller(Box::new(node))),
             false => Server::start(config, interrupt).map(|server| Self::Broker(Box::new(server))),

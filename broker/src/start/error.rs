@@ -7,6 +7,7 @@ use weir_controller::quorum::StartError as ControllerError;
 use weir_storage::identity::IdentityError;
 use weir_storage::manager::OpenError;
 
+use super::FormattedError;
 use crate::config::ConfigError;
 use crate::net::BindError;
 use crate::tls_settings::TlsSettingsError;
@@ -65,6 +66,9 @@ pub enum StartError {
     /// A directory or its `meta.properties` cannot be written.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    /// The file of `kafka-storage format` cannot be used.
+    #[error(transparent)]
+    Formatted(#[from] FormattedError),
     /// The metadata log cannot be opened or led.
     #[error(transparent)]
     Controller(#[from] ControllerError),
