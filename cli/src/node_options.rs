@@ -18,6 +18,11 @@ pub(crate) struct NodeOptions {
 }
 
 impl NodeOptions {
+    /// The options `--config` and `--override` with these values.
+    pub(crate) fn new(config: Option<PathBuf>, overrides: Vec<String>) -> Self {
+        Self { config, overrides }
+    }
+
     /// The settings, and the warnings about them.
     pub(crate) fn settings(&self) -> Result<(Settings, Vec<SettingsWarning>), String> {
         self.settings_with(&[])

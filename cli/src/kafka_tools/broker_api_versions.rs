@@ -25,10 +25,14 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
 }
 
 async fn run(connection: &Connection) -> Result<(), CommandError> {
-    let client = connection.connect().await?;
+    print(&connection.connect().await?).await
+}
+
+/// Prints the versions of each broker.
+pub(super) async fn print(client: &Client) -> Result<(), CommandError> {
     for broker in client.metadata().brokers.values() {
         let (Address { host, port }, rack) = (&broker.address, broker.rack.as_deref().unwrap_or("null"));
-        let versions = match ask(&client, &broker.address).await {
+        let versions = match ask(client, &broker.address).await {
             Ok(response) => format!("(\n\t{}\n)", versions(&response).join(",\n\t")),
             Err(error) => format!("ERROR: {error}"),
         };

@@ -1,12 +1,12 @@
 //! `kafka-cluster` (Kafka: `ClusterTool`): the cluster's id and its brokers.
 
-use clap::{Parser, Subcommand};
+use clap::{Arg, Parser, Subcommand};
 use weir_protocol::client::Admin;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterResponse;
 
 use super::connection::Connection;
-use super::{Words, parse};
+use super::{Words, broker_api_versions, parse};
 use crate::command_error::CommandError;
 use crate::output;
 
@@ -20,9 +20,14 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Action {
+    /// Show the versions of each API that the brokers speak.
+    #[command(mut_arg("command_config", with_other_names))]
+    ApiVersions(Connection),
     /// Show the cluster's id.
+    #[command(mut_arg("command_config", with_other_names))]
     ClusterId(Connection),
     /// Show the addresses of the brokers.
+    #[command(mut_arg("command_config", with_other_names))]
     ListEndpoints {
         #[command(flatten)]
         connection: Connection,
@@ -31,6 +36,7 @@ enum Action {
         include_fenced_brokers: bool,
     },
     /// Forget a broker that will not come back.
+    #[command(mut_arg("command_config", with_other_names))]
     Unregister {
         #[command(flatten)]
         connection: Connection,
@@ -40,13 +46,18 @@ enum Action {
     },
 }
 
+fn with_other_names(command_config: Arg) -> Arg {
+    command_config.short('c').alias("config")
+}
+
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir cluster");
     crate::run(run(arguments.action))
 }
 
 async fn run(action: Action) -> Result<(), CommandError> {
-    let (Action::ClusterId(connection)
+    let (Action::ApiVersions(connection)
+    | Action::ClusterId(connection)
     | Action::ListEndpoints { connection, .. }
     | Action::Unregister { connection, .. }) = &action;
     let admin = Admin::new(connection.connect_patiently().await?);
@@ -55,6 +66,7 @@ async fn run(action: Action) -> Result<(), CommandError> {
         described.map_err(|error| CommandError::client("describe the cluster", error))
     };
     match action {
+        Action::ApiVersions(_) => broker_api_versions::print(admin.client()).await,
         Action::ClusterId(_) => output::print(&format!("Cluster ID: {}", &*described().await?.cluster_id)),
         Action::ListEndpoints { include_fenced_brokers, .. } => {
             output::print(&endpoints(&described().await?, include_fenced_brokers))

@@ -6,9 +6,9 @@ use weir_protocol::messages::describe_quorum_response::{PartitionData, ReplicaSt
 use weir_storage::identity::format_uuid;
 
 use super::connection::Connection;
-use super::{ToolError, Words, parse};
+use super::{ToolError, Words, parse, tab_table};
 use crate::command_error::CommandError;
-use crate::output;
+use crate::{output, timestamp};
 
 /// Show the state of the metadata quorum.
 #[derive(Debug, Parser)]
@@ -30,6 +30,9 @@ enum Action {
         /// A line for each member.
         #[arg(long)]
         replication: bool,
+        /// With --replication: show how long ago, in place of timestamps.
+        #[arg(long, conflicts_with = "status")]
+        human_readable: bool,
     },
 }
 
@@ -44,9 +47,9 @@ async fn run(arguments: &Arguments) -> Result<(), CommandError> {
     let quorum = quorum.map_err(|error| CommandError::client("describe the metadata quorum", error))?;
     let leader = quorum.current_voters.iter().find(|voter| voter.replica_id == quorum.leader_id);
     let Some(leader) = leader else { return Err(ToolError("The metadata quorum has no leader.".to_owned()).into()) };
-    let Action::Describe { replication, .. } = arguments.action;
+    let Action::Describe { replication, human_readable, .. } = arguments.action;
     if replication {
-        return output::print(&members(&quorum, leader));
+        return output::print(&members(&quorum, leader, human_readable.then(timestamp::now_ms)));
     }
     let cluster_id = admin.client().metadata().cluster_id.clone().unwrap_or_default();
     output::print(&status(&cluster_id, &quorum, leader))
@@ -85,32 +88,30 @@ fn list(replicas: &[ReplicaState]) -> String {
     format!("[{}]", replicas.iter().map(replica).collect::<Vec<_>>().join(", "))
 }
 
-fn members(quorum: &PartitionData, leader: &ReplicaState) -> String {
+/// A line for each member. With `now_ms`, times are counted back from it.
+fn members(quorum: &PartitionData, leader: &ReplicaState, now_ms: Option<i64>) -> String {
+    let time = |time_ms: i64| match now_ms {
+        Some(now_ms) if time_ms >= 0 => format!("{} ms ago", (now_ms - time_ms).max(0)),
+        _ => time_ms.to_string(),
+    };
     let row = |replica: &ReplicaState, status: &str| {
         [
             replica.replica_id.0.to_string(),
             format_uuid(&replica.replica_directory_id),
             replica.log_end_offset.to_string(),
             (leader.log_end_offset - replica.log_end_offset).to_string(),
-            replica.last_fetch_timestamp.to_string(),
-            replica.last_caught_up_timestamp.to_string(),
+            time(replica.last_fetch_timestamp),
+            time(replica.last_caught_up_timestamp),
             status.to_owned(),
         ]
     };
     let followers = quorum.current_voters.iter().filter(|voter| voter.replica_id != leader.replica_id);
     let head =
         ["NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status"];
-    let rows: Vec<_> = std::iter::once(head.map(str::to_owned))
-        .chain([row(leader, "Leader")])
+    let rows = std::iter::once(row(leader, "Leader"))
         .chain(followers.map(|it| row(it, "Follower")))
-        .chain(quorum.observers.iter().map(|it| row(it, "Observer")))
-        .collect();
-    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
-    let line = |row: &[String; 7]| {
-        let cells = row.iter().enumerate();
-        cells.map(|(column, cell)| format!("{cell:<width$}\t", width = width(column))).collect::<String>()
-    };
-    rows.iter().map(line).collect::<Vec<_>>().join("\n")
+        .chain(quorum.observers.iter().map(|it| row(it, "Observer")));
+    tab_table::table(head, rows)
 }
 
 #[cfg(test)]
@@ -132,5 +133,7 @@ mod tests {
                         HighWatermark:          40\nMaxFollowerLag:         3\nMaxFollowerLagTimeMs:   100\n\
                         CurrentVoters:          [{\"id\": 1}, {\"id\": 2}]\nCurrentObservers:       []";
         assert_eq!(status, expected);
+        let members = members(&quorum, &quorum.current_voters[1], Some(1005));
+        assert!(members.contains("\t105 ms ago ") && members.contains("\t-1 "), "{members}");
     }
 }

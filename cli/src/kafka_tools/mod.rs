@@ -5,6 +5,7 @@
 //! the options of a `weir` command, or shares that command's functions. For every other option and script the error names
 //! the command that does the work.
 
+mod acls;
 mod broker_api_versions;
 mod cluster;
 mod configs;
@@ -12,24 +13,31 @@ mod connection;
 mod console_consumer;
 mod console_producer;
 mod consumer_groups;
+mod daemon;
+mod elsewhere;
+mod features;
 mod get_offsets;
 mod metadata_quorum;
+mod metadata_version;
+mod options;
 mod ready;
 mod run_class;
 mod server_start;
 mod storage;
+mod tab_table;
 mod topic_pattern;
 mod topics;
+mod transactions;
 
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::Parser;
 use weir_protocol::client::ClientError;
 
 use crate::command_error::{CommandError, Failure};
 use crate::output;
+use options::parse;
 
 /// The words of a command line, the tool's name first.
 type Words = Vec<OsString>;
@@ -37,45 +45,28 @@ type Words = Vec<OsString>;
 type Tool = fn(Words) -> Result<(), CommandError>;
 
 /// Kafka's scripts, by name without `.sh`.
-const TOOLS: [(&str, Tool); 14] = [
+const TOOLS: [(&str, Tool); 17] = [
     ("cub", ready::main),
+    ("kafka-acls", acls::main),
     ("kafka-broker-api-versions", broker_api_versions::main),
     ("kafka-cluster", cluster::main),
     ("kafka-configs", configs::main),
     ("kafka-console-consumer", console_consumer::main),
     ("kafka-console-producer", console_producer::main),
     ("kafka-consumer-groups", consumer_groups::main),
+    ("kafka-features", features::main),
     ("kafka-get-offsets", get_offsets::main),
     ("kafka-metadata-quorum", metadata_quorum::main),
     ("kafka-run-class", run_class::main),
     ("kafka-server-start", server_start::main),
     ("kafka-storage", storage::main),
     ("kafka-topics", topics::main),
+    ("kafka-transactions", transactions::main),
     ("ub", ready::main),
 ];
 
-/// Scripts that only point to the command that does their work.
-const REPLACED: [(&str, &str); 9] = [
-    ("kafka-consumer-perf-test", "weir bench"),
-    ("kafka-delete-records", "weir topic trim"),
-    ("kafka-e2e-latency", "weir bench"),
-    ("kafka-groups", "weir group"),
-    ("kafka-leader-election", "weir partition elect"),
-    ("kafka-log-dirs", "weir cluster dirs"),
-    ("kafka-producer-perf-test", "weir bench"),
-    ("kafka-reassign-partitions", "weir partition move"),
-    ("kafka-server-stop", "docker stop"),
-];
-
-/// Sentences about options that are not understood.
-const NOT_UNDERSTOOD: [(&str, &str); 3] = [
-    ("--bootstrap-controller", "brokers answer for the controllers: write --bootstrap-server HOST:PORT instead"),
-    ("--replica-assignment", "the cluster chooses the replicas; `weir partition move` moves them afterwards"),
-    ("--zookeeper", "there is no ZooKeeper here, as in Kafka 4: write --bootstrap-server HOST:PORT instead"),
-];
-
 /// The release of Kafka whose tools these follow, for scripts that choose options by it.
-const VERSION: &str = concat!("4.3.1 (Weir ", env!("CARGO_PKG_VERSION"), ")");
+const VERSION: &str = concat!("4.4.0 (Weir ", env!("CARGO_PKG_VERSION"), ")");
 
 /// An error in the words of Kafka's tool.
 #[derive(Debug, thiserror::Error)]
@@ -89,14 +80,14 @@ pub(crate) fn run_by_name() -> Option<ExitCode> {
     let words: Words = std::env::args_os().collect();
     let name = Path::new(words.first()?).file_name()?.to_str()?.to_owned();
     let name = name.strip_suffix(".sh").unwrap_or(&name);
-    let replaced = REPLACED.iter().find(|(replaced, _)| *replaced == name);
+    let replaced = elsewhere::SCRIPTS.iter().find(|(replaced, _)| *replaced == name);
     let tool = TOOLS.iter().find(|(tool, _)| *tool == name);
     let has = |option: &str| words.iter().skip(1).any(|word| word == option);
     let outcome = match (replaced, tool) {
         (None, None) => return None,
         _ if has("--version") => output::print(VERSION),
         (Some((_, instead)), _) => {
-            let sentence = format!("there is no {name} here: `{instead}` does its work");
+            let sentence = format!("there is no {name} here: {instead}");
             if has("--help") { output::print(&sentence) } else { Err(ToolError(sentence).into()) }
         }
         (None, Some((_, run))) => run(words),
@@ -105,35 +96,6 @@ pub(crate) fn run_by_name() -> Option<ExitCode> {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => error.report(),
     })
-}
-
-/// Reads the words, or ends the process with a usage error that names the command to use `instead`.
-fn parse<T: Parser>(words: Words, instead: &str) -> T {
-    let typed = words.clone();
-    T::try_parse_from(words.into_iter().map(with_two_dashes)).unwrap_or_else(|error| {
-        // A closed output is no failure.
-        let _ = error.print();
-        if !error.use_stderr() {
-            std::process::exit(0);
-        }
-        let is_typed =
-            |option: &str| typed.iter().any(|word| word.to_str().is_some_and(|word| word.starts_with(option)));
-        NOT_UNDERSTOOD.iter().filter(|(option, _)| is_typed(option)).for_each(|(_, sentence)| output::remark(sentence));
-        output::remark(&format!("`{instead}` can do more; its --help tells"));
-        std::process::exit(1)
-    })
-}
-
-/// Kafka's option parser takes `-describe` for `--describe`.
-fn with_two_dashes(word: OsString) -> OsString {
-    let is_long = |text: &str| {
-        let letters = text.strip_prefix('-').unwrap_or_default();
-        letters.len() > 1 && letters.starts_with(|first: char| first.is_ascii_alphabetic())
-    };
-    match word.to_str() {
-        Some(text) if is_long(text) => format!("-{text}").into(),
-        _ => word,
-    }
 }
 
 /// The broker's own words where it refused something, as Kafka's tools print them; else the whole sentence.
@@ -147,16 +109,32 @@ fn in_words_of_kafka(error: &CommandError) -> String {
     }
 }
 
+/// Prints an error to standard output after `start`, as some of Kafka's tools do: scripts look for it there.
+fn also_on_output(start: &str, error: CommandError) -> CommandError {
+    output::print(&format!("{start}{}", in_words_of_kafka(&error))).err().unwrap_or(error)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_long_option_may_have_one_dash() {
-        let cases =
-            [("-describe", "--describe"), ("--list", "--list"), ("-b", "-b"), ("-10", "-10"), ("-", "-"), ("t", "t")];
-        for (word, read) in cases {
-            assert_eq!(with_two_dashes(word.into()), *read, "{word}");
+    fn the_image_has_a_link_for_every_script() {
+        let build = include_str!("../../../docker/build");
+        let (linked, _) = build.split_once("\nscripts=(").and_then(|(_, rest)| rest.split_once(')')).unwrap();
+        let mut linked: Vec<_> = linked.split_whitespace().collect();
+        let mut known: Vec<_> =
+            TOOLS.map(|(name, _)| name).into_iter().chain(elsewhere::SCRIPTS.map(|(name, _)| name)).collect();
+        linked.sort_unstable();
+        known.sort_unstable();
+        assert_eq!(linked, known);
+    }
+
+    #[test]
+    fn the_commands_that_stand_for_scripts_exist() {
+        for (_, sentence) in elsewhere::SCRIPTS {
+            let commands = sentence.split('`').filter(|quoted| quoted.starts_with("weir "));
+            commands.for_each(|command| crate::tests::check_commands(&format!("`{command} --help`")));
         }
     }
 }

@@ -2,19 +2,28 @@
 //! script of its own.
 
 use super::{
-    Tool, ToolError, Words, configs, console_consumer, console_producer, consumer_groups, get_offsets, topics,
+    Tool, ToolError, Words, acls, broker_api_versions, cluster, configs, console_consumer, console_producer,
+    consumer_groups, features, get_offsets, metadata_quorum, server_start, storage, topics, transactions,
 };
 use crate::command_error::CommandError;
 use crate::output;
 
 /// Classes by their names without the package, which has changed from release to release.
-const CLASSES: [(&str, Tool); 6] = [
+const CLASSES: [(&str, Tool); 14] = [
+    ("AclCommand", acls::main),
+    ("BrokerApiVersionsCommand", broker_api_versions::main),
+    ("ClusterTool", cluster::main),
     ("ConfigCommand", configs::main),
     ("ConsoleConsumer", console_consumer::main),
     ("ConsoleProducer", console_producer::main),
     ("ConsumerGroupCommand", consumer_groups::main),
+    ("FeatureCommand", features::main),
     ("GetOffsetShell", get_offsets::main),
+    ("Kafka", server_start::main),
+    ("MetadataQuorumCommand", metadata_quorum::main),
+    ("StorageTool", storage::main),
     ("TopicCommand", topics::main),
+    ("TransactionsCommand", transactions::main),
 ];
 
 pub(super) fn main(mut words: Words) -> Result<(), CommandError> {

@@ -1,12 +1,14 @@
-//! `kafka-server-start FILE [--override KEY=VALUE]`: `weir serve` with that file.
+//! `kafka-server-start [-daemon] FILE [--override KEY=VALUE]`: `weir serve` with that file.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Parser;
+use weir_broker::config::BrokerConfig;
 
-use super::{Words, parse};
+use super::{Words, daemon, parse};
 use crate::command_error::CommandError;
+use crate::node_options::NodeOptions;
 use crate::serve;
 
 /// Run a broker with this configuration.
@@ -17,7 +19,10 @@ struct Arguments {
     config: PathBuf,
     /// Set a key over the file; may be given many times.
     #[arg(long = "override", value_name = "KEY=VALUE")]
-    overrides: Vec<OsString>,
+    overrides: Vec<String>,
+    /// Run in the background, with the log in kafkaServer.out in LOG_DIR.
+    #[arg(long)]
+    daemon: bool,
 }
 
 #[derive(Debug, Parser)]
@@ -27,10 +32,20 @@ struct Serve {
 }
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
+    let script = words.first().map(PathBuf::from).unwrap_or_default();
     let arguments: Arguments = parse(words, "weir serve");
-    let mut serve: Words = vec!["weir".into(), "--config".into(), arguments.config.into()];
-    for pair in arguments.overrides {
-        serve.extend(["-o".into(), pair]);
+    if let Err(source) = std::fs::metadata(&arguments.config) {
+        return Err(CommandError::File { path: arguments.config, source });
     }
-    serve::run(&parse::<Serve>(serve, "weir serve").arguments).map_err(CommandError::Serve)
+    let overrides = arguments.overrides.iter().map(|pair| OsString::from(format!("--override={pair}")));
+    let serve: Words = ["--config".into(), arguments.config.clone().into()].into_iter().chain(overrides).collect();
+    if arguments.daemon {
+        // A wrong setting is told here, and not only in the log.
+        let (settings, _) =
+            NodeOptions::new(Some(arguments.config), arguments.overrides).settings().map_err(CommandError::Serve)?;
+        BrokerConfig::new(settings).map_err(|error| CommandError::Serve(error.to_string()))?;
+        return daemon::start(&script, &serve);
+    }
+    let serve: Serve = parse(std::iter::once("weir".into()).chain(serve).collect(), "weir serve");
+    serve::run(&serve.arguments).map_err(CommandError::Serve)
 }

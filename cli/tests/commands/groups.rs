@@ -36,7 +36,7 @@ pub(crate) fn broker_with_orders() -> Broker {
 }
 
 /// Runs an operation of a client of `broker`.
-fn with_client<T>(broker: &Broker, operation: impl AsyncFnOnce(Client) -> T) -> T {
+pub(crate) fn with_client<T>(broker: &Broker, operation: impl AsyncFnOnce(Client) -> T) -> T {
     let address: Address = broker.address().parse().expect("an address");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     runtime.block_on(async {

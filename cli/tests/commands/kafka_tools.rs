@@ -5,6 +5,8 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use weir_protocol::acl::STANDARD_AUTHORISER;
+
 use crate::CommandOutput;
 use crate::broker::Broker;
 use crate::groups::{broker_with_orders, join};
@@ -21,7 +23,7 @@ pub(crate) fn script(path: &str, line: &str, input: &[u8]) -> CommandOutput {
 }
 
 impl Broker {
-    fn script(&self, name: &str, line: &str) -> CommandOutput {
+    pub(crate) fn script(&self, name: &str, line: &str) -> CommandOutput {
         script(&format!("/opt/kafka/bin/{name}.sh"), &format!("--bootstrap-server {} {line}", self.address()), b"")
     }
 }
@@ -234,12 +236,14 @@ fn every_script_has_help_and_a_version() {
     let scripts = [
         "cub",
         "ub",
+        "kafka-acls",
         "kafka-broker-api-versions",
         "kafka-cluster",
         "kafka-configs",
         "kafka-console-consumer",
         "kafka-console-producer",
         "kafka-consumer-groups",
+        "kafka-features",
         "kafka-get-offsets",
         "kafka-log-dirs",
         "kafka-metadata-quorum",
@@ -247,10 +251,11 @@ fn every_script_has_help_and_a_version() {
         "kafka-server-start",
         "kafka-storage",
         "kafka-topics",
+        "kafka-transactions",
     ];
     for name in scripts {
         let version = script(name, "--version", b"");
-        assert!(version.code == Some(0) && version.out.starts_with("4.3.1 (Weir "), "{name}: {version:?}");
+        assert!(version.code == Some(0) && version.out.starts_with("4.4.0 (Weir "), "{name}: {version:?}");
         let help = script(name, "--help", b"");
         assert!(help.code == Some(0) && !help.out.is_empty(), "{name}: {help:?}");
     }
@@ -261,8 +266,9 @@ fn what_is_not_understood_names_the_command_to_use() {
     let zookeeper = script("kafka-topics", "--zookeeper zookeeper:2181 --list", b"");
     zookeeper.failed(1, &["--bootstrap-server HOST:PORT", "`weir topic`"]);
     script("kafka-log-dirs.sh", "--describe", b"").failed(1, &["`weir cluster dirs`"]);
-    let assigned = script("kafka-topics", "--bootstrap-server b:1 --create --topic t --replica-assignment 1:2", b"");
-    assigned.failed(1, &["`weir partition move`"]);
+    script("kafka-dump-log.sh", "--files 0.log", b"").failed(1, &["no weir command"]);
+    let authoriser = script("kafka-acls", "--authorizer-properties zookeeper.connect=z:2181 --list", b"");
+    authoriser.failed(1, &["--bootstrap-server HOST:PORT", "`weir acl`"]);
     let id = script("kafka-storage", "random-uuid", b"");
     assert_eq!((id.code, id.out.trim_end().len()), (Some(0), 22), "{id:?}");
     script("kafka-storage.sh", "format -t id -c server.properties", b"").printed("");
@@ -279,10 +285,13 @@ fn the_classes_behind_the_scripts_are_understood() {
 
 const GROUP_COMMAND: &str = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand";
 /// Kafka's own tools, with the classes behind the scripts. They are compared where `tests/run` has installed their jars.
-const OWN_TOOLS: [(&str, &str, &str); 9] = [
+const OWN_TOOLS: [(&str, &str, &str); 12] = [
+    ("kafka-features", "org.apache.kafka.tools.FeatureCommand", "upgrade --feature group.version=1 --dry-run"),
+    ("kafka-transactions", "org.apache.kafka.tools.TransactionsCommand", "list"),
+    ("kafka-acls", "org.apache.kafka.tools.AclCommand", "--list"),
     ("kafka-topics", "org.apache.kafka.tools.TopicCommand", "--describe --topic orders"),
     ("kafka-topics", "org.apache.kafka.tools.TopicCommand", "--create --topic orders"),
-    ("kafka-configs", "kafka.admin.ConfigCommand", "--describe --all --topic orders"),
+    ("kafka-configs", "org.apache.kafka.tools.ConfigCommand", "--describe --all --topic orders"),
     ("kafka-consumer-groups", GROUP_COMMAND, "--list --state --type"),
     ("kafka-consumer-groups", GROUP_COMMAND, "--describe --all-groups"),
     ("kafka-consumer-groups", GROUP_COMMAND, "--describe --group billing --state --verbose"),
@@ -303,7 +312,11 @@ fn output_and_status_are_those_of_kafkas_own_tools() {
     if !jars.exists() {
         return;
     }
-    let broker = Broker::start();
+    let broker = Broker::start_with(&[
+        format!("authorizer.class.name={STANDARD_AUTHORISER}"),
+        "super.users=User:ANONYMOUS".to_owned(),
+    ]);
+    assert_eq!(broker.weir("acl allow app --operation describe-configs --topic orders").code, Some(0));
     broker.weir("topic create orders --partitions 2 --config retention.ms=60000");
     broker.produce("orders --partition 0", b"a\nb\n").printed("");
     broker.weir("consume orders --group billing --from earliest -n 1").printed("a\n");

@@ -3,6 +3,7 @@
 #[path = "../broker/mod.rs"]
 mod broker;
 
+mod admin_scripts;
 mod basics;
 mod bench;
 mod cluster;

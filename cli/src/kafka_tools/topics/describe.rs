@@ -77,7 +77,8 @@ impl Topic<'_> {
             return if overrides.is_empty() { Vec::new() } else { vec![self.line(&overrides)] };
         }
         let partitions = self.metadata.partitions.iter();
-        let partitions = partitions.filter(|(_, partition)| !shown.is_report() || self.is_reported(partition, shown));
+        let partitions =
+            partitions.filter(|(index, partition)| !shown.is_report() || self.is_reported(**index, partition, shown));
         let partitions = partitions.map(|(index, partition)| self.partition_line(*index, partition));
         let first = (!shown.is_report()).then(|| self.line(&overrides));
         first.into_iter().chain(partitions).collect()
@@ -92,23 +93,26 @@ impl Topic<'_> {
         set.map(pair).collect::<Vec<_>>().join(",")
     }
 
-    fn is_reported(&self, partition: &PartitionMetadata, shown: &Shown) -> bool {
+    fn is_reported(&self, index: PartitionIndex, partition: &PartitionMetadata, shown: &Shown) -> bool {
         let min_isr = self.configs.iter().find(|config| &*config.name == "min.insync.replicas");
         let min_isr = min_isr.and_then(|config| config.value.as_ref()?.parse().ok()).unwrap_or(1);
         let in_sync = partition.isr.len();
-        shown.under_replicated_partitions && in_sync < partition.replicas.len()
+        shown.under_replicated_partitions && in_sync < self.replication_factor(index, partition)
             || shown.unavailable_partitions && partition.leader.is_none()
             || shown.under_min_isr_partitions && (partition.leader.is_none() || in_sync < min_isr)
             || shown.at_min_isr_partitions && in_sync == min_isr
     }
 
+    /// The number of replicas without those that a move is adding.
+    fn replication_factor(&self, index: PartitionIndex, partition: &PartitionMetadata) -> usize {
+        let adding = self.moves.get(&TopicPartition::new(self.name, index)).map_or(&[][..], |it| &it.adding[..]);
+        partition.replicas.iter().filter(|replica| !adding.contains(replica)).count()
+    }
+
     fn line(&self, overrides: &str) -> String {
         let id = self.metadata.id.map_or_else(String::new, |id| format!("\tTopicId: {}", format_uuid(&id)));
-        let replicas = self.metadata.partitions.iter().next().map_or(0, |(index, partition)| {
-            let adding = self.moves.get(&TopicPartition::new(self.name, *index)).map_or(0, |it| it.adding.len());
-            // A move may have begun after the metadata were read.
-            partition.replicas.len().saturating_sub(adding)
-        });
+        let first = self.metadata.partitions.iter().next();
+        let replicas = first.map_or(0, |(index, partition)| self.replication_factor(*index, partition));
         let partitions = self.metadata.partitions.len();
         format!(
             "Topic: {}{id}\tPartitionCount: {partitions}\tReplicationFactor: {replicas}\tConfigs: {overrides}",
@@ -139,4 +143,39 @@ impl Topic<'_> {
 
 fn ids(brokers: &[BrokerId]) -> String {
     brokers.iter().map(|broker| broker.get().to_string()).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+    use weir_protocol::error_code::ErrorCode;
+    use weir_protocol::ids::LeaderEpoch;
+
+    use super::super::Arguments;
+    use super::*;
+
+    #[test]
+    fn a_replica_that_a_move_adds_makes_no_partition_under_replicated() {
+        let line = "kafka-topics --bootstrap-server b:1 --describe --under-replicated-partitions";
+        let shown = Arguments::parse_from(line.split(' ')).shown;
+        let (old, new, name) = (BrokerId(1), BrokerId(2), TopicPartition::new("t", 0));
+        let partition = PartitionMetadata {
+            error: ErrorCode::None,
+            leader: Some(old),
+            leader_epoch: LeaderEpoch(0),
+            replicas: vec![old, new],
+            isr: vec![old],
+            offline_replicas: Vec::new(),
+        };
+        let partitions = [(name.partition, partition)].into();
+        let metadata = TopicMetadata { error: ErrorCode::None, id: None, is_internal: false, partitions };
+        let reported = |moves: HashMap<_, _>| {
+            Topic { name: "t", metadata: &metadata, configs: Vec::new(), eligible: None, moves: &moves }
+                .lines(&shown)
+                .len()
+        };
+        let moving =
+            Reassignment { partition: name.clone(), replicas: vec![old, new], adding: vec![new], removing: vec![old] };
+        assert_eq!([reported(HashMap::new()), reported([(name, moving)].into())], [1, 0]);
+    }
 }

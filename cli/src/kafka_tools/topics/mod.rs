@@ -5,10 +5,12 @@ mod describe;
 use clap::{ArgGroup, Parser};
 use weir_protocol::client::{Admin, ClientError, ItemResults, NewTopic, TopicMetadata, TopicSelector};
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{BrokerId, TopicId};
+use weir_storage::identity::{format_uuid, parse_uuid};
 
 use super::connection::Connection;
 use super::topic_pattern::TopicPattern;
-use super::{ToolError, Words, in_words_of_kafka, parse};
+use super::{ToolError, Words, also_on_output, parse};
 use crate::command_error::CommandError;
 use crate::output;
 
@@ -40,6 +42,12 @@ struct Arguments {
     /// The topic; with every action but --create also a regular expression.
     #[arg(long, value_name = "TOPIC")]
     topic: Option<String>,
+    /// With --describe: the topic's id, in place of --topic.
+    #[arg(long, value_name = "ID", conflicts_with_all = ["create", "list", "alter", "delete"], value_parser = topic_id)]
+    topic_id: Option<TopicId>,
+    /// The brokers of every partition: 1:2,2:3 is two partitions of two replicas.
+    #[arg(long, value_name = "ID:ID,...", conflicts_with_all = ["list", "describe", "delete", "replication_factor"])]
+    replica_assignment: Option<String>,
     /// How many partitions.
     #[arg(long, value_name = "N", alias = "partition", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
@@ -66,18 +74,35 @@ struct Arguments {
     /// Has no effect: replicas are spread over racks as far as there are some.
     #[arg(long, hide = true)]
     disable_rack_aware: bool,
+    /// Has no effect, as in Kafka 4.
+    #[arg(long, hide = true)]
+    delete_config: Vec<String>,
     /// Has no effect.
     #[arg(long, hide = true)]
     partition_size_limit_per_response: Option<u64>,
 }
 
+impl Arguments {
+    /// The id of all zeros names no topic.
+    fn topic_id(&self) -> Option<TopicId> {
+        self.topic_id.filter(|id| !id.is_nil())
+    }
+}
+
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir topic");
-    // Kafka's tool prints its errors to standard output, and scripts look for them there.
-    crate::run(run(&arguments)).map_err(|error| {
-        let told = output::print(&format!("Error while executing topic command : {}", in_words_of_kafka(&error)));
-        told.err().unwrap_or(error)
-    })
+    crate::run(run(&arguments)).map_err(|error| also_on_output("Error while executing topic command : ", error))
+}
+
+fn topic_id(text: &str) -> Result<TopicId, &'static str> {
+    parse_uuid(text).ok_or("an id has 22 characters, as --describe prints it")
+}
+
+/// The replicas of each partition in a value of `--replica-assignment`; none if it is empty.
+fn assignments(text: &str) -> Result<Vec<Vec<BrokerId>>, ToolError> {
+    let replicas = |partition: &str| partition.split(':').map(|id| id.trim().parse().map(BrokerId)).collect();
+    let partitions: Result<Vec<Vec<_>>, _> = text.split_terminator(',').map(replicas).collect();
+    partitions.map_err(|_| ToolError("--replica-assignment takes ids of brokers, such as 1:2,2:3".to_owned()))
 }
 
 async fn run(arguments: &Arguments) -> Result<(), CommandError> {
@@ -85,18 +110,30 @@ async fn run(arguments: &Arguments) -> Result<(), CommandError> {
         let wrong = "--alter takes --partitions alone; `weir config set topic` and kafka-configs change configs";
         return Err(ToolError(wrong.to_owned()).into());
     }
+    if !arguments.delete_config.is_empty() {
+        output::remark("--delete-config has no effect, as in Kafka 4; kafka-configs --alter has that option");
+    }
+    let assignments = assignments(arguments.replica_assignment.as_deref().unwrap_or_default())?;
+    if arguments.create && arguments.partitions.is_some() && !assignments.is_empty() {
+        return Err(ToolError("--create takes --replica-assignment or --partitions, not both".to_owned()).into());
+    }
     let admin = Admin::new(arguments.connection.connect_patiently().await?);
     let topic = arguments.topic.as_deref().unwrap_or_default();
     if arguments.create {
-        return create(&admin, topic, arguments).await;
+        return create(&admin, topic, assignments, arguments).await;
     }
     let topics = matching(&admin, arguments).await?;
     if arguments.list {
         let names: Vec<_> = topics.iter().map(|(name, _)| name.as_str()).collect();
         return output::print(&names.join("\n"));
     }
-    if topics.is_empty() && !topic.is_empty() && !arguments.if_exists {
-        return Err(ToolError(format!("Topic '{topic}' does not exist as expected")).into());
+    if topics.is_empty() && !arguments.if_exists {
+        if let Some(id) = arguments.topic_id() {
+            return Err(ToolError(format!("TopicId '{}' does not exist as expected", format_uuid(&id))).into());
+        }
+        if !topic.is_empty() {
+            return Err(ToolError(format!("Topic '{topic}' does not exist as expected")).into());
+        }
     }
     if arguments.describe {
         return describe::run(&admin, &topics, &arguments.shown).await;
@@ -107,13 +144,20 @@ async fn run(arguments: &Arguments) -> Result<(), CommandError> {
         return all(admin.delete_topics(&selectors).await.map_err(refused)?).map_err(refused);
     }
     let Some(partitions) = arguments.partitions else { return Ok(()) };
-    for (name, _) in &topics {
-        admin.create_partitions(name, partitions, false).await.map_err(refused)?;
+    for (name, metadata) in &topics {
+        // The option names the partitions that exist too.
+        let added = (!assignments.is_empty()).then(|| assignments.get(metadata.partitions.len()..).unwrap_or_default());
+        admin.create_partitions_on(name, partitions, added, false).await.map_err(refused)?;
     }
     Ok(())
 }
 
-async fn create(admin: &Admin, name: &str, arguments: &Arguments) -> Result<(), CommandError> {
+async fn create(
+    admin: &Admin,
+    name: &str,
+    assignments: Vec<Vec<BrokerId>>,
+    arguments: &Arguments,
+) -> Result<(), CommandError> {
     if name.contains(['.', '_']) {
         output::print(MAY_COLLIDE)?;
     }
@@ -129,6 +173,7 @@ async fn create(admin: &Admin, name: &str, arguments: &Arguments) -> Result<(), 
         partitions: arguments.partitions,
         replication_factor: arguments.replication_factor,
         configs: arguments.config.iter().map(config).collect::<Result<_, _>>()?,
+        assignments,
     };
     let refused = |error| CommandError::client(format!("create topic {name}"), error);
     match all(admin.create_topics(&[topic], false).await.map_err(refused)?) {
@@ -143,13 +188,16 @@ fn all<K, T>(results: ItemResults<K, T>) -> Result<(), ClientError> {
     results.into_iter().try_for_each(|(_, result)| result.map(drop))
 }
 
-/// The topics that `--topic` means, by name.
+/// The topics that `--topic-id` or else `--topic` means, by name.
 async fn matching(admin: &Admin, arguments: &Arguments) -> Result<Vec<(String, TopicMetadata)>, CommandError> {
     let pattern = arguments.topic.as_deref().map(TopicPattern::new).transpose()?;
     let topics = admin.list_topics().await.map_err(|error| CommandError::client("list the topics", error))?;
     let is_meant = |name: &str, topic: &TopicMetadata| {
-        pattern.as_ref().is_none_or(|pattern| pattern.matches(name))
-            && !(topic.is_internal && arguments.exclude_internal)
+        let is_named = match arguments.topic_id() {
+            Some(id) => topic.id == Some(id),
+            None => pattern.as_ref().is_none_or(|pattern| pattern.matches(name)),
+        };
+        is_named && !(topic.is_internal && arguments.exclude_internal)
     };
     let meant = topics.into_iter().filter(|(name, topic)| is_meant(name, topic));
     Ok(meant.map(|(name, topic)| (name.to_string(), topic)).collect())

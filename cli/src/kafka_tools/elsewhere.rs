@@ -1,0 +1,44 @@
+//! Kafka's scripts that this binary knows only by name, with what to use for each.
+
+const CONNECT: &str = "no weir command runs Kafka Connect; Apache Kafka's own script works with this cluster";
+const KAFKAS_OWN: &str = "no weir command does its work; Apache Kafka's own script works with this cluster";
+const SHARE_GROUPS: &str = "no weir command does its work, as Weir has no share groups";
+const ZOOKEEPER: &str = "no weir command does its work, as Weir needs no ZooKeeper";
+
+/// The scripts by name without `.sh`, each with a sentence.
+pub(super) const SCRIPTS: [(&str, &str); 34] = [
+    ("connect-distributed", CONNECT),
+    ("connect-internal-topics", CONNECT),
+    ("connect-mirror-maker", CONNECT),
+    ("connect-plugin-path", CONNECT),
+    ("connect-standalone", CONNECT),
+    ("kafka-client-metrics", "no weir command does its work; kafka-configs --entity-type client-metrics does"),
+    ("kafka-console-share-consumer", SHARE_GROUPS),
+    ("kafka-consumer-perf-test", "`weir bench consume` does its work"),
+    ("kafka-delegation-tokens", KAFKAS_OWN),
+    ("kafka-delete-records", "`weir topic trim` does its work"),
+    ("kafka-dump-log", "no weir command reads segment files; Apache Kafka's own script reads Weir's"),
+    ("kafka-e2e-latency", "`weir bench` does its work"),
+    ("kafka-groups", "`weir group` does its work"),
+    ("kafka-jmx", "no weir command does its work, as Weir has no JMX; http.listener serves the metrics at /metrics"),
+    ("kafka-leader-election", "`weir partition elect` does its work"),
+    ("kafka-log-dirs", "`weir cluster dirs` does its work"),
+    ("kafka-metadata-shell", "no weir command reads the metadata log; `weir cluster describe` asks a running cluster"),
+    ("kafka-mirror-maker", "no weir command copies between clusters; Apache Kafka's MirrorMaker 2 works with this one"),
+    ("kafka-preferred-replica-election", "`weir partition elect` does its work"),
+    ("kafka-producer-perf-test", "`weir bench produce` does its work"),
+    ("kafka-reassign-partitions", "`weir partition move` does its work"),
+    ("kafka-replica-verification", "no weir command compares replicas; `weir health` names those that are behind"),
+    ("kafka-server-stop", "SIGTERM stops a broker: `docker stop`, or kill with the id that -daemon has printed"),
+    ("kafka-share-consumer-perf-test", SHARE_GROUPS),
+    ("kafka-share-groups", SHARE_GROUPS),
+    ("kafka-streams-application-reset", "`weir group reset` and `weir topic delete` do its work"),
+    ("kafka-streams-groups", "`weir group` shows the consumer groups of Streams applications"),
+    ("kafka-verifiable-consumer", KAFKAS_OWN),
+    ("kafka-verifiable-producer", KAFKAS_OWN),
+    ("kafka-verifiable-share-consumer", SHARE_GROUPS),
+    ("trogdor", KAFKAS_OWN),
+    ("zookeeper-server-start", ZOOKEEPER),
+    ("zookeeper-server-stop", ZOOKEEPER),
+    ("zookeeper-shell", ZOOKEEPER),
+];
