@@ -1,6 +1,6 @@
 //! How a follower handles a log that diverges from its leader's.
 
-use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::ids::Offset;
 
 use super::world::*;
 use crate::partition::FollowError;
