@@ -15,6 +15,7 @@ pub mod gaps;
 pub mod group_load;
 pub mod handles;
 pub mod hold_points;
+pub mod keyed_load;
 pub mod ledger;
 pub mod load;
 pub mod network;

@@ -51,6 +51,11 @@ impl Verdict {
         self.failed > 0
     }
 
+    /// The number of checks that have failed.
+    pub fn failed(&self) -> u32 {
+        self.failed
+    }
+
     /// Prints the totals.
     pub fn finish(self) -> ExitCode {
         println!("{}: {} passed, {} failed", self.suite, self.passed, self.failed);

@@ -184,6 +184,7 @@ pub(super) fn delete(shared: &Shared, partition: &TopicPartition, topic_id: Topi
     };
     super::futures::cancel(shared, partition);
     let directory = &shared.directories[slot.directory()];
+    crate::hold_point::reach("delete-before-rename");
     let renamed = rename_deleted(shared, directory, partition, &slot);
     directory.forget(partition);
     shared.logs.write().remove(partition);

@@ -107,6 +107,16 @@ impl Cluster {
         self.nodes.iter().map(|node| node.options().data_dir()).collect()
     }
 
+    /// All log directories of all nodes.
+    pub fn log_dirs(&self) -> Vec<PathBuf> {
+        self.nodes.iter().flat_map(|node| node.options().log_dirs()).collect()
+    }
+
+    /// The nodes, for a test that treats each from a thread of its own.
+    pub fn into_nodes(self) -> Vec<Node> {
+        self.nodes
+    }
+
     /// The process ids of the nodes that run.
     pub fn pids(&self) -> Vec<u32> {
         self.nodes.iter().filter_map(Node::pid).collect()

@@ -59,6 +59,8 @@ pub struct NodeOptions {
     pub roles: Roles,
     /// Directory of this node: its configuration, `data/` and its log.
     pub dir: PathBuf,
+    /// Number of its log directories.
+    pub log_dir_count: usize,
     /// The port for clients and other brokers.
     pub port: u16,
     /// The port for controllers.
@@ -105,6 +107,7 @@ impl NodeOptions {
                 id,
                 roles: *roles,
                 dir: dir.join(format!("node-{id}")),
+                log_dir_count: 1,
                 port,
                 controller_port,
                 http_port,
@@ -140,9 +143,15 @@ impl NodeOptions {
         self.roles.is_controller().then(|| format!("{}:{}", self.host.address, self.controller_port))
     }
 
-    /// The data directory (`log.dirs`).
+    /// The first log directory, which has the metadata log too.
     pub fn data_dir(&self) -> PathBuf {
         self.dir.join("data")
+    }
+
+    /// All log directories (`log.dirs`).
+    pub fn log_dirs(&self) -> Vec<PathBuf> {
+        let others = (2..=self.log_dir_count).map(|number| self.dir.join(format!("data-{number}")));
+        [self.data_dir()].into_iter().chain(others).collect()
     }
 
     /// The configuration file, as an operator of Apache Kafka writes it, with Weir's HTTP listener.
@@ -155,13 +164,14 @@ impl NodeOptions {
         if self.roles.is_controller() {
             listeners.push(format!("CONTROLLER://{address}:{}", self.controller_port));
         }
+        let log_dirs: Vec<String> = self.log_dirs().iter().map(|dir| dir.display().to_string()).collect();
         let mut lines = vec![
             format!("process.roles={}", self.roles.text()),
             format!("node.id={}", self.id),
             "controller.listener.names=CONTROLLER".to_owned(),
             format!("listeners={}", listeners.join(",")),
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
-            format!("log.dirs={}", self.data_dir().display()),
+            format!("log.dirs={}", log_dirs.join(",")),
         ];
         if !self.voters.is_empty() {
             lines.push(format!("controller.quorum.voters={}", self.voters));
@@ -294,7 +304,7 @@ impl Node {
         if self.process.is_some() {
             return Err(io::Error::other("the node runs"));
         }
-        fs::remove_dir_all(self.options.data_dir())
+        self.options.log_dirs().iter().try_for_each(fs::remove_dir_all)
     }
 
     /// The sum of a metric over its labels, as `/metrics` has it.

@@ -49,7 +49,8 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub(super) fn new(addresses: Vec<String>) -> Watch {
+    /// Asks the nodes with these addresses.
+    pub fn new(addresses: Vec<String>) -> Watch {
         Watch { addresses }
     }
 
@@ -72,6 +73,16 @@ impl Watch {
     /// The partitions of a topic, as the first node that answers has them.
     pub fn partitions(&self, topic: &str) -> io::Result<Vec<PartitionState>> {
         self.ask(|wire| wire.metadata().map(|metadata| partitions_of(&metadata, |name| name == topic)))
+    }
+
+    /// The partitions of all topics, each with the name of its topic.
+    pub fn all_partitions(&self) -> io::Result<Vec<(String, PartitionState)>> {
+        let metadata = self.ask(Wire::metadata)?;
+        let names = metadata.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.as_str()));
+        let named = names.flat_map(|topic| {
+            partitions_of(&metadata, |name| name == topic).into_iter().map(move |state| (topic.to_owned(), state))
+        });
+        Ok(named.collect())
     }
 
     /// Waits until every partition of `topic` has a leader and all its replicas in sync.

@@ -7,9 +7,9 @@ use std::time::Instant;
 
 /// A partition of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) struct Partition {
-    pub(super) topic: &'static str,
-    pub(super) index: i32,
+pub(crate) struct Partition {
+    pub(crate) topic: &'static str,
+    pub(crate) index: i32,
 }
 
 /// The value of a record, which names its write: `history.transactions[worker][transaction].writes[write]`.

@@ -9,11 +9,11 @@
 //! - `indexes`: what the replicas would tell a reader.
 
 mod anomalies;
-mod history;
+pub(crate) mod history;
 mod indexes;
-mod producer;
+pub(crate) mod producer;
 mod reader;
-mod router;
+pub(crate) mod router;
 mod worker;
 
 use std::path::PathBuf;
@@ -85,7 +85,7 @@ impl TransactionLoad {
             let (bootstrap, healed) = (bootstrap.clone(), healed.clone());
             move || reader::follow(&bootstrap, &partitions(INPUT), |_| healed.get().is_none())
         });
-        Ok(TransactionLoad { bootstrap, data_dirs: cluster.data_dirs(), settle, healed, workers, reader })
+        Ok(TransactionLoad { bootstrap, data_dirs: cluster.log_dirs(), settle, healed, workers, reader })
     }
 
     /// Tells the clients that the faults are over. Their last transactions time out while the suite ends other loads.

@@ -20,7 +20,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::records::BatchBuilder;
+use weir_protocol::records::{BatchBuilder, Record};
 
 use super::history::{Partition, Value};
 use super::router::{Router, Target, first_error, topic_name};
@@ -34,7 +34,7 @@ const ADD_OFFSETS_TO_TXN: i16 = 3;
 
 /// A version of the protocol of transactions, as the versions of the requests that differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Version {
+pub(crate) struct Version {
     produce: i16,
     txn_offset_commit: i16,
     end_txn: i16,
@@ -42,11 +42,11 @@ pub(super) struct Version {
 
 impl Version {
     pub(super) const ONE: Version = Version { produce: 11, txn_offset_commit: 3, end_txn: 3 };
-    pub(super) const TWO: Version = Version { produce: 12, txn_offset_commit: 5, end_txn: 5 };
+    pub(crate) const TWO: Version = Version { produce: 12, txn_offset_commit: 5, end_txn: 5 };
 }
 
 /// One instance of a producer.
-pub(super) struct Producer {
+pub(crate) struct Producer {
     transactional_id: TransactionalId,
     version: Version,
     id: ProducerId,
@@ -59,19 +59,19 @@ pub(super) struct Producer {
 
 impl Producer {
     /// An instance that has yet to call [`Self::init`].
-    pub(super) fn new(transactional_id: String, version: Version) -> Producer {
+    pub(crate) fn new(transactional_id: String, version: Version) -> Producer {
         let transactional_id = TransactionalId(StrBytes::from_string(transactional_id));
         let (sequences, added) = Default::default();
         Producer { transactional_id, version, id: ProducerId(-1), epoch: -1, sequences, added }
     }
 
     /// A new instance with the same transactional id.
-    pub(super) fn successor(&self) -> Producer {
+    pub(crate) fn successor(&self) -> Producer {
         Producer::new(self.transactional_id.to_string(), self.version)
     }
 
     /// Takes the transactional id, or a new epoch if this instance has had it (KIP-360).
-    pub(super) fn init(&mut self, router: &mut Router) -> Result<(), ErrorCode> {
+    pub(crate) fn init(&mut self, router: &mut Router) -> Result<(), ErrorCode> {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(self.transactional_id.clone()))
             .with_transaction_timeout_ms(TRANSACTION_TIMEOUT.as_millis() as i32)
@@ -89,10 +89,28 @@ impl Producer {
         partition: Partition,
         values: &[Value],
     ) -> Result<Option<i64>, ErrorCode> {
+        let timestamp = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+        let record = |value: &Value| Record {
+            offset: 0,
+            timestamp,
+            key: None,
+            value: Some(value.encode().into()),
+            headers: Vec::new(),
+        };
+        self.send_records(router, partition, &values.iter().map(record).collect::<Vec<_>>())
+    }
+
+    /// The same as [`Self::send`], with any records. Their offsets are ignored.
+    pub(crate) fn send_records(
+        &mut self,
+        router: &mut Router,
+        partition: Partition,
+        records: &[Record],
+    ) -> Result<Option<i64>, ErrorCode> {
         if self.version == Version::ONE && self.added.insert(partition) {
             self.add(router, partition)?;
         }
-        let request = produce_request(partition.topic, partition.index, self.next_batch(partition, values))
+        let request = produce_request(partition.topic, partition.index, self.next_batch(partition, records))
             .with_transactional_id(Some(self.transactional_id.clone()));
         let answer = router.call(&Target::Leader(partition), (&request, self.version.produce), |answer| {
             first_error(answer.responses.iter().flat_map(|it| &it.partition_responses).map(|it| it.error_code))
@@ -138,7 +156,7 @@ impl Producer {
     }
 
     /// Commits or aborts the transaction.
-    pub(super) fn end(&mut self, router: &mut Router, committed: bool) -> Result<(), ErrorCode> {
+    pub(crate) fn end(&mut self, router: &mut Router, committed: bool) -> Result<(), ErrorCode> {
         let request = EndTxnRequest::default()
             .with_transactional_id(self.transactional_id.clone())
             .with_producer_id(self.id)
@@ -166,12 +184,11 @@ impl Producer {
         answer.map(drop)
     }
 
-    fn next_batch(&mut self, partition: Partition, values: &[Value]) -> Bytes {
+    fn next_batch(&mut self, partition: Partition, records: &[Record]) -> Bytes {
         let sequence = self.sequences.entry(partition).or_default();
         let mut batch = BatchBuilder::new(Codec::None).producer(self.id.0, self.epoch, *sequence).transactional(true);
-        let now_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
-        for value in values {
-            batch.append(now_ms, None, Some(value.encode().as_bytes()), &[]).expect("a small record fits a batch");
+        for Record { timestamp, key, value, headers, .. } in records {
+            batch.append(*timestamp, key.as_deref(), value.as_deref(), headers).expect("a small record fits a batch");
         }
         *sequence += batch.records_count();
         batch.build().expect("the batch has records").freeze()

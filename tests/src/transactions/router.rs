@@ -27,15 +27,16 @@ const TRANSACTION_KEY: i8 = 1;
 
 /// The broker that a request is for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Target {
+pub(crate) enum Target {
     Leader(Partition),
     GroupCoordinator(StrBytes),
     TransactionCoordinator(StrBytes),
 }
 
 /// The connections of one client.
-pub(super) struct Router {
+pub(crate) struct Router {
     bootstrap: Vec<String>,
+    retry_patience: Duration,
     /// Number of lookups so far; the brokers take turns to answer them.
     lookups: usize,
     addresses: HashMap<Target, String>,
@@ -51,24 +52,37 @@ pub(super) fn topic_name(topic: &'static str) -> TopicName {
 }
 
 /// The first error among the codes of an answer.
-pub(super) fn first_error(codes: impl IntoIterator<Item = i16>) -> i16 {
+pub(crate) fn first_error(codes: impl IntoIterator<Item = i16>) -> i16 {
     codes.into_iter().find(|code| *code != 0).unwrap_or(0)
 }
 
 impl Router {
     pub(super) fn new(bootstrap: &str) -> Router {
+        Router::with_patience(bootstrap, RETRY_PATIENCE)
+    }
+
+    /// A router that repeats a request for no longer than `retry_patience`.
+    pub(crate) fn with_patience(bootstrap: &str, retry_patience: Duration) -> Router {
         let bootstrap = bootstrap.split(',').map(str::to_owned).collect();
-        Router { bootstrap, lookups: 0, addresses: HashMap::new(), wires: HashMap::new(), sent: 0, unanswered: 0 }
+        Router {
+            bootstrap,
+            retry_patience,
+            lookups: 0,
+            addresses: HashMap::new(),
+            wires: HashMap::new(),
+            sent: 0,
+            unanswered: 0,
+        }
     }
 
     /// Repeats a request until `code` finds no error in its answer, or one that is not retriable.
-    pub(super) fn call<R: Request>(
+    pub(crate) fn call<R: Request>(
         &mut self,
         target: &Target,
         (request, version): (&R, i16),
         code: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, ErrorCode> {
-        let deadline = Instant::now() + RETRY_PATIENCE;
+        let deadline = Instant::now() + self.retry_patience;
         loop {
             match self.call_once(target, (request, version), &code) {
                 Err(code) if code.is_retriable() && Instant::now() < deadline => thread::sleep(BACKOFF),

@@ -1,0 +1,40 @@
+//! The rules that are checked after each round, when no operation is under way and the load goes on.
+//!
+//! No rule has a deadline but [`PATIENCE`](crate::PATIENCE).
+
+mod health;
+mod idle;
+mod replicas;
+
+use std::io;
+
+use weir_tests::verdict::Verdict;
+
+use crate::site::held;
+use crate::stage::Stage;
+
+/// Texts in a node's log that report a fault.
+const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
+
+/// Checks every rule.
+pub(crate) fn after_round(stage: &Stage, round: usize, verdict: &mut Verdict) {
+    health::check(stage, verdict);
+    stage.journal.note("checking the replicas");
+    replicas::check(stage, verdict);
+    idle::check(stage, round, verdict);
+}
+
+/// Checks the logs of the nodes.
+pub(crate) fn logs(stage: &Stage, verdict: &mut Verdict) -> io::Result<()> {
+    let mut complaints = Vec::new();
+    for site in &stage.sites {
+        complaints.extend(held(&site.node).complaints(&COMPLAINTS)?);
+    }
+    verdict.check("no node has anything to complain of", &complaints);
+    Ok(())
+}
+
+/// The error of `outcome`, as the violations of a rule.
+fn violations<T>(outcome: io::Result<T>) -> Vec<String> {
+    Vec::from_iter(outcome.err().map(|error| error.to_string()))
+}
