@@ -40,7 +40,7 @@ pub(super) fn warn(config: &BrokerConfig, addresses: &ClientAddresses) {
 }
 
 /// Keeps the cluster at its own nodes once a client has come through a published port. Returns the problem then.
-pub(super) fn limit(policy: &mut Policy, addresses: &ClientAddresses, troubles: &Troubles) -> Option<String> {
+pub(crate) fn limit(policy: &mut Policy, addresses: &ClientAddresses, troubles: &Troubles) -> Option<String> {
     if !addresses.has_client_behind_port() {
         return None;
     }
