@@ -20,8 +20,9 @@ use crate::ids::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
 use crate::messages::fetch_request::{FetchPartition, FetchTopic};
 use crate::messages::fetch_response::{FetchResponse, PartitionData};
 use crate::messages::{ApiKey, FetchRequest};
-use crate::records::Record;
+use crate::records::{Record, TimestampType};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -70,12 +71,26 @@ pub struct PolledRecords {
     pub partition: TopicPartition,
     /// The records in order; empty if the fetch returned only control records or aborted ones.
     pub records: Vec<Record>,
+    /// The offsets of batches whose timestamps the broker has set, in order.
+    pub log_append_times: Vec<Range<i64>>,
     /// The position after them.
     pub next_offset: i64,
     /// The partition's high watermark.
     pub high_watermark: i64,
     /// The partition's log start offset.
     pub log_start_offset: i64,
+}
+
+impl PolledRecords {
+    /// The meaning of the timestamp of one of these records.
+    pub fn timestamp_type(&self, record: &Record) -> TimestampType {
+        let batch = self.log_append_times.partition_point(|offsets| offsets.end <= record.offset);
+        if self.log_append_times.get(batch).is_some_and(|offsets| offsets.contains(&record.offset)) {
+            TimestampType::LogAppendTime
+        } else {
+            TimestampType::CreateTime
+        }
+    }
 }
 
 /// The leader, the offset asked for in each partition, and the answer.
@@ -335,6 +350,7 @@ impl Consumer {
         Ok(Some(PolledRecords {
             partition: partition.clone(),
             records: found.records,
+            log_append_times: found.log_append_times,
             next_offset: found.next_offset,
             high_watermark: data.high_watermark,
             log_start_offset: data.log_start_offset,

@@ -1,21 +1,28 @@
-//! A member of a classic consumer group: joins, keeps its place with heartbeats, leads if the coordinator says so, commits
-//! offsets, and leaves. Reads no records.
+//! A member of a consumer group of either protocol: joins, keeps its place with heartbeats, commits offsets, and leaves.
+//! Reads no records.
 //!
 //! [`MemberState`] decides what to send; this file sends it, one request at a time. A coordinator that does not answer is
 //! asked again for as long as the client's configuration says, and the application goes on reading meanwhile.
 
 mod assignor;
+mod classic;
+mod config;
+mod consumer;
 mod state;
 mod subscription;
 #[cfg(test)]
 mod tests;
 
+pub use config::{GroupProtocol, MemberConfig};
 pub use state::GroupEvent;
 
-use super::{Admin, Client, ClientError, CoordinatorKind};
+use super::{Admin, Client, ClientError, CoordinatorKind, Metadata};
 use crate::error_code::ErrorCode;
 use crate::ids::TopicPartition;
 use crate::messages::{ApiKey, OffsetCommitResponse, Request};
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use classic::ClassicMember;
+use consumer::ConsumerMember;
 use state::{Answer, MemberState, Next, Offsets, REBALANCE_TIMEOUT};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,7 +38,7 @@ const JOIN_LAPSE: Duration = Duration::from_secs(5);
 pub struct Membership {
     client: Client,
     group: String,
-    state: MemberState,
+    state: Box<dyn MemberState>,
     /// The request that is on its way, if any.
     request: JoinSet<Result<Answer, ClientError>>,
 }
@@ -39,7 +46,19 @@ pub struct Membership {
 impl Membership {
     /// A member of `group` that reads `topics`, with connections of its own to `client`'s cluster. Sends no request yet.
     pub fn new(client: &Client, group: &str, topics: BTreeSet<Arc<str>>) -> Self {
-        let state = MemberState::new(group, topics, std::time::Instant::now());
+        Self::with_config(client, group, topics, MemberConfig::default())
+    }
+
+    /// The same with other settings than Kafka's defaults.
+    pub fn with_config(client: &Client, group: &str, topics: BTreeSet<Arc<str>>, config: MemberConfig) -> Self {
+        let now = std::time::Instant::now();
+        let state: Box<dyn MemberState> = match config.protocol {
+            GroupProtocol::Classic => Box::new(ClassicMember::new(group, topics, config, now)),
+            GroupProtocol::Consumer => {
+                let member_id = BASE64_URL_SAFE_NO_PAD.encode(uuid::Uuid::new_v4());
+                Box::new(ConsumerMember::new(group, topics, config, member_id, now))
+            }
+        };
         Self { client: client.dedicated(), group: group.to_owned(), state, request: JoinSet::new() }
     }
 
@@ -127,9 +146,22 @@ async fn ask(client: Client, group: String, request: state::Request) -> Result<A
             let _ = coordinator(&client, &group, usual, &request, |response| response.error_code).await;
             Answer::Leave
         }
+        state::Request::ConsumerHeartbeat(request) => {
+            let response = coordinator(&client, &group, usual, &request, |response| response.error_code).await?;
+            Answer::ConsumerHeartbeat(response)
+        }
+        state::Request::ConsumerLeave(request) => {
+            // As for LeaveGroup.
+            let _ = coordinator(&client, &group, usual, &request, |response| response.error_code).await;
+            Answer::Leave
+        }
+        state::Request::TopicIds(topics) => {
+            let metadata = metadata_of(&client, &topics).await?;
+            let named = |topic: Arc<str>| Some((metadata.topics.get(&topic)?.id?, topic));
+            Answer::TopicIds(topics.into_iter().filter_map(named).collect())
+        }
         state::Request::Count(topics) => {
-            let names: Vec<&str> = topics.iter().map(|name| &**name).collect();
-            let metadata = client.retry(|_| client.refresh(Some(&names), false)).await?;
+            let metadata = metadata_of(&client, &topics).await?;
             let count = |topic: Arc<str>| {
                 let partitions = &metadata.topics.get(&topic)?.partitions;
                 Some((topic, partitions.len() as i32)).filter(|(_, count)| *count > 0)
@@ -137,6 +169,11 @@ async fn ask(client: Client, group: String, request: state::Request) -> Result<A
             Answer::Count(topics.into_iter().filter_map(count).collect())
         }
     })
+}
+
+async fn metadata_of(client: &Client, topics: &BTreeSet<Arc<str>>) -> Result<Arc<Metadata>, ClientError> {
+    let names: Vec<&str> = topics.iter().map(|name| &**name).collect();
+    client.retry(|_| client.refresh(Some(&names), false)).await
 }
 
 async fn coordinator<R: Request>(

@@ -7,7 +7,7 @@ use super::cluster::by_topic;
 use super::groups::group_id;
 use super::{Admin, ClientError, CoordinatorKind, GroupResults, ItemResults};
 use crate::error_code::ErrorCode;
-use crate::ids::{BrokerId, TopicPartition};
+use crate::ids::{BrokerId, LeaderEpoch, TopicPartition};
 use crate::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use crate::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use crate::messages::offset_fetch_request::{
@@ -29,6 +29,13 @@ const FIRST_WITH_SEVERAL_GROUPS: i16 = 8;
 /// The committed offset of each partition.
 pub type CommittedOffsets = BTreeMap<TopicPartition, i64>;
 
+/// The committed offset of each partition, with the leader epoch of the record before it (KIP-320), or -1.
+pub type OffsetsWithEpochs = BTreeMap<TopicPartition, (i64, LeaderEpoch)>;
+
+fn without_epochs(offsets: OffsetsWithEpochs) -> CommittedOffsets {
+    offsets.into_iter().map(|(partition, (offset, _))| (partition, offset)).collect()
+}
+
 /// The first code that tells of the coordinator rather than of the request.
 fn coordinator_code(codes: impl IntoIterator<Item = i16>) -> ErrorCode {
     let is_about_coordinator = |code: &ErrorCode| {
@@ -41,6 +48,12 @@ fn coordinator_code(codes: impl IntoIterator<Item = i16>) -> ErrorCode {
 impl Admin {
     /// OffsetFetch: the committed offsets of each group, in all topics. A group that does not exist has none.
     pub async fn committed_offsets(&self, groups: &[&str]) -> GroupResults<CommittedOffsets> {
+        let offsets = self.committed_offsets_with_epochs(groups).await;
+        offsets.into_iter().map(|(group, offsets)| (group, offsets.map(without_epochs))).collect()
+    }
+
+    /// The same with their leader epochs.
+    pub async fn committed_offsets_with_epochs(&self, groups: &[&str]) -> GroupResults<OffsetsWithEpochs> {
         let ask = |broker, groups| self.fetch_offsets(broker, groups, None);
         self.client().ask_coordinators(ApiKey::OffsetFetch, groups, ask).await
     }
@@ -54,7 +67,7 @@ impl Admin {
     ) -> Result<CommittedOffsets, ClientError> {
         let ask = |broker, groups| self.fetch_offsets(broker, groups, Some(partitions));
         let mut offsets = self.client().ask_coordinators(ApiKey::OffsetFetch, &[group], ask).await;
-        offsets.remove(group).unwrap_or_else(|| Err(self.missing(ApiKey::OffsetFetch, group)))
+        offsets.remove(group).unwrap_or_else(|| Err(self.missing(ApiKey::OffsetFetch, group))).map(without_epochs)
     }
 
     /// The offsets in all topics, or those in `stable_in` once they are stable.
@@ -63,7 +76,7 @@ impl Admin {
         coordinator: BrokerId,
         groups: Vec<String>,
         stable_in: Option<&BTreeSet<TopicPartition>>,
-    ) -> Result<GroupResults<CommittedOffsets>, ClientError> {
+    ) -> Result<GroupResults<OffsetsWithEpochs>, ClientError> {
         let connection = self.client().connection(coordinator).await?;
         let version = connection.version_up_to::<OffsetFetchRequest>(i16::MAX)?;
         let is_stable = stable_in.is_some() && version >= FIRST_WITH_STABLE;
@@ -77,7 +90,9 @@ impl Admin {
                 let response = connection.call(&request.clone().with_group_id(group_id(&group)), version).await?;
                 let partitions = response.topics.iter().flat_map(|topic| {
                     let partitions = topic.partitions.iter();
-                    partitions.map(|it| (&topic.name, it.partition_index, it.committed_offset, it.error_code))
+                    partitions.map(|it| {
+                        (&topic.name, it.partition_index, it.committed_offset, it.committed_leader_epoch, it.error_code)
+                    })
                 });
                 let offsets = self.offsets_in(&group, response.error_code, partitions);
                 Ok::<_, ClientError>((group, offsets))
@@ -95,7 +110,9 @@ impl Admin {
         let offsets = |group: OffsetFetchResponseGroup| {
             let partitions = group.topics.iter().flat_map(|topic| {
                 let partitions = topic.partitions.iter();
-                partitions.map(|it| (&topic.name, it.partition_index, it.committed_offset, it.error_code))
+                partitions.map(|it| {
+                    (&topic.name, it.partition_index, it.committed_offset, it.committed_leader_epoch, it.error_code)
+                })
             });
             let name = group.group_id.to_string();
             let offsets = self.offsets_in(&name, group.error_code, partitions);
@@ -104,21 +121,21 @@ impl Admin {
         Ok(response.groups.into_iter().map(offsets).collect())
     }
 
-    /// The offsets in an answer about a group: topic, index, offset and error code of each partition. The offset is negative
-    /// if there is none.
+    /// The offsets in an answer about a group: topic, index, offset, leader epoch and error code of each partition. The
+    /// offset is negative if there is none.
     fn offsets_in<'a>(
         &self,
         group: &str,
         code: i16,
-        partitions: impl Iterator<Item = (&'a TopicName, i32, i64, i16)>,
-    ) -> Result<CommittedOffsets, ClientError> {
+        partitions: impl Iterator<Item = (&'a TopicName, i32, i64, i32, i16)>,
+    ) -> Result<OffsetsWithEpochs, ClientError> {
         self.check_code(ApiKey::OffsetFetch, group, code, None)?;
-        let mut offsets = CommittedOffsets::new();
-        for (topic, index, offset, code) in partitions {
+        let mut offsets = OffsetsWithEpochs::new();
+        for (topic, index, offset, epoch, code) in partitions {
             let partition = TopicPartition::new(&***topic, index);
             match ErrorCode::from_code(code) {
                 ErrorCode::None if offset >= 0 => {
-                    offsets.insert(partition, offset);
+                    offsets.insert(partition, (offset, LeaderEpoch(epoch)));
                 }
                 // The topic may have been deleted.
                 ErrorCode::None | ErrorCode::UnknownTopicOrPartition => {}

@@ -20,6 +20,10 @@ pub enum OffsetSpec {
     Timestamp(i64),
     /// The record with the greatest timestamp (KIP-734).
     MaxTimestamp,
+    /// The first record on the leader's own disk (KIP-405).
+    EarliestLocal,
+    /// The last record in remote storage (KIP-1005).
+    LatestTiered,
 }
 
 /// `isolation.level`: the records that are read.
@@ -49,6 +53,8 @@ impl OffsetSpec {
             Self::Latest => -1,
             Self::Earliest => -2,
             Self::MaxTimestamp => -3,
+            Self::EarliestLocal => -4,
+            Self::LatestTiered => -5,
             Self::Timestamp(timestamp) => timestamp,
         }
     }

@@ -6,15 +6,18 @@
 //! the records up to the damage, and the error after them.
 
 use crate::messages::fetch_response::AbortedTransaction;
-use crate::records::{BatchError, ControlRecordType, Record, RecordError, RecordIter, batch, batches};
+use crate::records::{BatchError, ControlRecordType, Record, RecordError, RecordIter, TimestampType, batch, batches};
 use bytes::Bytes;
 use std::collections::HashSet;
+use std::ops::Range;
 
 /// The visible records of a fetched partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Visible {
     /// The records, in order.
     pub records: Vec<Record>,
+    /// The offsets of batches whose timestamps the broker has set (`LogAppendTime`), in order.
+    pub log_append_times: Vec<Range<i64>>,
     /// The offset of the next fetch.
     pub next_offset: i64,
 }
@@ -27,7 +30,7 @@ pub fn visible(
     aborted: Option<&[AbortedTransaction]>,
     max_decompressed_bytes: usize,
 ) -> Result<Visible, RecordError> {
-    let mut found = Visible { records: Vec::new(), next_offset: fetch_offset };
+    let mut found = Visible { records: Vec::new(), log_append_times: Vec::new(), next_offset: fetch_offset };
     match read(bytes, aborted, max_decompressed_bytes, &mut found) {
         Err(error) if found.next_offset == fetch_offset => Err(error),
         _ => Ok(found),
@@ -58,6 +61,9 @@ fn read(
         }
         let next_offset = found.next_offset.max(header.next_offset());
         let hidden = header.is_transactional() && aborted_producers.contains(&header.producer_id);
+        if header.timestamp_type() == TimestampType::LogAppendTime {
+            found.log_append_times.push(header.base_offset..header.next_offset());
+        }
         if header.is_control() || !hidden {
             for record in RecordIter::new(bytes.slice_ref(whole), max_decompressed_bytes)? {
                 let record = record?;

@@ -1,5 +1,7 @@
-//! Each test takes a member through a few answers and looks at the requests and events between them.
+//! Each test takes a classic member through a few answers and looks at the requests and events between them.
 
+use super::classic::ClassicMember;
+use super::config::MemberConfig;
 use super::state::{Answer, GroupEvent, MemberState, Next, Offsets, Request};
 use super::subscription::{Subscription, encode_assignment};
 use crate::error_code::ErrorCode;
@@ -12,7 +14,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 struct Test {
-    member: MemberState,
+    member: ClassicMember,
     now: Instant,
 }
 
@@ -61,7 +63,7 @@ fn committed(code: ErrorCode) -> Answer {
 impl Test {
     fn new() -> Self {
         let now = Instant::now();
-        Self { member: MemberState::new("readers", topics(&["t"]), now), now }
+        Self { member: ClassicMember::new("readers", topics(&["t"]), MemberConfig::default(), now), now }
     }
 
     /// A member that reads partition 0 of topic t.
@@ -95,6 +97,7 @@ impl Test {
             Request::Heartbeat(_) => "heartbeat",
             Request::Commit(_) => "commit",
             Request::Leave(_) => "leave",
+            other => panic!("{other:?}"),
         };
         assert_eq!(asked, what);
     }
