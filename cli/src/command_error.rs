@@ -15,6 +15,7 @@ use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::ApiKey;
 
 use crate::refusal;
+use crate::secrets;
 use crate::terminal;
 
 /// The exit code for wrong usage, the same as clap's.
@@ -141,7 +142,7 @@ impl CommandError {
     fn print(&self) {
         use io::Write;
         let hint = self.hint().map_or_else(String::new, |hint| format!("\n  {hint}"));
-        let text = terminal::escaped_lines(&format!("{self}{hint}"));
+        let text = terminal::escaped_lines(&secrets::hidden(&format!("{self}{hint}")));
         // A closed standard error is no failure.
         let _ = writeln!(io::stderr(), "{} {text}", terminal::error_word("weir:"));
     }

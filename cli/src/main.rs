@@ -48,6 +48,7 @@ mod quorum;
 mod quota;
 mod recover_quorum;
 mod refusal;
+mod secrets;
 mod security;
 mod serve;
 mod setting;
@@ -145,9 +146,15 @@ fn main() -> ExitCode {
     }
     completions::answer_shell::<Arguments>();
     terminal::init(std::env::args_os());
-    let arguments = Arguments::try_parse().unwrap_or_else(|error| {
-        let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
-        intended::with_tip(error, &Arguments::command(), words.collect()).exit()
+    let arguments = Arguments::try_parse().unwrap_or_else(|mut error| {
+        // The tip is the whole line.
+        if !secrets::are_typed() {
+            let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+            error = intended::with_tip(error, &Arguments::command(), words.collect());
+        }
+        // A closed output is no failure.
+        let _ = secrets::print_usage(&error);
+        std::process::exit(error.exit_code())
     });
     let (outcome, done) = match arguments.command {
         // A script whose variable is empty must not take this for success.

@@ -15,6 +15,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::command_error::CommandError;
 use crate::progress;
+use crate::secrets;
 use crate::terminal;
 
 /// The reader of the output.
@@ -112,7 +113,7 @@ pub(crate) fn unless_reader_left(written: io::Result<()>) -> Result<(), CommandE
 
 /// Prints progress to standard error. A closed standard error is no failure.
 pub(crate) fn remark(text: &str) {
-    let _ = progress::without_bars(|| writeln!(io::stderr(), "{}", terminal::escaped_lines(text)));
+    let _ = progress::without_bars(|| writeln!(io::stderr(), "{}", terminal::escaped_lines(&secrets::hidden(text))));
 }
 
 /// Says that something was done.

@@ -33,7 +33,10 @@ impl Failure for NoPassword {
 pub(crate) fn read(path: &Path) -> Result<Secret, CommandError> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes));
-    read.map_err(|source| CommandError::File { path: path.to_owned(), source })?;
+    // A word that does not look like a path may be the password itself.
+    let is_path = path.to_string_lossy().contains(['/', '.']) || path.exists();
+    let shown = if is_path { path.to_owned() } else { "the password's file (the option takes a path)".into() };
+    read.map_err(|source| CommandError::File { path: shown, source })?;
     Ok(parse(bytes).map_err(|fault| NoPassword { path: path.to_owned(), fault })?)
 }
 

@@ -25,6 +25,10 @@ pub(crate) struct Patience {
 }
 
 impl Patience {
+    pub(crate) fn of(timeout: Duration) -> Self {
+        Self { timeout }
+    }
+
     /// Settings with which each request is repeated until the time is over, and a remark tells what is waited for.
     pub(crate) fn adapt(self, mut config: ClientConfig) -> ClientConfig {
         let told_at = Mutex::new(None);

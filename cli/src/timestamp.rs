@@ -17,7 +17,7 @@ pub(crate) fn format(timestamp_ms: i64) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z", ms % 1000)
 }
 
-/// Reads a date, or a date and a time, with `Z`, an offset like `+02:00`, or neither (UTC).
+/// Reads a date, or a date and a time, with `Z`, an offset like `+02:00`, `+0200` or `+02`, or neither (UTC).
 pub(crate) fn parse(text: &str) -> Option<i64> {
     let (date, time) = match text.split_once(['T', 't', ' ']) {
         Some((date, time)) => (date, Some(time)),
@@ -59,7 +59,8 @@ fn offset_minutes(text: &str) -> Option<i64> {
         ("-", rest) => (-1, rest),
         _ => return None,
     };
-    let (hour, minute) = rest.split_once(':')?;
+    let (hour, minute) = rest.split_at_checked(2)?;
+    let minute = if minute.is_empty() { "00" } else { minute.strip_prefix(':').unwrap_or(minute) };
     let (hour, minute) = (digits(hour, 2)?, digits(minute, 2)?);
     (hour < 24 && minute < 60).then_some(sign * (hour * 60 + minute))
 }
@@ -115,6 +116,7 @@ mod tests {
         {
             assert_eq!(parse(text), Some(noon), "{text}");
         }
+        assert_eq!(["2026-01-02T14:30:00.000+0230", "2026-01-02T10:00:00.000-02"].map(parse), [Some(noon); 2]);
         assert_eq!(parse("2026-01-02").unwrap() + DAY_MS / 2, noon);
     }
 

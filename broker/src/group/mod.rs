@@ -23,7 +23,7 @@ pub use classic::{ClassicState, Protocol};
 pub use cluster_view::ClusterView;
 pub use config::{ConsumerConfig, ConsumerTiming, GroupConfig, MigrationPolicy};
 pub use consumer::assignor::Assignor;
-pub(crate) use consumer::pattern::TopicPattern;
+pub use consumer::pattern::TopicPattern;
 pub use consumer::{ConsumerGroup, ConsumerMember};
 pub use coordinator::{GroupCoordinator, RequestContext};
 pub(crate) use coordinator::{heartbeat_error, refused_commit, undescribed_consumer_group};

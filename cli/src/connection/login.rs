@@ -2,17 +2,17 @@
 //!
 //! The options hold names and paths, never a secret, so a context may store all of them.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use toml_edit::Value;
-use weir_broker::config::properties;
 use weir_protocol::client::{ClientConfig, ClientError, Login};
-use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret, jaas};
+use weir_protocol::sasl::jaas::{self, JaasError};
+use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret};
 
-use super::{HELP_HEADING, read};
+use super::{HELP_HEADING, Properties, java_options};
 use crate::cluster_options::variable;
 use crate::command_error::{CommandError, Failure};
 use crate::password;
@@ -87,8 +87,6 @@ enum LoginError {
     Needed { address: String, mechanisms: Vec<String> },
     #[error("there is no password for {0}")]
     NoPassword(String),
-    #[error("{}: {reason}", .path.display())]
-    ClientFile { path: PathBuf, reason: String },
 }
 
 impl Failure for LoginError {
@@ -100,7 +98,6 @@ impl Failure for LoginError {
                     .to_owned(),
             ),
             Self::NoPassword(_) => Some(format!("say --password-file FILE, or set {PASSWORD_VARIABLE}")),
-            Self::ClientFile { .. } => None,
         }
     }
 }
@@ -156,9 +153,7 @@ impl LoginOptions {
     /// `None` if the options name no identity.
     pub(super) fn login(&self) -> Result<Option<Login>, CommandError> {
         if let Some(path) = &self.sasl_config {
-            let bytes = read(path)?;
-            let wrong = |reason| LoginError::ClientFile { path: path.clone(), reason };
-            return Ok(Some(of_client_file(&bytes).map_err(wrong)?));
+            return of_properties(&Properties::read(path)?).map(Some);
         }
         if let Some(path) = &self.token_file {
             return Ok(Some(Login::token_file(path.clone())));
@@ -191,36 +186,53 @@ impl LoginOptions {
     }
 }
 
-/// The login in a Kafka client's properties: Java's JAAS line, or librdkafka's keys. No error quotes a secret.
-fn of_client_file(bytes: &[u8]) -> Result<Login, String> {
+/// The login in a Kafka client's properties: Java's JAAS line, librdkafka's keys, or else the JAAS file of `KAFKA_OPTS`.
+/// No error quotes a secret.
+pub(super) fn of_properties(properties: &Properties) -> Result<Login, CommandError> {
+    login_in(properties).map_err(|reason| properties.wrong(reason))
+}
+
+fn login_in(properties: &Properties) -> Result<Login, String> {
     const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
     const SPOKEN: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER";
-    let settings = properties::parse(bytes).map_err(|error| error.to_string())?;
-    let value = |key: &str| {
-        let setting = settings.iter().rfind(|setting| setting.key == key)?;
-        setting.value.as_deref().map(str::trim).filter(|value| !value.is_empty())
-    };
+    let value = |key: &str| properties.value(key);
     let Some(name) = value("sasl.mechanism").or_else(|| value("sasl.mechanisms")) else {
         return Err(format!("sasl.mechanism is missing, and its default, Kerberos, is not supported: set {SPOKEN}"));
     };
-    let module = value("sasl.jaas.config").map(jaas::parse).transpose();
-    let options = module.map_err(|error| format!("sasl.jaas.config: {error}"))?.unwrap_or_default().options;
+    let mechanism = Mechanism::from_name(&name.to_ascii_uppercase());
+    let module = match (value("sasl.jaas.config"), mechanism) {
+        (Some(line), _) => Some(jaas::parse(line).map_err(jaas_line_error)?),
+        (None, Some(it @ (Mechanism::Plain | Mechanism::Scram(_)))) if value("sasl.username").is_none() => {
+            java_options::login_module(it)?
+        }
+        (None, _) => None,
+    };
+    let options = module.unwrap_or_default().options;
     let option = |name: &str| options.get(name).map(String::as_str).or_else(|| value(&format!("sasl.{name}")));
     let pair = option("username").zip(option("password").map(Secret::new));
-    let pair = pair.ok_or("sasl.jaas.config needs username=\"…\" and password=\"…\", in UTF-8");
+    let pair = pair.ok_or(
+        "the login needs username=\"…\" and password=\"…\": in sasl.jaas.config, or in the section KafkaClient of a JAAS \
+         file that KAFKA_OPTS names",
+    );
     let is_token = options.get("tokenauth").is_some_and(|it| it.eq_ignore_ascii_case("true"));
-    match Mechanism::from_name(&name.to_ascii_uppercase()) {
+    match mechanism {
         Some(Mechanism::Plain) => Ok(pair.map(|(user, password)| Login::plain(user, password))?),
         Some(Mechanism::Scram(scram)) if is_token => {
             Ok(pair.map(|(id, hmac)| Login::delegation_token(scram, id, hmac))?)
         }
         Some(Mechanism::Scram(scram)) => Ok(pair.map(|(user, password)| Login::scram(scram, user, password))?),
-        Some(Mechanism::OAuthBearer) => match value(TOKEN_URL).and_then(|url| url.strip_prefix("file:")) {
-            Some(path) => Ok(Login::token_file(Path::new(path.strip_prefix("//").unwrap_or(path)).into())),
+        Some(Mechanism::OAuthBearer) => match value(TOKEN_URL).filter(|url| url.starts_with("file:")) {
+            Some(url) => Ok(Login::token_file(java_options::path_of(url).into())),
             None => Err(format!("weir fetches no token: {TOKEN_URL} must be the file: URL of one")),
         },
         _ => Err(format!("weir does not log in with this sasl.mechanism: set {SPOKEN}")),
     }
+}
+
+fn jaas_line_error(error: JaasError) -> String {
+    let is_cut = matches!(error, JaasError::NotTerminated | JaasError::NoControlFlag);
+    let more = if is_cut { "; in a file, a line that goes on needs a backslash as its last character" } else { "" };
+    format!("sasl.jaas.config: {error}{more}")
 }
 
 /// The error for a first request that failed because the listener needs a login. A broker closes such a connection
@@ -252,8 +264,9 @@ mod tests {
 
     #[test]
     fn a_client_file_of_java_or_librdkafka_names_the_login() {
-        let read =
-            |text: &str| of_client_file(text.as_bytes()).map(|it| (it.mechanism().name(), it.user().map(String::from)));
+        let read = |text: &str| {
+            login_in(&Properties::of_text(text)).map(|it| (it.mechanism().name(), it.user().map(String::from)))
+        };
         let jaas = "sasl.jaas.config=a.Module required \\\n username=\"alice\" password=\"hunter2\"";
         assert_eq!(read(&format!("sasl.mechanism=PLAIN\n{jaas};")), Ok(("PLAIN", Some("alice".into()))));
         assert_eq!(read(&format!("sasl.mechanism=SCRAM-SHA-256\n{jaas} tokenauth=true;")), Ok(("SCRAM-SHA-256", None)));

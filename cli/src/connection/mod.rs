@@ -1,11 +1,15 @@
-//! How to reach a cluster: the options of the command line, and the settings of a named context.
+//! How to reach a cluster: the options of the command line, and the settings of a named context or of a
+//! Kafka client.
 
 mod config_file;
+mod java_options;
 mod login;
+mod properties;
 mod tls;
 
 pub(crate) use config_file::ConfigFile;
 pub(crate) use login::LoginOptions;
+pub(crate) use properties::Properties;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -137,14 +141,41 @@ impl Connection {
         let mut config = ClientConfig::new(self.bootstrap().0);
         config.tls = self.tls()?;
         config.login = self.login.login()?;
-        let config = adapt(config);
-        crate::refusal::remember(&config);
-        let error = match Client::connect(config.clone()).await {
-            Ok(client) => return Ok(client),
-            Err(error) => error,
-        };
-        Err(login::missing(&config, &error).await.unwrap_or_else(|| CommandError::client("reach the cluster", error)))
+        connect(adapt(config)).await
     }
+}
+
+/// The settings of a Kafka client with these properties. `security.protocol` says which `ssl.*` and `sasl.*` keys count.
+pub(crate) fn client_config(bootstrap: Bootstrap, properties: &Properties) -> Result<ClientConfig, CommandError> {
+    let protocols = [
+        ("PLAINTEXT", (false, false)),
+        ("SSL", (false, true)),
+        ("SASL_PLAINTEXT", (true, false)),
+        ("SASL_SSL", (true, true)),
+    ];
+    let (has_sasl, has_tls) = properties.choice("security.protocol", &protocols)?.unwrap_or_default();
+    let mut config = ClientConfig::new(bootstrap.0);
+    config.tls = has_tls.then(|| tls::of_properties(properties)).transpose()?;
+    config.login = if has_sasl {
+        Some(login::of_properties(properties)?)
+    } else {
+        LoginOptions::default().or_variable().login()?
+    };
+    if let Some(id) = properties.value("client.id") {
+        id.clone_into(&mut config.client_id);
+    }
+    config.request_timeout = properties.duration("request.timeout.ms")?.unwrap_or(config.request_timeout);
+    Ok(config)
+}
+
+/// Connects to the cluster.
+pub(crate) async fn connect(config: ClientConfig) -> Result<Client, CommandError> {
+    crate::refusal::remember(&config);
+    let error = match Client::connect(config.clone()).await {
+        Ok(client) => return Ok(client),
+        Err(error) => error,
+    };
+    Err(login::missing(&config, &error).await.unwrap_or_else(|| CommandError::client("reach the cluster", error)))
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, CommandError> {
@@ -161,6 +192,19 @@ mod tests {
         assert_eq!(parse("a:1, b:2").unwrap().0, [Address::new("a", 1), Address::new("b", 2)]);
         assert!(parse(",").unwrap_err().contains("no broker"));
         assert!(parse("localhost").unwrap_err().contains("host:port"));
+    }
+
+    #[test]
+    fn the_protocol_of_a_client_says_which_of_its_keys_count() {
+        let config = |text: &str| {
+            let login = "sasl.mechanism=PLAIN\nsasl.username=a\nsasl.password=b\nclient.id=app";
+            client_config("a:1".parse().unwrap(), &Properties::of_text(&format!("{login}\n{text}")))
+        };
+        assert!(config("ssl.truststore.location=/nowhere").is_ok_and(|it| it.tls.is_none() && it.client_id == "app"));
+        assert!(config("security.protocol=sasl_plaintext ").is_ok_and(|it| it.tls.is_none() && it.login.is_some()));
+        let error = |text| config(text).unwrap_err().to_string();
+        assert!(error("security.protocol=SSL\nssl.truststore.location=/nowhere").contains("/nowhere"));
+        assert!(error("security.protocol=TLS").ends_with("SASL_SSL, not TLS"));
     }
 
     #[test]

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use weir_broker::config::properties;
 use weir_protocol::client::x509::Revocations;
 use weir_protocol::client::{Identity, Offer, SslKeys, Store, TlsConfig, TlsConfigError, Trust, TrustStore};
 
-use super::{Connection, read};
+use super::java_options::system_property;
+use super::{Connection, Properties, read};
 use crate::command_error::{CommandError, Failure};
 
 impl Failure for TlsConfigError {
@@ -24,7 +24,7 @@ impl Connection {
             return Ok(Some(TlsConfig::insecure()?));
         }
         if let Some(path) = &self.tls_config {
-            return of_client_file(path).map(Some);
+            return of_properties(&Properties::read(path)?).map(Some);
         }
         let Some(ca) = &self.tls_ca else { return Ok(None) };
         let store = TrustStore::new(&open("--tls-ca", ca)?, Revocations::default())?;
@@ -39,21 +39,21 @@ impl Connection {
     }
 }
 
-/// The settings in a Kafka client's properties. Without a trust store the system's authorities are trusted, as a Java
-/// client trusts those of its JDK.
-fn of_client_file(path: &Path) -> Result<TlsConfig, CommandError> {
-    let wrong = |reason: &dyn std::fmt::Display| CommandError::Usage(format!("{}: {reason}", path.display()));
-    let settings = properties::parse(&read(path)?).map_err(|error| wrong(&error))?;
-    let keys = SslKeys::new(|key| {
-        let setting = settings.iter().rfind(|setting| setting.key == key)?;
-        Some(setting.value.clone().unwrap_or_default())
+/// The settings in a Kafka client's properties. Without a trust store, that of `KAFKA_OPTS` or else the system's
+/// authorities are trusted, as a Java client trusts those of its JDK.
+pub(super) fn of_properties(properties: &Properties) -> Result<TlsConfig, CommandError> {
+    let has_store = properties.value("ssl.truststore.location").is_some();
+    let keys = SslKeys::new(|key| match key {
+        "ssl.truststore.location" if !has_store => system_property("javax.net.ssl.trustStore"),
+        "ssl.truststore.password" if !has_store => system_property("javax.net.ssl.trustStorePassword"),
+        _ => properties.exact(key).map(str::to_owned),
     });
     let trust_store = match keys.trust_store()? {
         Some(named) => named,
         None => {
             let system = SslKeys::SYSTEM_AUTHORITIES.iter().map(Path::new).find(|path| path.is_file());
             let missing = "ssl.truststore.location is missing, and this system has no authorities of its own";
-            keys.trusting(&open("the system's authorities", system.ok_or_else(|| wrong(&missing))?)?)?
+            keys.trusting(&open("the system's authorities", system.ok_or_else(|| properties.wrong(missing))?)?)?
         }
     };
     Ok(keys.dialling(trust_store, keys.identity()?.as_ref())?)

@@ -12,7 +12,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout};
-use weir_protocol::client::{ClientError, GroupEvent, Membership};
+use weir_protocol::client::{ClientError, GroupEvent, MemberConfig, Membership};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
@@ -40,12 +40,41 @@ struct NotCommitted {
 
 impl Failure for NotCommitted {}
 
+/// A partition in which the group has no place to go on from.
+#[derive(Debug, thiserror::Error)]
+#[error("group {group} has committed no offset in {partition}, and auto.offset.reset is none")]
+struct NoOffset {
+    group: String,
+    partition: TopicPartition,
+}
+
+impl Failure for NoOffset {}
+
+/// A group, and how to read in it.
+#[derive(Debug)]
+pub(crate) struct GroupOptions {
+    pub(crate) name: String,
+    /// `enable.auto.commit`.
+    pub(crate) commits: bool,
+    /// `auto.commit.interval.ms`.
+    pub(crate) commit_interval: Duration,
+    /// Whether a partition without a valid committed offset is an error (`auto.offset.reset=none`).
+    pub(crate) needs_offsets: bool,
+    pub(crate) member: MemberConfig,
+}
+
+impl GroupOptions {
+    /// Kafka's defaults.
+    pub(crate) fn new(name: &str) -> Self {
+        let (name, member) = (name.to_owned(), MemberConfig::default());
+        Self { name, commits: true, commit_interval: CHECK_EVERY, needs_offsets: false, member }
+    }
+}
+
 /// A member that reads.
 struct Member {
     reading: Reading,
-    group: String,
-    /// Whether it commits offsets (`enable.auto.commit`).
-    commits: bool,
+    group: GroupOptions,
     membership: Membership,
     /// The partitions that were there when the command began. Others are read from their beginning.
     known: BTreeSet<TopicPartition>,
@@ -60,14 +89,14 @@ struct Member {
     printed_at: Instant,
 }
 
-pub(super) async fn read(reading: Reading, group: &str, commits: bool) -> Result<(), CommandError> {
+pub(super) async fn read(reading: Reading, group: GroupOptions) -> Result<(), CommandError> {
     let found = reading.selection.find(&reading.client).await?;
     let topics = found.keys().cloned().collect();
+    let (name, commits) = (group.name.clone(), group.commits);
     let mut member = Member {
-        membership: Membership::new(&reading.client, group, topics),
+        membership: Membership::with_config(&reading.client, &name, topics, group.member.clone()),
         reading,
-        group: group.to_owned(),
-        commits,
+        group,
         known: found.into_values().flatten().collect(),
         printed: Offsets::new(),
         committed: Offsets::new(),
@@ -82,7 +111,7 @@ pub(super) async fn read(reading: Reading, group: &str, commits: bool) -> Result
     let left = tokio::select! {
         left = member.leave() => left,
         // Pressed again.
-        () = interrupted() => Err(NotCommitted { group: group.to_owned() }.into()),
+        () = interrupted() => Err(NotCommitted { group: name }.into()),
     };
     // Without commits there is nothing to lose.
     CommandError::both(read, if commits { left } else { Ok(()) })
@@ -90,7 +119,7 @@ pub(super) async fn read(reading: Reading, group: &str, commits: bool) -> Result
 
 impl Member {
     async fn read(&mut self) -> Result<(), CommandError> {
-        let mut check_at = Instant::now() + CHECK_EVERY;
+        let mut check_at = Instant::now() + self.group.commit_interval;
         loop {
             let is_done = self.reading.is_done() && (self.has_partitions || self.reading.limits.records == Some(0));
             if self.reading.writer.is_idle() {
@@ -117,7 +146,7 @@ impl Member {
                     self.reading.take(polled)?;
                 }
                 () = sleep_until(check_at) => {
-                    check_at = Instant::now() + CHECK_EVERY;
+                    check_at = Instant::now() + self.group.commit_interval;
                     self.check().await?;
                 }
                 () = sleep_until(self.printed_at + max_pause), if !self.reading.writer.is_idle() => {
@@ -134,7 +163,7 @@ impl Member {
             GroupEvent::Lost => {
                 remark(&format!(
                     "group {} has removed this member; records that were printed since its last commit may come again",
-                    self.group
+                    self.group.name
                 ));
                 self.is_releasing = false;
                 self.print_rest().await?;
@@ -160,7 +189,7 @@ impl Member {
     async fn sit_out(&mut self) -> Result<(), CommandError> {
         remark(&format!(
             "the output has paused: group {} goes on without this member, and what it prints meanwhile may come again",
-            self.group
+            self.group.name
         ));
         (self.is_releasing, self.has_partitions) = (false, false);
         self.reading.consumer.assign_offsets([]);
@@ -169,7 +198,8 @@ impl Member {
         }
         self.print_rest().await?;
         let topics = self.reading.selection.find(&self.reading.client).await?;
-        self.membership = Membership::new(&self.reading.client, &self.group, topics.into_keys().collect());
+        let (topics, config) = (topics.into_keys().collect(), self.group.member.clone());
+        self.membership = Membership::with_config(&self.reading.client, &self.group.name, topics, config);
         Ok(())
     }
 
@@ -182,6 +212,9 @@ impl Member {
         let partitions: Vec<_> = partitions.into_iter().collect();
         let new = partitions.iter().filter(|partition| !committed.contains_key(partition)).cloned();
         let (new, added): (Vec<_>, Vec<_>) = new.partition(|partition| self.known.contains(partition));
+        if let Some(partition) = new.iter().chain(&added).next().filter(|_| self.group.needs_offsets) {
+            return Err(NoOffset { group: self.group.name.clone(), partition: partition.clone() }.into());
+        }
         let mut positions = log_position::resolve(&reading.client, &new, reading.from, reading.isolation).await?;
         let earliest = log_position::resolve(&reading.client, &added, LogPosition::Earliest, reading.isolation).await?;
         positions.extend(earliest);
@@ -201,9 +234,9 @@ impl Member {
                 (true, _) => "",
             };
             remark(&match positions.len() {
-                0 => format!("group {} has no partition left for this member, which waits for one", self.group),
-                1 => format!("reading 1 partition as a member of group {}{begun}", self.group),
-                count => format!("reading {count} partitions as a member of group {}{begun}", self.group),
+                0 => format!("group {} has no partition left for this member, which waits for one", self.group.name),
+                1 => format!("reading 1 partition as a member of group {}{begun}", self.group.name),
+                count => format!("reading {count} partitions as a member of group {}{begun}", self.group.name),
             });
         }
         self.committed = committed;
@@ -215,7 +248,7 @@ impl Member {
 
     /// Commits what was printed since the last time, and follows the topics.
     async fn check(&mut self) -> Result<(), CommandError> {
-        if self.commits && self.has_partitions && self.printed != self.committed {
+        if self.group.commits && self.has_partitions && self.printed != self.committed {
             self.committed.clone_from(&self.printed);
             self.membership.commit(self.printed.clone());
         }
@@ -244,7 +277,7 @@ impl Member {
 
     /// Commits what was printed, and leaves the group.
     async fn leave_group(&mut self) -> Result<(), CommandError> {
-        if self.commits {
+        if self.group.commits {
             self.committed.clone_from(&self.printed);
         }
         self.membership.leave(self.to_commit());
@@ -257,21 +290,23 @@ impl Member {
                     Err(error) if committed.is_ok() && error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
                         committed = Err(self.failed(error));
                     }
-                    Ok(GroupEvent::Lost) => return Err(NotCommitted { group: self.group.clone() }.into()),
+                    Ok(GroupEvent::Lost) => return Err(NotCommitted { group: self.group.name.clone() }.into()),
                     Ok(_) => {}
                     Err(error) => return Err(self.failed(error)),
                 }
             }
         };
-        timeout(LEAVE_WITHIN, left).await.unwrap_or_else(|_| Err(NotCommitted { group: self.group.clone() }.into()))
+        timeout(LEAVE_WITHIN, left)
+            .await
+            .unwrap_or_else(|_| Err(NotCommitted { group: self.group.name.clone() }.into()))
     }
 
     /// The offsets of what was printed, or none if the group is to stay where it is.
     fn to_commit(&self) -> Offsets {
-        if self.commits { self.printed.clone() } else { Offsets::new() }
+        if self.group.commits { self.printed.clone() } else { Offsets::new() }
     }
 
     fn failed(&self, error: ClientError) -> CommandError {
-        CommandError::client(format!("read as a member of group {}", self.group), error)
+        CommandError::client(format!("read as a member of group {}", self.group.name), error)
     }
 }

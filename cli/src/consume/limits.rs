@@ -66,6 +66,7 @@ mod tests {
             partition: TopicPartition::new("t", partition),
             next_offset: offsets.end,
             records: offsets.map(record).collect(),
+            log_append_times: Vec::new(),
             high_watermark: 100,
             log_start_offset: 0,
         }

@@ -9,6 +9,8 @@
 //! is committed: each run begins where `--from` says.
 
 mod alone;
+mod coordinator_json;
+mod deserializer;
 mod group;
 mod limits;
 mod printer;
@@ -17,7 +19,9 @@ mod record_text;
 mod topics;
 mod writer;
 
+pub(crate) use group::GroupOptions;
 pub(crate) use record_text::RecordText;
+pub(crate) use topics::{Selection, TopicChoice};
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -41,12 +45,11 @@ use crate::terminal;
 use limits::Limits;
 use printer::{Field, Layout, Printer};
 use record_format::RecordFormat;
-use topics::{Selection, TopicChoice};
 use writer::Writer;
 
 /// Longest wait of one poll.
 const POLL_WAIT: Duration = Duration::from_secs(1);
-/// Interval between checks for new topics and partitions, and between commits (`auto.commit.interval.ms`).
+/// Interval between checks for new topics and partitions.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// Most bytes that one fetch returns.
 const FETCH_BYTES: i32 = 16 << 20;
@@ -102,6 +105,25 @@ pub(crate) struct Arguments {
 /// An offset for each partition.
 type Offsets = BTreeMap<TopicPartition, i64>;
 
+/// What to read, and where to stop.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    pub(crate) selection: Selection,
+    /// The place to begin, where no group has committed an offset.
+    pub(crate) from: LogPosition,
+    pub(crate) group: Option<GroupOptions>,
+    pub(crate) max_records: Option<u64>,
+    pub(crate) stops_at_end: bool,
+    /// Reading ends once no record has come for so long.
+    pub(crate) idle_limit: Option<Duration>,
+    pub(crate) consumer: ConsumerConfig,
+}
+
+/// The settings of a consumer unless something says otherwise.
+pub(crate) fn consumer_config() -> ConsumerConfig {
+    ConsumerConfig { max_bytes: FETCH_BYTES, ..ConsumerConfig::default() }
+}
+
 /// Options and connection of a run, alone or in a group.
 #[derive(Debug)]
 struct Reading {
@@ -124,7 +146,9 @@ struct Reading {
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let layout = arguments.layout()?;
-    let reading = arguments.begin(layout, None).await?;
+    let client = arguments.cluster.connect_with(|config| arguments.patience.adapt(config)).await?;
+    let plan = arguments.plan();
+    let reading = Reading::begin(client, &plan, layout).await?;
     if io::stderr().is_terminal() {
         match &arguments.group {
             Some(group) => remark(&format!("joining group {group}; Ctrl-C ends")),
@@ -134,56 +158,37 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
             None => {}
         }
     }
-    match arguments.group {
-        Some(group) => group::read(reading, &group, true).await,
+    match plan.group {
+        Some(group) => group::read(reading, group).await,
         None => alone::read(reading, pending()).await,
     }
 }
 
-/// Prints records as `kafka-console-consumer` does. Ends too if none comes for as long as `idle_limit`, and, with whole
-/// lines, after Ctrl-C. `commits` tells whether a group goes on after the records that were printed.
-pub(crate) async fn run_console(
-    arguments: Arguments,
-    text: RecordText,
-    idle_limit: Option<Duration>,
-    commits: bool,
-) -> Result<(), CommandError> {
-    let reading = arguments.begin(Layout::Console(text), idle_limit).await?;
-    match arguments.group {
-        Some(group) => group::read(reading, &group, commits).await,
+/// Prints records as `kafka-console-consumer` does. Ends with whole lines after Ctrl-C.
+pub(crate) async fn run_console(client: Client, plan: Plan, text: RecordText) -> Result<(), CommandError> {
+    let reading = Reading::begin(client, &plan, Layout::Console(text)).await?;
+    match plan.group {
+        Some(group) => group::read(reading, group).await,
         None => alone::read(reading, interrupted()).await,
     }
 }
 
 impl Arguments {
     fn selection(&self) -> Selection {
-        Selection { topics: self.topics.clone(), partitions: self.partitions.clone() }
+        Selection { topics: self.topics.clone(), partitions: self.partitions.clone(), matches_internal: false }
     }
 
-    /// Connects to the cluster, and finds the topics.
-    async fn begin(&self, layout: Layout, idle_limit: Option<Duration>) -> Result<Reading, CommandError> {
-        let selection = self.selection();
-        let client = self.cluster.connect_with(|config| self.patience.adapt(config)).await?;
-        selection.check(&client).await?;
+    fn plan(&self) -> Plan {
         let isolation = if self.read_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
-        // A group whose offset was deleted goes on with the first record that is left (`auto.offset.reset`), so that it
-        // misses none; a reader of its own is told.
-        let reset = self.group.is_some().then_some(OffsetSpec::Earliest);
-        let config = ConsumerConfig { isolation, max_bytes: FETCH_BYTES, reset, ..ConsumerConfig::default() };
-        Ok(Reading {
-            consumer: Consumer::new(&client, config),
-            client,
-            selection,
+        Plan {
+            selection: self.selection(),
             from: self.from,
-            isolation,
-            poll_wait: POLL_WAIT.min(idle_limit.unwrap_or(POLL_WAIT)),
-            idle: Duration::ZERO,
-            idle_limit,
-            limits: Limits { records: self.max, ends: self.exit_at_end.then(Offsets::new) },
-            // The standard library's own handle would look for line feeds and write in smaller pieces.
-            writer: Writer::start(Printer::new(terminal::standard_output().map_err(CommandError::Output)?, layout)),
-            bar: terminal::output_is_file().then(|| LateBar::new("reading")),
-        })
+            group: self.group.as_deref().map(GroupOptions::new),
+            max_records: self.max,
+            stops_at_end: self.exit_at_end,
+            idle_limit: None,
+            consumer: ConsumerConfig { isolation, ..consumer_config() },
+        }
     }
 
     fn layout(&self) -> Result<Layout, CommandError> {
@@ -205,6 +210,28 @@ impl Arguments {
 }
 
 impl Reading {
+    /// Finds the topics, and starts the thread that prints.
+    async fn begin(client: Client, plan: &Plan, layout: Layout) -> Result<Self, CommandError> {
+        plan.selection.check(&client).await?;
+        // A group whose offset was deleted goes on with the first record that is left, so that it misses none; a reader of
+        // its own is told.
+        let reset = plan.group.as_ref().filter(|group| !group.needs_offsets).map(|_| OffsetSpec::Earliest);
+        Ok(Self {
+            consumer: Consumer::new(&client, ConsumerConfig { reset, ..plan.consumer.clone() }),
+            client,
+            selection: plan.selection.clone(),
+            from: plan.from,
+            isolation: plan.consumer.isolation,
+            poll_wait: POLL_WAIT.min(plan.idle_limit.unwrap_or(POLL_WAIT)),
+            idle: Duration::ZERO,
+            idle_limit: plan.idle_limit,
+            limits: Limits { records: plan.max_records, ends: plan.stops_at_end.then(Offsets::new) },
+            // The standard library's own handle would look for line feeds and write in smaller pieces.
+            writer: Writer::start(Printer::new(terminal::standard_output().map_err(CommandError::Output)?, layout)),
+            bar: terminal::output_is_file().then(|| LateBar::new("reading")),
+        })
+    }
+
     fn failed(&self, error: ClientError) -> CommandError {
         CommandError::client(format!("read {}", self.selection.described()), error)
     }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use clap::ValueEnum;
 use serde::Serialize;
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::records::{Header, Record};
+use weir_protocol::records::{Header, Record, TimestampType};
 
 use super::record_format::RecordFormat;
 use super::record_text::RecordText;
@@ -97,7 +97,7 @@ impl<W: Write> Printer<W> {
         Self { out: BufWriter::with_capacity(BUFFER_BYTES, out), layout }
     }
 
-    pub(super) fn print(&mut self, partition: &TopicPartition, record: &Record) -> io::Result<()> {
+    pub(super) fn print(&mut self, partition: &TopicPartition, record: &Record, time: TimestampType) -> io::Result<()> {
         match &self.layout {
             Layout::Json => serde_json::to_writer(&mut self.out, &json(partition, record))?,
             Layout::Line(fields) => {
@@ -108,7 +108,7 @@ impl<W: Write> Printer<W> {
                 self.out.write_all(text(record.value.as_ref()))?;
             }
             Layout::Custom(format) => return format.write(&mut self.out, partition, record),
-            Layout::Console(text) => return text.write(&mut self.out, partition, record),
+            Layout::Console(text) => return text.write(&mut self.out, partition, record, time),
         }
         self.out.write_all(b"\n")
     }
@@ -169,7 +169,7 @@ mod tests {
     fn printed(layout: Layout, record: &Record) -> String {
         let mut out = Vec::new();
         let mut printer = Printer::new(&mut out, layout);
-        printer.print(&TopicPartition::new("t", 2), record).unwrap();
+        printer.print(&TopicPartition::new("t", 2), record, TimestampType::CreateTime).unwrap();
         printer.flush().unwrap();
         drop(printer);
         String::from_utf8(out).unwrap()

@@ -13,7 +13,7 @@ use crate::topic_lookup;
 
 /// One topic, or all whose names match.
 #[derive(Clone, Debug)]
-pub(super) enum TopicChoice {
+pub(crate) enum TopicChoice {
     Named(String),
     Matching(NamePattern),
 }
@@ -31,10 +31,12 @@ impl FromStr for TopicChoice {
 
 /// The topics and partitions to read.
 #[derive(Clone, Debug)]
-pub(super) struct Selection {
-    pub(super) topics: Vec<TopicChoice>,
+pub(crate) struct Selection {
+    pub(crate) topics: Vec<TopicChoice>,
     /// Only these partitions of each topic, unless it is empty.
-    pub(super) partitions: Vec<i32>,
+    pub(crate) partitions: Vec<i32>,
+    /// Whether patterns match Kafka's internal topics too.
+    pub(crate) matches_internal: bool,
 }
 
 impl Selection {
@@ -69,7 +71,7 @@ impl Selection {
         Ok(())
     }
 
-    /// The partitions that exist now, by topic. Patterns leave out Kafka's internal topics.
+    /// The partitions that exist now, by topic.
     pub(super) async fn find(&self, client: &Client) -> Result<BTreeMap<Arc<str>, Vec<TopicPartition>>, CommandError> {
         let names = self.topics.iter().filter_map(|choice| match choice {
             TopicChoice::Named(name) => Some(name.as_str()),
@@ -91,7 +93,7 @@ impl Selection {
     fn selects(&self, name: &str, topic: &TopicMetadata) -> bool {
         self.topics.iter().any(|choice| match choice {
             TopicChoice::Named(wanted) => wanted == name,
-            TopicChoice::Matching(pattern) => !topic.is_internal && pattern.matches(name),
+            TopicChoice::Matching(pattern) => (self.matches_internal || !topic.is_internal) && pattern.matches(name),
         })
     }
 
@@ -112,7 +114,7 @@ mod tests {
             |is_internal| TopicMetadata { error: ErrorCode::None, id: None, is_internal, partitions: BTreeMap::new() };
         let selects = |choices: &[&str], name, is_internal| {
             let topics = choices.iter().map(|text| text.parse().unwrap()).collect();
-            Selection { topics, partitions: Vec::new() }.selects(name, &topic(is_internal))
+            Selection { topics, partitions: Vec::new(), matches_internal: false }.selects(name, &topic(is_internal))
         };
         assert!(selects(&["orders", r"^metrics\.\d"], "metrics.1", false) && selects(&["orders"], "orders", false));
         assert!(!selects(&["order", r"^metrics\."], "orders", false) && !selects(&["^m"], "a.m", false));

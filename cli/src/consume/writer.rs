@@ -90,17 +90,18 @@ fn print<W: Write>(
     is_stopped: &AtomicBool,
 ) -> io::Result<Offsets> {
     let mut offsets = Offsets::new();
-    'batch: for PolledRecords { partition, records, next_offset, .. } in batch {
+    'batch: for polled in &batch {
+        let PolledRecords { partition, records, next_offset, .. } = polled;
         for (index, record) in records.iter().enumerate() {
             if is_stopped.load(Ordering::Relaxed) {
                 if let Some(last) = index.checked_sub(1) {
-                    offsets.insert(partition, records[last].offset + 1);
+                    offsets.insert(partition.clone(), records[last].offset + 1);
                 }
                 break 'batch;
             }
-            printer.print(&partition, record)?;
+            printer.print(partition, record, polled.timestamp_type(record))?;
         }
-        offsets.insert(partition, next_offset);
+        offsets.insert(partition.clone(), *next_offset);
     }
     printer.flush()?;
     Ok(offsets)
@@ -122,6 +123,7 @@ mod tests {
         PolledRecords {
             partition: TopicPartition::new("t", partition),
             records: values.iter().enumerate().map(record).collect(),
+            log_append_times: Vec::new(),
             next_offset: 9,
             high_watermark: 9,
             log_start_offset: 0,

@@ -10,6 +10,7 @@ use weir_protocol::client::{Admin, CommittedOffsets};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
+use super::offsets_file::OffsetsFile;
 use super::target::Target;
 use super::topic_partitions::TopicPartitions;
 use super::{lookup, offsets_file};
@@ -63,7 +64,7 @@ pub(super) struct Arguments {
 }
 
 /// Reads a duration before now.
-pub(crate) fn age(text: &str) -> Result<Target, String> {
+fn age(text: &str) -> Result<Target, String> {
     let age_ms = i64::try_from(quantity::duration(text)?.as_millis()).unwrap_or(i64::MAX);
     // A negative number would have another meaning in ListOffsets.
     Ok(Target::Position(LogPosition::At(timestamp::now_ms().saturating_sub(age_ms).max(0))))
@@ -177,7 +178,7 @@ async fn commit(admin: &Admin, name: &str, offsets: &CommittedOffsets) -> Result
 impl Arguments {
     fn target(&self) -> Result<Target, CommandError> {
         if let Some(path) = &self.from_file {
-            return Ok(Target::Offsets(offsets_file::read(path, &self.name, true)?));
+            return Ok(Target::Offsets(OffsetsFile::read(path, &[&self.name])?.offsets_of(&self.name)?));
         }
         let target = self.to.as_ref().or(self.by_duration.as_ref()).cloned().or(self.shift.map(Target::Shift));
         Ok(target.expect("clap refuses a call without a target"))

@@ -1,5 +1,7 @@
 //! `kafka-get-offsets` (Kafka: `GetOffsetShell`): a line `topic:partition:offset` for each partition.
 
+use std::ops::Range;
+
 use clap::Parser;
 use weir_protocol::client::{Admin, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
@@ -17,14 +19,18 @@ struct Arguments {
     #[command(flatten)]
     connection: Connection,
     /// The topic, or a regular expression for several; all by default.
-    #[arg(long, default_value = ".*")]
-    topic: String,
+    #[arg(long)]
+    topic: Option<String>,
     /// Only these partitions, with commas between.
-    #[arg(long, value_name = "N", value_delimiter = ',')]
-    partitions: Vec<i32>,
-    /// latest (-1), earliest (-2), max-timestamp (-3), or a time in milliseconds since 1970.
-    #[arg(long, default_value = "latest", allow_hyphen_values = true, value_parser = spec)]
-    time: OffsetSpec,
+    #[arg(long, value_name = "N,...", default_value = "", hide_default_value = true)]
+    partitions: String,
+    /// Patterns of topics with a partition or a range of them, whose end is left out: orders:1,pay.*:0-4,:8-.
+    #[arg(long, value_name = "TOPIC:RANGE,...", conflicts_with_all = ["topic", "partitions"])]
+    topic_partitions: Option<String>,
+    /// latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5), earliest-pending-upload
+    /// (-6), or a time in milliseconds since 1970.
+    #[arg(long, default_value = "latest", allow_hyphen_values = true, value_parser = time)]
+    time: Time,
     /// Leave the brokers' own topics out.
     #[arg(long)]
     exclude_internal_topics: bool,
@@ -36,15 +42,73 @@ struct Arguments {
     max_wait_ms: Option<u64>,
 }
 
-fn spec(text: &str) -> Result<OffsetSpec, String> {
-    match text {
-        "latest" | "-1" => Ok(OffsetSpec::Latest),
-        "earliest" | "-2" => Ok(OffsetSpec::Earliest),
-        "max-timestamp" | "-3" => Ok(OffsetSpec::MaxTimestamp),
-        _ => match text.parse() {
-            Ok(timestamp_ms @ 0..) => Ok(OffsetSpec::Timestamp(timestamp_ms)),
-            _ => Err("write latest, earliest, max-timestamp or milliseconds since 1970".to_owned()),
-        },
+/// The offset that is asked for: so many after that of `spec`.
+#[derive(Clone, Copy, Debug)]
+struct Time {
+    spec: OffsetSpec,
+    after: i64,
+}
+
+fn time(text: &str) -> Result<Time, String> {
+    let (spec, after) = match (text, text.parse()) {
+        ("latest" | "-1", _) => (OffsetSpec::Latest, 0),
+        ("earliest" | "-2", _) => (OffsetSpec::Earliest, 0),
+        ("max-timestamp" | "-3", _) => (OffsetSpec::MaxTimestamp, 0),
+        ("earliest-local" | "-4", _) => (OffsetSpec::EarliestLocal, 0),
+        ("latest-tiered" | "-5", _) => (OffsetSpec::LatestTiered, 0),
+        // The client lacks the version of ListOffsets that asks for it (KIP-1023).
+        ("earliest-pending-upload" | "-6", _) => (OffsetSpec::LatestTiered, 1),
+        (_, Ok(timestamp_ms @ 0..)) => (OffsetSpec::Timestamp(timestamp_ms), 0),
+        _ => return Err("write latest, earliest, max-timestamp, earliest-local or milliseconds since 1970".to_owned()),
+    };
+    Ok(Time { spec, after })
+}
+
+/// Some partitions of some topics.
+#[derive(Debug)]
+struct Rule {
+    topics: TopicPattern,
+    partitions: Range<i64>,
+}
+
+impl Rule {
+    /// Reads `TOPIC`, `TOPIC:N` or `TOPIC:FIRST-END`. Each part may be left out.
+    fn parse(text: &str) -> Result<Self, ToolError> {
+        let (topics, range) = text.split_once(':').unwrap_or((text, ""));
+        let index = |text: &str, default: i64| match text.trim() {
+            "" => Ok(default),
+            digits => digits
+                .parse::<u32>()
+                .map(i64::from)
+                .map_err(|_| ToolError(format!("Invalid rule specification: {topics}:{range}"))),
+        };
+        let partitions = match range.split_once('-') {
+            Some((first, end)) => index(first, 0)?..index(end, i64::MAX)?,
+            None => index(range, 0)?..index(range, i64::MAX)?.saturating_add(1),
+        };
+        Ok(Self { topics: TopicPattern::new(if topics.is_empty() { ".*" } else { topics })?, partitions })
+    }
+
+    fn covers(&self, partition: &TopicPartition) -> bool {
+        self.partitions.contains(&i64::from(partition.partition.get())) && self.topics.matches(&partition.topic)
+    }
+}
+
+impl Arguments {
+    fn rules(&self) -> Result<Vec<Rule>, ToolError> {
+        if let Some(rules) = &self.topic_partitions {
+            return rules.trim_end_matches(',').split(',').map(Rule::parse).collect();
+        }
+        let rule =
+            |partitions| Ok(Rule { topics: TopicPattern::new(self.topic.as_deref().unwrap_or(".*"))?, partitions });
+        if self.partitions.is_empty() {
+            return Ok(vec![rule(0..i64::MAX)?]);
+        }
+        let wrong = "--partitions expects a comma separated list of numeric partition ids, but received";
+        let indexes = self.partitions.trim_end_matches(',').split(',').map(|index| index.trim().parse::<i32>());
+        let indexes =
+            indexes.map(|index| index.map(i64::from).map_err(|_| ToolError(format!("{wrong}: {}", self.partitions))));
+        indexes.map(|index| index.and_then(|index| rule(index..index + 1))).collect()
     }
 }
 
@@ -54,27 +118,64 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
 }
 
 async fn run(arguments: &Arguments) -> Result<(), CommandError> {
-    let pattern = TopicPattern::new(&arguments.topic)?;
+    let rules = arguments.rules()?;
     let admin = Admin::new(arguments.connection.connect_patiently().await?);
     let topics = admin.list_topics().await.map_err(|error| CommandError::client("list the topics", error))?;
-    let topics = topics
-        .iter()
-        .filter(|(name, topic)| pattern.matches(name) && !(topic.is_internal && arguments.exclude_internal_topics));
-    let wanted: Vec<_> = topics
-        .flat_map(|(name, topic)| topic.partitions.keys().map(|index| TopicPartition::new(name.clone(), *index)))
-        .filter(|it| arguments.partitions.is_empty() || arguments.partitions.contains(&it.partition.get()))
-        .map(|partition| (partition, arguments.time))
-        .collect();
-    if wanted.is_empty() {
+    let topics = topics.iter().filter(|(_, topic)| !(topic.is_internal && arguments.exclude_internal_topics));
+    let partitions = topics.flat_map(|(name, topic)| {
+        topic.partitions.iter().map(|(index, it)| (TopicPartition::new(name.clone(), *index), it.leader.is_some()))
+    });
+    let (led, leaderless): (Vec<_>, Vec<_>) =
+        partitions.filter(|(it, _)| rules.iter().any(|rule| rule.covers(it))).partition(|(_, is_led)| *is_led);
+    if led.is_empty() && leaderless.is_empty() {
         return Err(ToolError("Could not match any topic-partitions with the specified filters".to_owned()).into());
     }
+    for (partition, _) in leaderless {
+        output::remark(&format!("Skip getting offsets for topic-partition {partition} due to error: it has no leader"));
+    }
+    let wanted: Vec<_> = led.into_iter().map(|(partition, _)| (partition, arguments.time.spec)).collect();
     let listed = admin.client().list_offsets(&wanted, Isolation::ReadUncommitted).await;
     let listed = listed.map_err(|error| CommandError::client("ask for the offsets", error))?;
-    let mut lines: Vec<_> =
-        listed.into_iter().filter_map(|(it, listed)| Some((it.topic, it.partition, listed.offset?))).collect();
-    lines.sort();
-    for (topic, partition, offset) in lines {
-        output::print(&format!("{topic}:{partition}:{offset}"))?;
+    let mut lines: Vec<_> = listed.into_iter().filter_map(|(it, listed)| Some((it, listed.offset?))).collect();
+    // Kafka's order, in which partition 10 comes before 2.
+    lines.sort_by_cached_key(|(partition, _)| partition.to_string());
+    for (it, offset) in lines {
+        output::print(&format!("{}:{}:{}", it.topic, it.partition, offset.saturating_add(arguments.time.after)))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The chosen ones of partitions 0 to 2 of the topics a and ab.
+    fn chosen(line: &str) -> Result<String, String> {
+        let words = format!("kafka-get-offsets --bootstrap-server b:1 {line}");
+        let arguments = Arguments::try_parse_from(words.split_whitespace()).map_err(|error| error.to_string())?;
+        let rules = arguments.rules().map_err(|error| error.to_string())?;
+        let all = ["a", "ab"].into_iter().flat_map(|topic| (0..3).map(move |index| TopicPartition::new(topic, index)));
+        let chosen = all.filter(|partition| rules.iter().any(|rule| rule.covers(partition)));
+        Ok(chosen.map(|partition| partition.to_string()).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn rules_choose_topics_and_ranges_of_partitions() {
+        let cases = [
+            ("--topic a", "a-0 a-1 a-2"),
+            ("--partitions 0,2", "a-0 a-2 ab-0 ab-2"),
+            ("--topic-partitions a:1,ab", "a-1 ab-0 ab-1 ab-2"),
+            ("--topic-partitions a.*:1-2", "a-1 ab-1"),
+            ("--topic-partitions :-1,ab:2-,", "a-0 ab-0 ab-2"),
+            ("--topic-partitions a:", "a-0 a-1 a-2"),
+        ];
+        for (line, expected) in cases {
+            assert_eq!(chosen(line).as_deref(), Ok(expected), "{line}");
+        }
+        for line in
+            ["--topic-partitions a:x", "--topic-partitions a:1:2", "--topic-partitions a --topic a", "--partitions x"]
+        {
+            assert!(chosen(line).is_err(), "{line}");
+        }
+    }
 }

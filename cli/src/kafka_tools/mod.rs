@@ -17,6 +17,7 @@ mod daemon;
 mod elsewhere;
 mod features;
 mod get_offsets;
+mod iso_duration;
 mod metadata_quorum;
 mod metadata_version;
 mod options;

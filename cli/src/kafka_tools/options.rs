@@ -44,7 +44,7 @@ pub(super) fn parse<T: Parser>(words: Words, instead: &str) -> T {
     }
     T::try_parse_from(line.words).unwrap_or_else(|error| {
         // A closed output is no failure.
-        let _ = error.print();
+        let _ = crate::secrets::print_usage(&error);
         if !error.use_stderr() {
             std::process::exit(0);
         }

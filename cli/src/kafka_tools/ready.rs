@@ -40,9 +40,9 @@ struct KafkaReady {
     brokers: usize,
     /// How long to wait, in seconds.
     timeout: u64,
-    /// Brokers to ask first: host:port, with commas between several.
-    #[arg(long, short, value_name = "HOST:PORT", default_value = "127.0.0.1:9092")]
-    bootstrap_servers: String,
+    /// Brokers to ask first: host:port, with commas between several [default: those of the file, or 127.0.0.1:9092].
+    #[arg(long, short, value_name = "HOST:PORT", aliases = ["bootstrap_broker_list", "bootstrap-broker-list"])]
+    bootstrap_servers: Option<String>,
     /// Ignored, as there is no ZooKeeper.
     #[arg(long = "zookeeper", short, hide = true)]
     _zookeeper: Option<String>,
@@ -64,7 +64,12 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
 
 async fn kafka_ready(wanted: KafkaReady) -> Result<(), CommandError> {
     let deadline = Instant::now() + Duration::from_secs(wanted.timeout);
-    let connection = Connection { bootstrap_server: wanted.bootstrap_servers, command_config: wanted.config };
+    let mut connection = Connection { bootstrap_server: String::new(), command_config: wanted.config };
+    let properties = connection.properties()?;
+    let named = wanted.bootstrap_servers.as_deref().or(properties.value("bootstrap.servers"));
+    named.unwrap_or("127.0.0.1:9092").clone_into(&mut connection.bootstrap_server);
+    // No wait mends wrong settings.
+    connection.config(&properties)?;
     loop {
         let found = brokers(&connection).await;
         if found.as_ref().is_ok_and(|found| *found >= wanted.brokers) {

@@ -5,13 +5,18 @@ use std::fmt;
 use super::ToolError;
 use crate::name_pattern::NamePattern;
 
-/// A regular expression for whole names; a comma separates alternatives.
+/// A regular expression for whole names; a comma separates alternatives, except in a count such as `{1,3}`.
 #[derive(Debug)]
 pub(super) struct TopicPattern(NamePattern);
 
 impl TopicPattern {
     pub(super) fn new(text: &str) -> Result<Self, ToolError> {
-        let alternatives = text.replace(' ', "").replace(',', "|");
+        let mut is_in_count = false;
+        let alternative = |letter: char| {
+            is_in_count = (is_in_count || letter == '{') && letter != '}';
+            if letter == ',' && !is_in_count { '|' } else { letter }
+        };
+        let alternatives: String = text.chars().filter(|letter| *letter != ' ').map(alternative).collect();
         let pattern = alternatives.trim_matches(['"', '\'']);
         let whole = format!("^(?:{pattern})$").parse::<NamePattern>();
         whole.map(Self).map_err(|_| ToolError(format!("{text} is an invalid regex.")))
@@ -19,6 +24,12 @@ impl TopicPattern {
 
     pub(super) fn matches(&self, topic: &str) -> bool {
         self.0.matches(topic)
+    }
+}
+
+impl From<TopicPattern> for NamePattern {
+    fn from(pattern: TopicPattern) -> Self {
+        pattern.0
     }
 }
 
@@ -41,6 +52,7 @@ mod tests {
         assert_eq!(matching("a"), ["a"]);
         assert_eq!(matching("a.*"), ["a", "ab"]);
         assert_eq!(matching("'a, b.c'"), ["a", "b.c"]);
+        assert_eq!(matching("[ab]{1,2},x"), ["a", "ab"]);
         assert!(TopicPattern::new("a(").is_err());
     }
 }

@@ -12,6 +12,7 @@ use weir_protocol::ids::PartitionIndex;
 
 use super::line::{ConsoleLine, LineFormat};
 use super::lines::LineError;
+use super::text::LineEnd;
 use crate::cluster_options::ClusterOptions;
 use crate::command_error::CommandError;
 use crate::completions;
@@ -49,6 +50,9 @@ pub(crate) struct Arguments {
     /// Each line holds a key, this text, and the value.
     #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     key_separator: Option<String>,
+    /// Keep every byte of a line but its line feed: also a carriage return before that, and a byte order mark.
+    #[arg(long)]
+    exact: bool,
     /// A header of every record; may be given many times.
     #[arg(long = "header", short = 'H', value_name = "NAME=VALUE")]
     headers: Vec<HeaderText>,
@@ -69,9 +73,9 @@ pub(crate) struct Arguments {
     /// Print where each record went; `-o json` does so too.
     #[arg(long)]
     pub(super) report: bool,
-    /// Further parts of each line.
+    /// Further parts of each line, for `kafka-console-producer`.
     #[arg(skip)]
-    pub(crate) console: ConsoleLine,
+    pub(crate) console: Option<ConsoleLine>,
     #[command(flatten)]
     pub(super) patience: Patience,
     #[command(flatten)]
@@ -109,7 +113,15 @@ impl Arguments {
             headers: self.headers.iter().map(|header| (header.0.clone(), header.1.clone())).collect(),
             partition: self.partition.map(PartitionIndex),
             timestamp: self.timestamp,
-            console: self.console.clone(),
+            console: self.console.clone().unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn line_end(&self) -> LineEnd {
+        match self.console {
+            Some(_) => LineEnd::Java,
+            None if self.exact => LineEnd::Exact,
+            None => LineEnd::Text,
         }
     }
 

@@ -1,6 +1,7 @@
 //! Makes a record of a line. A pure function: a line is bytes, in any encoding.
 
 use bytes::Bytes;
+use regex::bytes::Regex;
 use weir_protocol::client::NewRecord;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::records::Header;
@@ -21,6 +22,14 @@ pub(super) enum InputError {
         /// The parts that it separates.
         parts: &'static str,
     },
+    /// A header that is named by the text for null.
+    #[error("line {0} has a header whose name is the null marker; the lines before it were written")]
+    NullName(u64),
+    /// Text whose line feeds take two bytes.
+    #[error(
+        "the input is in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8`; `weir produce --exact` takes any bytes"
+    )]
+    Utf16,
     /// A line that is too long.
     #[error("a line is longer than {MAX_LINE_BYTES} bytes; --value-file writes a whole file as one record")]
     TooLong,
@@ -37,8 +46,6 @@ pub(crate) struct ConsoleLine {
     pub(crate) null: Option<String>,
     /// Whether a part may be missing with its separator.
     pub(crate) ignores_errors: bool,
-    /// Whether a carriage return at the end belongs to the end, as in files from Windows.
-    pub(crate) ends_with_return: bool,
 }
 
 /// The separators in `a:1,b:2<TAB>value`.
@@ -47,7 +54,7 @@ pub(crate) struct HeaderSeparators {
     /// After the last header.
     pub(crate) end: String,
     /// Between two headers.
-    pub(crate) between: String,
+    pub(crate) between: Regex,
     /// Between the name of a header and its value.
     pub(crate) name: String,
 }
@@ -79,14 +86,14 @@ impl LineFormat {
         };
         let mut record = self.record_of(None);
         let mut rest = line;
-        if self.console.ends_with_return && rest.ends_with(b"\r") {
-            rest.truncate(rest.len() - 1);
-        }
         if let Some(separators) = &self.console.headers
             && let Some((headers, after)) = cut(&rest, &separators.end, "headers and value")?
         {
             for header in pieces(self.unless_null(headers).unwrap_or_default(), &separators.between) {
                 record.headers.push(match cut(&header, &separators.name, "the name and the value of a header")? {
+                    Some((name, _)) if self.unless_null(name.clone()).is_none() => {
+                        return Err(InputError::NullName(number));
+                    }
                     Some((name, value)) => (name, self.unless_null(value)),
                     None => (header, None),
                 });
@@ -101,6 +108,11 @@ impl LineFormat {
         }
         record.value = self.unless_null(rest);
         Ok(record)
+    }
+
+    /// Whether a line is blank where a record needs a separator. Editors leave such lines, above all at the end.
+    pub(super) fn is_gap(&self, line: &Bytes) -> bool {
+        line.trim_ascii().is_empty() && self.record(line.clone(), 0).is_err()
     }
 
     fn unless_null(&self, text: Bytes) -> Option<Bytes> {
@@ -126,14 +138,10 @@ fn split(text: &Bytes, separator: &str) -> Option<(Bytes, Bytes)> {
     Some((text.slice(..at), text.slice(at + wanted.len()..)))
 }
 
-/// The pieces of `text` between separators; none if it is empty.
-fn pieces(text: Bytes, separator: &str) -> Vec<Bytes> {
-    let (mut pieces, mut rest) = (Vec::new(), text);
-    while let Some((piece, after)) = split(&rest, separator) {
-        pieces.push(piece);
-        rest = after;
-    }
-    pieces.extend(Some(rest).filter(|rest| !rest.is_empty()));
+/// The pieces of `text` between separators, without empty ones at the end.
+fn pieces(text: Bytes, separator: &Regex) -> Vec<Bytes> {
+    let mut pieces: Vec<_> = separator.split(&text).map(|piece| text.slice_ref(piece)).collect();
+    while pieces.pop_if(|piece| piece.is_empty()).is_some() {}
     pieces
 }
 
@@ -164,7 +172,7 @@ mod tests {
     fn a_line_may_begin_with_headers_and_say_null() {
         let separators = |end: &str, between: &str, name: &str| HeaderSeparators {
             end: end.to_owned(),
-            between: between.to_owned(),
+            between: Regex::new(between).unwrap(),
             name: name.to_owned(),
         };
         let headers = Some(separators("\t", ",", ":"));
@@ -179,6 +187,7 @@ mod tests {
         let missing = |line: &'static [u8]| record(line).unwrap_err().to_string();
         assert!(missing(b"v").contains("between headers and value"));
         assert!(missing(b"a\tk\tv").contains("between the name and the value of a header"));
+        assert!(missing(b"NULL:1\tk\tv").contains("null marker"));
         assert!(missing(b"a:1\tv").contains("between key and value"));
 
         format.console.ignores_errors = true;
@@ -191,12 +200,12 @@ mod tests {
     }
 
     #[test]
-    fn a_carriage_return_is_kept_unless_it_belongs_to_the_end() {
-        let value = |ends_with_return, line: &'static [u8]| {
-            let console = ConsoleLine { ends_with_return, ..ConsoleLine::default() };
-            LineFormat { console, ..LineFormat::default() }.record(Bytes::from_static(line), 1).unwrap().value.unwrap()
+    fn a_blank_line_is_a_gap_only_where_it_is_no_record() {
+        let is_gap = |separator: Option<&str>, line: &'static str| {
+            LineFormat { key_separator: separator.map(str::to_owned), ..LineFormat::default() }.is_gap(&line.into())
         };
-        assert_eq!([value(false, b"v\r"), value(true, b"v\r"), value(true, b"")], ["v\r", "v", ""]);
+        assert!(is_gap(Some(":"), "") && is_gap(Some(":"), " \t"));
+        assert!(!is_gap(None, "") && !is_gap(Some("\t"), "\t") && !is_gap(Some(":"), "v"));
     }
 
     #[test]

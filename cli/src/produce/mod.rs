@@ -13,6 +13,7 @@
 mod arguments;
 mod line;
 mod lines;
+mod text;
 
 pub(crate) use arguments::Arguments;
 pub(crate) use line::{ConsoleLine, HeaderSeparators};
@@ -25,7 +26,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::timeout;
-use weir_protocol::client::{Admin, Client, ClientError, Delivery, NewRecord, Producer};
+use weir_protocol::client::{Admin, Client, ClientError, Delivery, NewRecord, Producer, ProducerConfig};
 use weir_protocol::ids::PartitionIndex;
 
 use crate::command_error::CommandError;
@@ -33,6 +34,7 @@ use crate::interrupted::{end_by, signalled};
 use crate::output::{Format, remark, unless_reader_left};
 use crate::progress::LateBar;
 use crate::topic_lookup::{self, LookupError};
+use text::Text;
 
 /// Longest wait, after Ctrl-C, for the answer about the lines that are on their way.
 const LAST_ANSWER_WITHIN: Duration = Duration::from_secs(1);
@@ -48,10 +50,18 @@ struct Report<'a> {
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let client = arguments.cluster.connect_with(|config| arguments.patience.adapt(config)).await?;
-    check_topic(&client, &arguments).await?;
-    let mut config = arguments.producer_config();
+    write(client, arguments.producer_config(), &arguments).await
+}
+
+/// Writes the records with a producer of these settings, whatever the options say about the cluster and the delivery.
+pub(crate) async fn write(
+    client: Client,
+    mut config: ProducerConfig,
+    arguments: &Arguments,
+) -> Result<(), CommandError> {
+    check_topic(&client, arguments).await?;
     config.acks_timeout = config.acks_timeout.min(client.config().request_timeout);
-    let mut sender = Sender { producer: Producer::new(client, config), arguments: &arguments, written: 0 };
+    let mut sender = Sender { producer: Producer::new(client, config), arguments, written: 0 };
     if let Some(value) = arguments.single_value()? {
         return sender.send(&[arguments.line_format().record_of(value)]).await;
     }
@@ -101,7 +111,7 @@ impl Sender<'_> {
         let arguments = self.arguments;
         let line = arguments.line_format();
         let mut chunks = lines::read(arguments.source()?);
-        let mut number = 0;
+        let (mut text, mut number) = (Text::new(arguments.line_end()), 0);
         let (mut left_bytes, mut bar) = (arguments.file_bytes(), LateBar::new("writing"));
         loop {
             let chunk = tokio::select! {
@@ -115,10 +125,16 @@ impl Sender<'_> {
                 bar.set_left(*left);
                 *left = left.saturating_sub(chunk.iter().map(|line| line.len() as u64 + 1).sum());
             }
+            let (chunk, told) = text.lines(chunk)?;
+            told.into_iter().for_each(remark);
             let mut records = Vec::new();
             let mut wrong = None;
             for text in chunk {
                 number += 1;
+                if line.is_gap(&text) {
+                    remark(&format!("line {number} is blank, and is not written"));
+                    continue;
+                }
                 match line.record(text, number) {
                     Ok(record) => records.push(record),
                     Err(error) => {

@@ -9,6 +9,7 @@ mod bench;
 mod cluster;
 mod compaction;
 mod config;
+mod console;
 mod consume;
 mod groups;
 mod habits;

@@ -58,3 +58,14 @@ fn a_broker_that_stays_away_ends_the_wait() {
     assert_eq!((said.code, said.out.as_str()), (Some(1), "topic t partition 0 offset 0\n"), "{said:?}");
     assert!(said.err.contains("cannot write to topic t (1 records were written): no connection to"), "{said:?}");
 }
+
+#[test]
+fn a_file_from_windows_gives_its_records_unless_every_byte_is_wanted() {
+    let broker = Broker::start();
+    let input = b"\xef\xbb\xbfa:1\r\nb:2\r\n";
+    let written = broker.produce("t --create --key-separator :", &[&input[..], b"\r\n"].concat());
+    written.printed("");
+    assert!(written.err.contains("--exact") && written.err.contains("line 3 is blank"), "{written:?}");
+    broker.produce("t --key-separator : --exact", input).printed("");
+    broker.weir("consume t --from earliest -e --format %k=%s;").printed("a=1;b=2;\u{feff}a=1\r;b=2\r;");
+}

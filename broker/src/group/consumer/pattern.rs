@@ -18,11 +18,11 @@ const INVALID_ESCAPE: &str = "invalid escape sequence";
 
 /// A compiled expression.
 #[derive(Debug)]
-pub(crate) struct TopicPattern(Regex);
+pub struct TopicPattern(Regex);
 
 impl TopicPattern {
     /// Compiles an expression. The error is the reason, in one line.
-    pub(crate) fn new(expression: &str) -> Result<Self, String> {
+    pub fn new(expression: &str) -> Result<Self, String> {
         compile(&format!("^(?:{})$", translate(expression)?)).map(Self)
     }
 

@@ -1,6 +1,7 @@
 //! `--delete` and `--delete-offsets`.
 
 use weir_protocol::client::Admin;
+use weir_protocol::ids::TopicPartition;
 
 use super::table::table;
 use super::{print_error, quoted};
@@ -31,9 +32,16 @@ pub(super) async fn groups(admin: &Admin, names: &[&str]) -> Result<(), CommandE
 }
 
 pub(super) async fn offsets(admin: &Admin, name: &str, topics: &[TopicPartitions]) -> Result<(), CommandError> {
-    let mut partitions = Vec::new();
-    for topic in topics {
-        partitions.extend(topic_lookup::partitions(admin, &topic.topic, &topic.partitions).await?);
+    let (mut partitions, mut rows) = (Vec::new(), Vec::new());
+    for TopicPartitions { topic, partitions: indexes } in topics {
+        if !indexes.is_empty() {
+            partitions.extend(indexes.iter().map(|index| TopicPartition::new(&**topic, *index)));
+            continue;
+        }
+        match topic_lookup::partitions(admin, topic, &[]).await {
+            Ok(found) => partitions.extend(found),
+            Err(error) => rows.push(vec![topic.clone(), "-".to_owned(), format!("Error: {error}")]),
+        }
     }
     let answers = match admin.delete_offsets(name, &partitions).await {
         Ok(answers) if answers.iter().all(|(_, answer)| answer.is_ok()) => {
@@ -50,11 +58,10 @@ pub(super) async fn offsets(admin: &Admin, name: &str, topics: &[TopicPartitions
             partitions.into_iter().map(|partition| (partition, Err(error.clone()))).collect()
         }
     };
-    let rows = answers.into_iter().map(|(partition, answer)| {
+    rows.extend(answers.into_iter().map(|(partition, answer)| {
         let status = answer.map_or_else(|error| format!("Error: {}", reason(&error)), |()| "Successful".to_owned());
         vec![partition.topic.to_string(), partition.partition.to_string(), status]
-    });
-    let mut rows: Vec<_> = rows.collect();
+    }));
     rows.sort();
     output::print(&format!("\n{}", table(&[("TOPIC", 15), ("PARTITION", 10), ("STATUS", 15)], &rows)))
 }

@@ -1,13 +1,11 @@
 //! `--describe`: the offsets, the members or the state of groups, each group in a table of its own.
-//!
-//! Columns about epochs hold a dash: the client does not ask for them.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use weir_protocol::client::{Admin, CommittedOffsets, GroupDescription, GroupMember};
+use weir_protocol::client::{Admin, GroupDescription, GroupMember, OffsetsWithEpochs};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::TopicPartition;
+use weir_protocol::ids::{LeaderEpoch, TopicPartition};
 
 use super::table::table;
 use super::{print_error, quoted};
@@ -18,6 +16,9 @@ use crate::output;
 
 /// The value of a cell without one.
 const NONE: &str = "-";
+
+/// The column of offsets that only `--verbose` shows.
+const EPOCH_COLUMN: usize = 3;
 
 /// Groups by name.
 type Groups = BTreeMap<String, GroupDescription>;
@@ -49,18 +50,19 @@ fn remark_on_state(name: &str, group: &GroupDescription) {
 pub(super) async fn offsets(admin: &Admin, groups: &Groups, verbose: bool) -> Result<(), CommandError> {
     let names: Vec<&str> = groups.keys().map(String::as_str).collect();
     let mut committed = BTreeMap::new();
-    for (name, offsets) in admin.committed_offsets(&names).await {
+    for (name, offsets) in admin.committed_offsets_with_epochs(&names).await {
         let failed = |error| CommandError::client(format!("ask for the offsets of group {name}"), error);
         let offsets = offsets.map_err(failed)?;
         committed.insert(name, offsets);
     }
     let assigned = groups.values().flat_map(|group| &group.members).flat_map(|member| &member.partitions);
-    let partitions = committed.values().flat_map(CommittedOffsets::keys).chain(assigned).collect();
+    let partitions = committed.values().flat_map(OffsetsWithEpochs::keys).chain(assigned).collect();
     let ends = ends(admin, &partitions).await?;
     let mut columns = vec![
         ("GROUP", 15),
         ("TOPIC", 15),
         ("PARTITION", 10),
+        ("LEADER-EPOCH", 15),
         ("CURRENT-OFFSET", 15),
         ("LOG-END-OFFSET", 15),
         ("LAG", 15),
@@ -68,14 +70,14 @@ pub(super) async fn offsets(admin: &Admin, groups: &Groups, verbose: bool) -> Re
         ("HOST", 15),
         ("CLIENT-ID", 0),
     ];
-    if verbose {
-        columns.insert(3, ("LEADER-EPOCH", 15));
+    if !verbose {
+        columns.remove(EPOCH_COLUMN);
     }
     for (name, group) in groups {
         remark_on_state(name, group);
         let mut rows = offset_rows(name, group, &committed.remove(name).unwrap_or_default(), &ends);
-        if verbose {
-            rows.iter_mut().for_each(|row| row.insert(3, NONE.to_owned()));
+        if !verbose {
+            rows.iter_mut().for_each(|row| drop(row.remove(EPOCH_COLUMN)));
         }
         if !rows.is_empty() {
             output::print(&format!("\n{}", table(&columns, &rows)))?;
@@ -88,15 +90,16 @@ pub(super) async fn offsets(admin: &Admin, groups: &Groups, verbose: bool) -> Re
 fn offset_rows(
     name: &str,
     group: &GroupDescription,
-    committed: &CommittedOffsets,
+    committed: &OffsetsWithEpochs,
     ends: &HashMap<TopicPartition, i64>,
 ) -> Vec<Vec<String>> {
     let row = |partition: &TopicPartition, member: Option<&GroupMember>| {
-        let (offset, end) = (committed.get(partition).copied(), ends.get(partition).copied());
+        let ((offset, epoch), end) = (committed.get(partition).copied().unzip(), ends.get(partition).copied());
         vec![
             name.to_owned(),
             partition.topic.to_string(),
             partition.partition.to_string(),
+            output::or_dash(epoch.map(LeaderEpoch::get).filter(|epoch| *epoch >= 0)),
             output::or_dash(offset),
             output::or_dash(end),
             output::or_dash(offset.zip(end).map(|(offset, end)| end - offset)),
@@ -248,15 +251,16 @@ mod tests {
     #[test]
     fn partitions_stand_with_their_members_and_those_without_come_last() {
         let group = group(vec![member("a", None, &[4]), member("idle", None, &[]), member("b", None, &[3, 1])]);
-        let committed = CommittedOffsets::from([(partition(0), 7), (partition(1), 5)]);
+        let committed =
+            OffsetsWithEpochs::from([(partition(0), (7, LeaderEpoch(-1))), (partition(1), (5, LeaderEpoch(2)))]);
         let ends = HashMap::from([(partition(0), 9), (partition(1), 5), (partition(3), 2)]);
         let rows = offset_rows("g", &group, &committed, &ends);
         let rows: Vec<_> = rows.iter().map(|row| row.join(" ")).collect();
         let expected = [
-            "g orders 1 5 5 0 b /10.0.0.1 app",
-            "g orders 3 - 2 - b /10.0.0.1 app",
-            "g orders 4 - - - a /10.0.0.1 app",
-            "g orders 0 7 9 2 - - -",
+            "g orders 1 2 5 5 0 b /10.0.0.1 app",
+            "g orders 3 - - 2 - b /10.0.0.1 app",
+            "g orders 4 - - - - a /10.0.0.1 app",
+            "g orders 0 - 7 9 2 - - -",
         ];
         assert_eq!(rows, expected);
     }

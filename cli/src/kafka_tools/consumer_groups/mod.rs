@@ -11,26 +11,27 @@ mod table;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Parser};
+use weir_broker::group::TopicPattern;
 use weir_protocol::client::{Admin, GroupListing};
 
 use super::connection::Connection;
 use super::{Words, parse};
 use crate::command_error::CommandError;
-use crate::{group, output, terminal};
+use crate::{group, output, secrets, terminal};
 use table::table;
 
 /// List, describe and delete consumer groups, and change their offsets.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-consumer-groups", infer_long_args = true)]
 #[command(group = ArgGroup::new("action").required(true)
-    .args(["list", "describe", "delete", "reset_offsets", "delete_offsets"]))]
+    .args(["list", "describe", "delete", "reset_offsets", "delete_offsets", "validate_regex"]))]
+#[command(mut_arg("bootstrap_server", |it| it.required(false).required_unless_present("validate_regex")))]
 #[command(group = ArgGroup::new("groups").args(["group", "all_groups"]))]
 #[command(group = ArgGroup::new("shown").args(["offsets", "members", "state"]))]
 struct Arguments {
     #[command(flatten)]
-    connection: Connection,
+    connection: Option<Connection>,
     /// List the groups.
     #[arg(long, conflicts_with_all = ["group", "topic"])]
     list: bool,
@@ -47,6 +48,9 @@ struct Arguments {
     /// Delete the offsets that a group has committed in the topics.
     #[arg(long, requires_all = ["group", "topic"])]
     delete_offsets: bool,
+    /// Say whether a consumer could subscribe to this regular expression. Needs no cluster.
+    #[arg(long, value_name = "PATTERN", allow_hyphen_values = true)]
+    validate_regex: Option<String>,
     /// A group; may be given many times.
     #[arg(long, value_name = "NAME")]
     group: Vec<String>,
@@ -60,12 +64,12 @@ struct Arguments {
     #[arg(long, requires = "describe")]
     members: bool,
     /// With --describe: the state of each group. With --list: the states too, or only groups in these states.
-    #[arg(long, value_name = "STATE,...", num_args = 0..=1, value_delimiter = ',', ignore_case = true,
-          value_parser = PossibleValuesParser::new(group::STATES))]
+    #[arg(long, value_name = "STATE,...", num_args = 0..=1, value_delimiter = ',', 
+          value_parser = |text: &str| one_of(text, &group::STATES))]
     state: Option<Vec<String>>,
     /// With --list: the types too, or only groups of these types.
-    #[arg(long = "type", value_name = "TYPE,...", num_args = 0..=1, value_delimiter = ',', ignore_case = true,
-          value_parser = ["classic", "consumer"], requires = "list")]
+    #[arg(long = "type", value_name = "TYPE,...", num_args = 0..=1, value_delimiter = ',', 
+          value_parser = |text: &str| one_of(text, &["classic", "consumer"]), requires = "list")]
     group_type: Option<Vec<String>>,
     /// With --describe: more columns.
     #[arg(long, requires = "describe")]
@@ -80,9 +84,19 @@ struct Arguments {
     new_consumer: bool,
 }
 
+/// An element of a list, which may have blanks after its commas or be empty.
+fn one_of(text: &str, known: &[&str]) -> Result<String, String> {
+    let word = text.trim();
+    let is_known = word.is_empty() || known.iter().any(|known| known.eq_ignore_ascii_case(word));
+    is_known.then(|| word.to_owned()).ok_or_else(|| format!("write one of {}", known.join(", ")))
+}
+
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir group");
-    match crate::run(run(&arguments)) {
+    let (None, Some(connection)) = (&arguments.validate_regex, &arguments.connection) else {
+        return output::print(&verdict_on(arguments.validate_regex.as_deref().unwrap_or_default()));
+    };
+    match crate::run(run(connection, &arguments)) {
         Err(error) if !matches!(error, CommandError::Output(_)) => {
             print_error(&format!("Executing consumer group command failed due to {error}"))?;
             // With the way out, for a person. The exit status is Kafka's.
@@ -93,15 +107,21 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
     }
 }
 
-async fn run(arguments: &Arguments) -> Result<(), CommandError> {
+fn verdict_on(pattern: &str) -> String {
+    let verdict = TopicPattern::new(pattern).map_or_else(|reason| format!("invalid: {reason}"), |_| "valid".to_owned());
+    format!("The regular expression `{pattern}` is {verdict}.")
+}
+
+async fn run(connection: &Connection, arguments: &Arguments) -> Result<(), CommandError> {
     let patience = Duration::from_millis(arguments.timeout);
-    let admin = Admin::new(arguments.connection.connect_within(patience).await?);
+    let admin = Admin::new(connection.connect_within(patience).await?);
     if arguments.list {
         return list(&admin, arguments).await;
     }
-    let names = match arguments.all_groups {
-        true => groups_of_consumers(&admin).await?.into_keys().collect(),
-        false => arguments.group.clone(),
+    let names = if arguments.all_groups {
+        groups_of_consumers(&admin).await?.into_keys().collect()
+    } else {
+        arguments.group.clone()
     };
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     if arguments.delete {
@@ -136,7 +156,7 @@ async fn list(admin: &Admin, arguments: &Arguments) -> Result<(), CommandError> 
     let (types, states) = (&arguments.group_type, &arguments.state);
     let is_wanted = |wanted: &Option<Vec<String>>, found: &Option<String>| {
         let is_found = |name: &String| found.as_ref().is_some_and(|found| found.eq_ignore_ascii_case(name));
-        wanted.as_ref().is_none_or(|wanted| wanted.is_empty() || wanted.iter().any(is_found))
+        wanted.as_ref().is_none_or(|wanted| wanted.iter().all(String::is_empty) || wanted.iter().any(is_found))
     };
     let mut groups = groups_of_consumers(admin).await?;
     groups.retain(|_, group| is_wanted(types, &group.group_type) && is_wanted(states, &group.state));
@@ -166,7 +186,7 @@ fn type_name(group: &GroupListing) -> &'static str {
 }
 
 fn print_error(text: &str) -> Result<(), CommandError> {
-    output::print(&format!("\nError: {text}"))
+    output::print(&format!("\nError: {}", secrets::hidden(text)))
 }
 
 /// A group's name in a sentence.
@@ -220,9 +240,18 @@ mod tests {
     }
 
     #[test]
+    fn a_pattern_is_judged_without_a_cluster() {
+        assert!(Arguments::try_parse_from(["kafka-consumer-groups", "--validate-regex", "a.*"]).is_ok());
+        assert!(Arguments::try_parse_from(["kafka-consumer-groups", "--list"]).is_err());
+        assert_eq!(verdict_on(r"a\d+"), r"The regular expression `a\d+` is valid.");
+        assert!(verdict_on("a(").starts_with("The regular expression `a(` is invalid: "));
+    }
+
+    #[test]
     fn states_and_types_may_be_shown_or_chosen() {
         let shown = |line: &str| parse(line).map(|it| (it.state, it.group_type)).unwrap();
         assert_eq!(shown("--list"), (None, None));
+        assert_eq!(shown("--list --state stable,\tempty").0.unwrap(), ["stable", "empty"]);
         assert_eq!(shown("--list --state --type"), (Some(vec![]), Some(vec![])));
         let chosen = vec!["stable".to_owned(), "Empty".to_owned()];
         assert_eq!(

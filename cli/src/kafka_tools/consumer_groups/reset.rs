@@ -11,7 +11,9 @@ use weir_protocol::ids::TopicPartition;
 use super::table::{Column, table};
 use super::{print_error, quoted};
 use crate::command_error::CommandError;
-use crate::group::{self, Target, TopicPartitions, offsets_file};
+use crate::group::offsets_file::{self, OffsetsFile};
+use crate::group::{self, Target, TopicPartitions};
+use crate::kafka_tools::iso_duration;
 use crate::log_position::LogPosition;
 use crate::{output, timestamp};
 
@@ -72,23 +74,17 @@ fn time(text: &str) -> Result<Target, String> {
 }
 
 fn age(text: &str) -> Result<Target, String> {
-    let age = units(text).and_then(|units| group::reset::age(&units).ok());
-    age.ok_or_else(|| "write a duration such as PT2H or P7D".to_owned())
-}
-
-/// A duration of ISO 8601 with the units of other commands: `P1DT2H` is `1d2h`.
-fn units(text: &str) -> Option<String> {
-    let text = text.to_lowercase();
-    let (days, time) = text.split_once('t').unwrap_or((text.as_str(), ""));
-    // Months have no fixed length. An M after the T stands for minutes.
-    let days = days.strip_prefix('p').filter(|days| !days.contains('m'))?;
-    Some(format!("{days}{time}"))
+    iso_duration::ago(text).map(Target::Position).ok_or_else(|| "write a duration such as PT2H or P7D".to_owned())
 }
 
 /// Resets each group. The lines of files have the group in front, unless `is_single` tells that only one was named.
 pub(super) async fn run(admin: &Admin, names: &[&str], reset: &Reset, is_single: bool) -> Result<(), CommandError> {
     if !reset.execute && !reset.dry_run {
         output::remark("WARN: No action will be performed as the --execute option is missing.");
+    }
+    let file = reset.from_file.as_deref().map(|path| OffsetsFile::read(path, names)).transpose()?;
+    if let Some(file) = file.as_ref().filter(|_| !is_single) {
+        file.check_groups_are_named()?;
     }
     let (mut resets, mut failures) = (BTreeMap::new(), Vec::new());
     for (name, group) in admin.describe_groups(names).await {
@@ -104,7 +100,7 @@ pub(super) async fn run(admin: &Admin, names: &[&str], reset: &Reset, is_single:
                 Err(CommandError::client(format!("describe group {name}"), error))
             }
             // A group that does not exist is created.
-            _ => reset.offsets(admin, &name, is_single).await,
+            _ => reset.offsets(admin, &name, file.as_ref()).await,
         };
         match offsets {
             Ok(offsets) => drop(resets.insert(name, offsets)),
@@ -132,17 +128,22 @@ pub(super) async fn run(admin: &Admin, names: &[&str], reset: &Reset, is_single:
 
 impl Reset {
     /// The offsets from which a group is to continue, committed with `--execute`.
-    async fn offsets(&self, admin: &Admin, name: &str, is_single: bool) -> Result<CommittedOffsets, CommandError> {
+    async fn offsets(
+        &self,
+        admin: &Admin,
+        name: &str,
+        file: Option<&OffsetsFile>,
+    ) -> Result<CommittedOffsets, CommandError> {
         let topics: &[TopicPartitions] = if self.all_topics { &[] } else { &self.topic };
-        let target = self.target(name, is_single)?;
+        let target = match file {
+            Some(file) => Target::Offsets(file.offsets_of(name)?),
+            None => self.target(),
+        };
         let (_, offsets) = group::reset::reset(admin, name, &target, topics, self.execute).await?;
         Ok(offsets)
     }
 
-    fn target(&self, name: &str, is_single: bool) -> Result<Target, CommandError> {
-        if let Some(path) = &self.from_file {
-            return Ok(Target::Offsets(offsets_file::read(path, name, is_single)?));
-        }
+    fn target(&self) -> Target {
         let position = match self {
             Self { to_earliest: true, .. } => Some(LogPosition::Earliest),
             Self { to_latest: true, .. } => Some(LogPosition::Latest),
@@ -150,7 +151,7 @@ impl Reset {
         };
         let target = self.to_datetime.as_ref().or(self.by_duration.as_ref()).cloned();
         let target = target.or(position.map(Target::Position)).or(self.shift_by.map(Target::Shift));
-        Ok(target.unwrap_or(Target::Current))
+        target.unwrap_or(Target::Current)
     }
 }
 
@@ -169,7 +170,7 @@ mod tests {
     fn each_target_has_its_counterpart() {
         let target = |line: &str| {
             let line = Line::try_parse_from(format!("reset --topic t {line}").split(' ')).unwrap();
-            line.reset.target("g", true).unwrap()
+            line.reset.target()
         };
         let cases = [
             ("--to-earliest", Target::Position(LogPosition::Earliest)),
@@ -183,17 +184,5 @@ mod tests {
             assert_eq!(target(line), expected, "{line}");
         }
         assert!(matches!(target("--by-duration PT2H"), Target::Position(LogPosition::At(_))));
-    }
-
-    #[test]
-    fn durations_are_those_of_iso_8601() {
-        let cases = [("P7D", "7d"), ("PT90M", "90m"), ("P1DT2H30M5S", "1d2h30m5s"), ("pt0s", "0s")];
-        for (text, expected) in cases {
-            assert_eq!(units(text).as_deref(), Some(expected), "{text}");
-            assert!(age(text).is_ok(), "{text}");
-        }
-        for text in ["", "P", "PT", "P1M", "2h", "PT5", "-PT2H"] {
-            assert!(age(text).unwrap_err().contains("PT2H"), "{text}");
-        }
     }
 }
