@@ -36,13 +36,7 @@ struct Line {
 /// Reads the words, or ends the process with a usage error that names the command to use `instead`.
 pub(super) fn parse<T: Parser>(words: Words, instead: &str) -> T {
     let typed: Vec<_> = words.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-    let mut command = T::command();
-    command.build();
-    let line = Line::new(&command, words);
-    for place in line.passed_over {
-        output::remark(&format!("argument {place} belongs to no option and is ignored, as Kafka's tool does"));
-    }
-    T::try_parse_from(line.words).unwrap_or_else(|error| {
+    try_parse(words).unwrap_or_else(|error| {
         // A closed output is no failure.
         let _ = crate::secrets::print_usage(&error);
         if !error.use_stderr() {
@@ -53,6 +47,17 @@ pub(super) fn parse<T: Parser>(words: Words, instead: &str) -> T {
         output::remark(&format!("`{instead}` can do more; its --help tells"));
         std::process::exit(1)
     })
+}
+
+/// Reads the words. The error may quote any of them.
+pub(super) fn try_parse<T: Parser>(words: Words) -> Result<T, clap::Error> {
+    let mut command = T::command();
+    command.build();
+    let line = Line::new(&command, words);
+    for place in line.passed_over {
+        output::remark(&format!("argument {place} belongs to no option and is ignored, as Kafka's tool does"));
+    }
+    T::try_parse_from(line.words)
 }
 
 impl Line {

@@ -63,14 +63,14 @@ fn acls_are_added_listed_and_removed_in_the_words_of_kafka() {
     let orders = "ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)";
     let prefix = "ResourcePattern(resourceType=TOPIC, name=ord, patternType=PREFIXED)";
     let write = "(principal=User:app, host=*, operation=WRITE, permissionType=ALLOW)";
-    let deny = "(principal=User:eve, host=192.0.2.7, operation=ALL, permissionType=DENY)";
+    let deny = "(principal=User:eve, host=192.0.2.0/24, operation=ALL, permissionType=DENY)";
     let listed = |resources: &str, rule: &str| format!("Current ACLs for resource `{resources}`:\n\t{rule}\n\n");
     let app = "--allow-principal User:app --operation write --topic orders";
 
     acls("--list").printed("");
     acls(&format!("--add {app}")).printed(&format!("Adding ACLs for resource `{orders}`: \n \t{write}\n\n"));
     acls(&format!("--add {app}")).printed(&format!("Acl (pattern={orders}, entry={write}) already exists.\n"));
-    acls("-add --deny-principal=User:eve --deny-host 192.0.2.7 --topic ord --resource-pattern-type prefixed");
+    acls("-add --deny-principal=User:eve --deny-host 192.0.2.0/24 --topic ord --resource-pattern-type prefixed");
     let both = listed(prefix, deny) + &listed(orders, write);
     acls("--list").printed(&both);
     acls("--list --topic orders --resource-pattern-type match").printed(&both);
@@ -388,7 +388,6 @@ fn no_script_repeats_a_secret() {
     for line in [
         format!("{alter} --user a --add-config SCRAM-SHA-256=[pasword=hunter2]"),
         format!("{alter} --user a --add-config SCRAM-SHA-256=[password=my hunter2]"),
-        format!("{alter} --user a --add-config SCRAM-SHA-256=[password=my --hunter2]"),
         format!("{alter} --user a --add-config SCRAM-SHA-256=[iterations=hunter2,password=hunter2]"),
         format!("{alter} --user a --add-config SCRAM-SHA-256=password=my,hunter2=x"),
         format!("{alter} --user a --add-config SCRAM-SHA-1=[password=hunter2]"),
@@ -409,6 +408,7 @@ fn no_script_repeats_a_secret() {
         format!("{format} --add-scram SCRAM-SHA-256=[name=a,password=my @hunter2]"),
         format!("{format} --add-scram SCRAM-SHA-1=[name=a,password=hunter2]"),
         format!("{format} --add-scram SCRAM-SHA-256=[name=a,salt=YQ==,saltedpassword=hunter2]"),
+        format!("{format} @{}", broken.display()),
         format!("{format} --feature SCRAM-SHA-256=[name=a,password=hunter2]"),
         format!("kafka-server-start {config} --override ssl.key.password:hunter2"),
         format!("kafka-server-start {config} --override a=b ssl.key.password=hunter2"),

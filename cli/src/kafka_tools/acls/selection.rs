@@ -258,7 +258,6 @@ mod tests {
     use clap::Parser;
 
     use super::super::Arguments;
-    use super::*;
 
     fn acls(line: &str) -> Result<Vec<String>, String> {
         let line = format!("kafka-acls --bootstrap-server b:1 --add {line}");

@@ -10,7 +10,7 @@ use clap::{Parser, Subcommand};
 use weir_broker::config::BrokerConfig;
 use weir_storage::identity::{format_uuid, random_uuid};
 
-use super::{ToolError, Words, parse};
+use super::{ToolError, Words, options, parse};
 use crate::command_error::CommandError;
 use crate::node_options::NodeOptions;
 use crate::output;
@@ -38,7 +38,15 @@ enum Action {
 }
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
-    let arguments: Arguments = parse(with_files(words)?, "weir serve");
+    let read = with_files(&words)?;
+    let arguments: Arguments = if read == words {
+        parse(words, "weir serve")
+    } else {
+        // Clap's message would quote a line of the file.
+        options::try_parse(read).map_err(|error| {
+            ToolError(format!("the arguments are wrong ({}); a file after @ has one in each line", error.kind()))
+        })?
+    };
     match arguments.action {
         Action::RandomUuid => output::print(&format_uuid(&random_uuid())),
         Action::Format(arguments) => format::run(&arguments),
@@ -47,9 +55,9 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
 }
 
 /// Puts the lines of a file in the place of `@FILE`, which keeps passwords off the command line.
-fn with_files(words: Words) -> Result<Words, ToolError> {
+fn with_files(words: &[OsString]) -> Result<Words, ToolError> {
     let mut read = Words::new();
-    for (place, word) in words.into_iter().enumerate() {
+    for (place, word) in words.iter().enumerate() {
         match word.to_str().and_then(|word| word.strip_prefix('@')) {
             Some(path) => {
                 // The word may be the rest of a password.
@@ -58,7 +66,7 @@ fn with_files(words: Words) -> Result<Words, ToolError> {
                 let text = std::fs::read_to_string(path).map_err(unreadable)?;
                 read.extend(text.lines().filter(|line| !line.is_empty()).map(OsString::from));
             }
-            None => read.push(word),
+            None => read.push(word.clone()),
         }
     }
     Ok(read)
