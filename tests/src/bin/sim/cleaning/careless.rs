@@ -13,7 +13,7 @@ pub(super) fn clean(log: &Log, bug: Bug, now_ms: i64) {
         let begins_epoch = epochs.iter().any(|entry| entry.start_offset.get() == header.base_offset);
         let is_of_producer = header.has_producer_id() && !header.is_control();
         let is_meant = match bug {
-            Bug::DropEpochStarts => begins_epoch,
+            Bug::DropEpochStarts => begins_epoch && !is_of_producer,
             Bug::DropLastSequences => is_of_producer && !begins_epoch,
             _ => false,
         };

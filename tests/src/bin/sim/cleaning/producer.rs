@@ -1,7 +1,8 @@
 //! A client whose batches are numbered (idempotent), with or without transactions.
 //!
 //! It sends a batch again and again until that is committed, as after lost answers, and now and then one of its last
-//! batches once more. The leader has to recognise what it has, whoever led before, and however its log was cleaned.
+//! batches once more. The leader has to recognise what it has, whoever led before. Of those that the cleaner has removed it
+//! has to recognise the last, and must write none again.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

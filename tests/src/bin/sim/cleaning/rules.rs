@@ -20,6 +20,7 @@ use weir_protocol::records::RecordIter;
 use weir_storage::log::Log;
 use weir_storage::producer_state::DEFAULT_PRODUCER_ID_EXPIRATION_MS;
 
+use super::batch::Batch;
 use super::committed::Facts;
 use super::history::History;
 use super::reader::{MAX_BATCH_BYTES, Reader};
@@ -104,6 +105,15 @@ pub(super) fn check_producers(log: &Log, history: &History, now_ms: i64) -> Resu
         }
     }
     Ok(())
+}
+
+/// Whether a leader may refuse a repeated batch in place of recognising it: the cleaner has removed it, or a later one of its
+/// producer. The producer's last batch is always recognised.
+pub(super) fn may_refuse_repeat(log: &Log, history: &History, batch: &Batch) -> bool {
+    let Some(first) = history.find(batch) else { return false };
+    let producer_of = |batch: &Batch| batch.last_sequence().map(|(producer, _)| producer);
+    let since = history.from(first.base_offset).iter().filter(|it| producer_of(&it.batch) == producer_of(batch));
+    since.rev().skip(1).any(|written| stored(log, written.base_offset..written.next_offset()).is_empty())
 }
 
 /// Checks that the last batch has records, and that no tombstone and no marker is left before it.

@@ -8,7 +8,8 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use weir_protocol::ids::{BrokerId, Offset};
 use weir_storage::config::{CleanupPolicy, LogConfig};
-use weir_storage::producer_state::DEFAULT_PRODUCER_ID_EXPIRATION_MS;
+use weir_storage::log::AppendError;
+use weir_storage::producer_state::{DEFAULT_PRODUCER_ID_EXPIRATION_MS, ProducerStateError};
 
 use super::batch::Batch;
 use super::committed::{Committed, Facts};
@@ -332,6 +333,11 @@ impl World {
         let id = node.id;
         match node.append(batch, now_ms) {
             None => Ok(()),
+            Some(Err(AppendError::Producer(ProducerStateError::OutOfOrderSequence { .. })))
+                if node.log.as_ref().is_some_and(|log| rules::may_refuse_repeat(log, &node.history, batch)) =>
+            {
+                Ok(())
+            }
             Some(Err(error)) => Err(format!("leader {id} refuses {batch:?}: {error}")),
             Some(Ok(info)) if before == info.duplicate.then_some(info.first_offset) => Ok(()),
             Some(Ok(info)) => {
