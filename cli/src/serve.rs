@@ -1,15 +1,18 @@
 //! `weir serve`: runs a broker until it is told to stop.
 
+use std::io::Write;
 use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, oneshot};
+use weir_broker::config::kafka_images::DEFAULTS_VARIABLE;
 use weir_broker::config::{BrokerConfig, serverless};
 use weir_broker::logging::{self, LogFormat};
 use weir_broker::server::Node;
 use weir_broker::start::{StartError, StartInterrupt};
+use weir_protocol::ids::BrokerId;
 
 use crate::data_owner;
 use crate::help::examples;
@@ -105,7 +108,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
             () = input_ended.notified() => "the end of the input",
         }
     };
-    let data = config.data_dirs();
+    let (data, node_id) = (config.data_dirs(), config.node_id);
     let Some(server) = start(config, &runtime, &mut told_to_stop)? else { return Ok(()) };
     for (listener, address) in server.addresses() {
         let advertised = server.advertised(listener).filter(|advertised| *advertised != address.to_string());
@@ -115,11 +118,29 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
         tracing::info!(%address, "metrics and health are served");
     }
     tracing::info!(cluster_id = %server.cluster_id(), data, "weir is up");
+    if std::env::var_os(DEFAULTS_VARIABLE).is_some() {
+        say_ready_as_kafka(node_id, arguments.log_format);
+    }
     let name = runtime.block_on(told_to_stop());
     tracing::info!(signal = name, "stopping");
     server.shutdown();
     tracing::info!("stopped");
     Ok(())
+}
+
+/// Writes the words of Kafka's log for which Testcontainers and start scripts wait. They look on the standard output, and
+/// must find them whatever the log's filter is.
+fn say_ready_as_kafka(node_id: BrokerId, format: Format) {
+    let words = format!(
+        "ready, or in Kafka's words: Transitioning from RECOVERY to RUNNING; [KafkaServer id={node_id}] started \
+         (kafka.server.KafkaServer); Kafka Server started"
+    );
+    let line = match format {
+        Format::Text => words,
+        Format::Json => serde_json::json!({ "level": "INFO", "message": words }).to_string(),
+    };
+    // A closed output is no reason to stop a broker.
+    let _ = writeln!(std::io::stdout(), "{line}");
 }
 
 /// Starts the broker on a thread of its own. A start may wait long for its quorum, and a signal must be able to end

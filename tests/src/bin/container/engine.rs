@@ -107,6 +107,12 @@ impl Engine {
         output(self.command("bash").args(["-o", "pipefail", "-c", line, argument]), "")
     }
 
+    /// Runs a program that uses the engine, with the variables of `program`, and returns its output.
+    pub(super) fn run_client(&self, program: &Command) -> io::Result<String> {
+        let variables = program.get_envs().filter_map(|(name, value)| Some((name, value?)));
+        output(self.client(program.get_program()).args(program.get_args()).envs(variables), "")
+    }
+
     /// Builds the image as a user does, from the binary under test.
     pub(super) fn build_image(&self, tag: &str) -> io::Result<()> {
         let mut command = self.command("bash");

@@ -1,5 +1,6 @@
-//! The container suite: the image that `docker/build` makes, the three zones of `docker/compose.yaml`, and compose files
-//! that were written for Kafka's images, on a Docker engine of its own. `container NAME` runs only files with this name;
+//! The container suite: the image that `docker/build` makes, the three zones of `docker/compose.yaml`, compose files
+//! that were written for Kafka's images, and Testcontainers, on a Docker engine of its own. `container NAME` runs only
+//! files with this name; `container testcontainers` runs only Testcontainers;
 //! `container serverless` runs only the provisioners of serverless mode, and `container serverless:NAME` one of them.
 //!
 //! The engine keeps everything below a temporary directory and is ended with it. The whole suite runs in a network of its
@@ -12,6 +13,7 @@ mod image;
 mod machines;
 mod scaling;
 mod serverless;
+mod testcontainers;
 
 use std::env;
 use std::error::Error;
@@ -60,6 +62,7 @@ fn main() -> Result<ExitCode, AnyError> {
     if let Some(name) = env::args().nth(1) {
         match name.strip_prefix("serverless") {
             Some(name) => serverless::run(&engine, dir.path(), name.trim_start_matches(':'), &mut verdict)?,
+            None if name == "testcontainers" => testcontainers::run(&engine, &mut verdict)?,
             None => families::run(&engine, dir.path(), &name, &mut verdict)?,
         }
         return Ok(verdict.finish());
@@ -71,6 +74,7 @@ fn main() -> Result<ExitCode, AnyError> {
     engine.compose(&["down", "--volumes", "--timeout", "5"])?;
     outcome?;
     families::run(&engine, dir.path(), "", &mut verdict)?;
+    testcontainers::run(&engine, &mut verdict)?;
     serverless::run(&engine, dir.path(), "", &mut verdict)?;
     Ok(verdict.finish())
 }
