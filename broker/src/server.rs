@@ -60,7 +60,7 @@ use crate::request_metrics::RequestMetrics;
 use crate::runtime_thread::RuntimeThread;
 use crate::security_settings::{self, Dialled};
 use crate::serverless::{Scaling, Sensor};
-use crate::start::{StartError, StartInterrupt, data_dirs};
+use crate::start::{StartError, StartInterrupt, data_dirs, without_zookeeper};
 use crate::survey::{Leaders, Surveyor, Surveys};
 use crate::tls_settings::Certificates;
 use crate::transaction::{DiskThreads, Peers, abort_hanging_transactions, finish_transactions};
@@ -110,6 +110,7 @@ impl Server {
     /// Starts a broker. Returns once it is registered and answers.
     fn start(config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
         let troubles = Troubles::default();
+        without_zookeeper::check(&config, &troubles)?;
         let (security, audit_events) = security_settings::security(&config, &troubles)?;
         let security = Arc::new(security);
         let certificates = Certificates::new(&config, &security, &troubles);

@@ -5,9 +5,13 @@ use std::fs;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
 
 use tempfile::TempDir;
-use weir_tests::weir::{Weir, WeirOptions};
+use weir_tests::process::{Process, output_of};
+use weir_tests::weir::{Weir, WeirOptions, serve};
+use weir_tests::{paths, readiness};
 
 fn options(dir: &TempDir) -> WeirOptions {
     WeirOptions::new(dir.path()).expect("free ports")
@@ -267,5 +271,44 @@ fn no_start_shows_the_value_of_a_sensitive_key() {
         let bytes = format!("{:?}", &SECRET.as_bytes()[..8]);
         assert!(!said.contains(bytes.trim_matches(['[', ']'])), "{key} is shown:\n{said}");
         assert!(said.contains("weir: "), "{said}");
+    }
+}
+
+#[test]
+fn one_of_several_brokers_with_zookeeper_is_refused_in_the_image_unless_it_has_data() {
+    const PATIENCE: Duration = Duration::from_secs(60);
+    let dir = TempDir::new().expect("a directory");
+    let (options, defaults) = (options(&dir), dir.path().join("image.properties"));
+    let (address, data) = (format!("127.0.0.1:{}", options.port), options.data_dir());
+    fs::write(&defaults, format!("listeners=PLAINTEXT://{address}\nhttp.listener=\nlog.dirs={}", data.display()))
+        .expect("a file");
+    // If root starts the broker, it becomes another user.
+    fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).expect("the directory is ours");
+    let (output, log) = (dir.path().join("output"), dir.path().join("log"));
+    let start = |replicas: &str| {
+        let mut command = serve();
+        command.env("WEIR_IMAGE_DEFAULTS", &defaults).env("KAFKA_ZOOKEEPER_CONNECT", "zookeeper:2181");
+        Process::start_apart(command.env("KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR", replicas), &output, &log)
+            .expect("it runs")
+    };
+
+    let mut refused = start("3");
+    assert_eq!(refused.wait(PATIENCE).expect("the broker ends").code(), Some(1));
+    let said = refused.log_tail(1);
+    assert!(said.contains("offsets.topic.replication.factor=3") && said.contains("controller.quorum.voters"), "{said}");
+
+    for replicas in ["1", "3"] {
+        let mut broker = start(replicas);
+        readiness::wait_until_answers(address.parse().expect("an address"), &mut broker, PATIENCE).expect("it starts");
+        let health = output_of(Command::new(paths::weir_binary()).args(["health", "--bootstrap", &address]))
+            .expect("a note is no problem");
+        broker.stop(PATIENCE).expect("it stops");
+        for said in [health, broker.log_tail(100)] {
+            assert!(said.contains("a cluster by itself"), "{said}");
+        }
+        let ready = fs::read_to_string(&output).expect("its output");
+        for words in ["Transitioning from RECOVERY to RUNNING", "[KafkaServer id=1] started", "Kafka Server started"] {
+            assert!(ready.contains(words), "{ready}");
+        }
     }
 }

@@ -29,6 +29,7 @@ pub mod settings;
 pub mod throttled_replicas;
 pub mod topic_config;
 pub mod topic_keys;
+pub(crate) mod zookeeper;
 
 pub use broker_config::BrokerConfig;
 pub use definition::{ConfigError, Definition};

@@ -122,7 +122,8 @@ fn split(line: &[u8]) -> (&[u8], &[u8], bool) {
     }
 }
 
-fn unescape(text: &str) -> Option<String> {
+/// Resolves the escapes of a key or value; `None` if one is invalid.
+pub(super) fn unescape(text: &str) -> Option<String> {
     let mut plain = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, escaped)) = rest.split_once('\\') {

@@ -14,6 +14,7 @@ use super::definition::{ConfigError, Definition, Effect, Kind};
 use super::kafka_images::{self, FormerDataDir, ImageSettings};
 use super::properties::{self, Property};
 use super::providers::{self, LookupError, Providers};
+use super::zookeeper::ZooKeeperSettings;
 use super::{secrets, serverless};
 
 /// The prefix of environment variables that set keys: `WEIR_LOG_RETENTION_MS` sets `log.retention.ms`.
@@ -31,6 +32,8 @@ pub struct Settings {
     derives_min_insync_replicas: bool,
     /// Where the first releases of the image would have kept this node's data.
     former_data_dir: Option<FormerDataDir>,
+    /// Set if ZooKeeper is named and no controller is.
+    zookeeper: Option<ZooKeeperSettings>,
 }
 
 impl std::fmt::Debug for Settings {
@@ -121,6 +124,8 @@ pub enum SettingsWarning {
     UnreadJavaOptions(Vec<String>),
     /// A key whose listener is not written in small letters, so that no listener reads it.
     Capitals(String),
+    /// Variables of Kafka's container images with backslashes that those images would drop, and that are kept here.
+    Backslashes(Vec<String>),
     /// Keys of other versions and of plugins, which Kafka itself does not list.
     Inapplicable(Vec<String>),
     /// Lines of the file that are not settings. They are not shown, because they may be parts of a secret.
@@ -167,6 +172,12 @@ impl std::fmt::Display for SettingsWarning {
                 let meant = key.to_ascii_lowercase();
                 write!(f, "{key} is ignored, as by Kafka: a key names its listener in small letters; write {meant}")
             }
+            Self::Backslashes(names) => write!(
+                f,
+                "these variables have a backslash that begins no escape, and are taken as they are: {}; Kafka's images would drop \
+                 it, and both read two backslashes as one",
+                names.join(", ")
+            ),
             Self::Inapplicable(keys) => {
                 let names: Vec<_> = keys.iter().map(|key| secrets::shown_name(key)).collect();
                 write!(
@@ -218,11 +229,14 @@ impl Settings {
             let (key, value) = pair.split_once('=').ok_or_else(not_a_pair)?;
             pairs.push((key.trim().to_owned(), value.to_owned()));
         }
-        let (mut settings, mut warnings) = Self::from_values(pairs.into_iter().collect(), &environment)?;
+        let values = pairs.into_iter().collect();
+        let zookeeper = ZooKeeperSettings::find(&values, image.zookeeper_variable, image.is_image);
+        let (mut settings, mut warnings) = Self::from_values(values, &environment)?;
+        settings.zookeeper = zookeeper;
         settings.former_data_dir = former_data_dir;
         unread.retain(|key| settings.set(key).is_none());
         warnings.extend((!unread.is_empty()).then_some(SettingsWarning::UnreadJavaOptions(unread)));
-        warnings.extend(image.warning.into_iter().chain(no_settings));
+        warnings.extend(image.warning.into_iter().chain(image.backslashes).chain(no_settings));
         Ok((settings, warnings))
     }
 
@@ -330,6 +344,11 @@ impl Settings {
     /// Where the first releases of the image would have kept this node's data; `None` outside of the image.
     pub(crate) fn former_data_dir(&self) -> Option<&FormerDataDir> {
         self.former_data_dir.as_ref()
+    }
+
+    /// What the settings say of a cluster with ZooKeeper, if they name one and no controller.
+    pub(crate) fn zookeeper(&self) -> Option<&ZooKeeperSettings> {
+        self.zookeeper.as_ref()
     }
 
     /// Every key that was set.

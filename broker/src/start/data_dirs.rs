@@ -67,7 +67,7 @@ fn check_access(dir: &Path) -> Result<(), StartError> {
     }))
 }
 
-fn holds_data(dir: &Path) -> bool {
+pub(super) fn holds_data(dir: &Path) -> bool {
     dir.join(META_PROPERTIES_FILE).exists()
 }
 

@@ -60,6 +60,19 @@ pub enum StartError {
         /// The setting to change.
         setting: String,
     },
+    /// The settings are those of one of several brokers that find each other through ZooKeeper.
+    #[error(
+        "this is one of several brokers ({signs}) that meet at ZooKeeper, which Weir does not use: each would be a cluster by itself. \
+         For one cluster, give every broker KAFKA_PROCESS_ROLES=broker,controller, KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER, a \
+         listener CONTROLLER://:9093 and the same controller.quorum.voters, such as \
+         KAFKA_CONTROLLER_QUORUM_VOTERS=1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093. If this is the only broker, remove {named_by}"
+    )]
+    OneOfSeveralBrokers {
+        /// The variable or key that names ZooKeeper.
+        named_by: String,
+        /// The settings that only a cluster of several brokers has.
+        signs: String,
+    },
     /// The log directories cannot be opened.
     #[error(transparent)]
     Logs(#[from] OpenError),

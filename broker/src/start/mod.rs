@@ -6,6 +6,7 @@ mod error;
 mod formatted;
 mod host_name;
 mod interrupt;
+pub(crate) mod without_zookeeper;
 
 pub use error::StartError;
 pub use formatted::{Formatted, FormattedError};

@@ -7,11 +7,13 @@
 //! | file | owns |
 //! |---|---|
 //! | `variables` | the names of variables, and the keys that they set |
+//! | `escapes` | backslashes in their values |
 //! | `java_options` | the options in `KAFKA_OPTS`, and the keys that they set |
 //! | `key_stores` | keys and certificates where the images expect them |
 //! | `former_data_dir` | the data directory of the first releases of Weir's own image |
 //! | `volumes` | the directories at which the images keep their data |
 
+mod escapes;
 mod former_data_dir;
 mod java_options;
 mod key_stores;
@@ -42,6 +44,8 @@ type Pairs = Vec<(String, String)>;
 /// The settings of an image and of its container.
 #[derive(Debug, Default)]
 pub(super) struct ImageSettings {
+    /// Whether this process runs in the image.
+    pub(super) is_image: bool,
     /// Ranks below every file.
     pub(super) defaults: Pairs,
     /// The image's own `log.dir`, whatever is mounted.
@@ -52,6 +56,10 @@ pub(super) struct ImageSettings {
     pub(super) variables: Pairs,
     /// Names the variables without effect.
     pub(super) warning: Option<SettingsWarning>,
+    /// Names the variables whose backslashes are kept.
+    pub(super) backslashes: Option<SettingsWarning>,
+    /// The variable that names ZooKeeper, if one does.
+    pub(super) zookeeper_variable: Option<String>,
 }
 
 /// Whether the variable is read where [`DEFAULTS_VARIABLE`] is set.
@@ -67,7 +75,17 @@ impl ImageSettings {
         };
         let (mut defaults, _): FileSettings = read_file(&below(root, defaults))?;
         let data_dir = defaults.iter().find(|(key, _)| key == "log.dir").map(|(_, dir)| PathBuf::from(dir));
-        let environment = variables::with_files(environment, root)?;
+        let mut environment = variables::with_files(environment, root)?;
+        let mut with_backslashes = Vec::new();
+        let mut resolve = |name: &str, value: &mut String| match escapes::resolve(value) {
+            Some(resolved) => *value = resolved,
+            None => with_backslashes.push(name.to_owned()),
+        };
+        for (name, value) in &mut environment {
+            if matches!(variables::meaning(name), Some(Meaning::Key(_) | Meaning::Keys(_))) {
+                resolve(name, value);
+            }
+        }
         let mounts = std::fs::read_to_string(below(root, "/proc/self/mountinfo")).unwrap_or_default();
         let data = volumes::data_dir(&mounts).map(|data| ("log.dir".to_owned(), data.to_owned()));
         defaults.extend(data);
@@ -87,7 +105,9 @@ impl ImageSettings {
                     variables.extend(keys.iter().map(|key| ((*key).to_owned(), value.clone())))
                 }
                 Some(Meaning::Secret(key)) => {
-                    variables.push((key.to_owned(), variables::content(root, &key_stores::secret(value))?));
+                    let mut secret = variables::content(root, &key_stores::secret(value))?;
+                    resolve(name, &mut secret);
+                    variables.push((key.to_owned(), secret));
                 }
                 Some(Meaning::SecretPath(key)) => variables.push((key.to_owned(), key_stores::secret(value))),
                 Some(Meaning::JavaOptions) => {
@@ -104,7 +124,9 @@ impl ImageSettings {
         }
         let warning = (!without_effect.is_empty()).then_some(SettingsWarning::Variables(without_effect));
         let file = MOUNTED_FILES.iter().map(|path| below(root, path)).find(|path| path.is_file());
-        Ok(Self { defaults, data_dir, file, variables, warning })
+        let backslashes = (!with_backslashes.is_empty()).then_some(SettingsWarning::Backslashes(with_backslashes));
+        let zookeeper_variable = variables::naming_zookeeper(&environment);
+        Ok(Self { is_image: true, defaults, data_dir, file, variables, warning, backslashes, zookeeper_variable })
     }
 }
 

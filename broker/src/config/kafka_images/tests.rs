@@ -129,6 +129,27 @@ fn a_compose_file_for_bitnami_sets_the_same_keys() {
 }
 
 #[test]
+fn values_are_read_as_from_a_properties_file_wherever_an_image_copies_them_into_one() {
+    let container =
+        Container::new(&[("/etc/kafka/secrets/key_creds", "a\\\\b\n"), ("/run/secrets/line", "M \\\n required;\n")]);
+    let environment = [
+        ("KAFKA_ADVERTISED_LISTENERS", "A://kafka:1,\\\n  B://localhost:2"),
+        ("KAFKA_CFG_SASL_JAAS_CONFIG_FILE", "/run/secrets/line"),
+        ("KAFKA_SSL_KEY_CREDENTIALS", "key_creds"),
+        ("KAFKA_SUPER_USERS", r"User:CN=Doe\, John"),
+    ];
+    let expected = [
+        ("listeners", "A://:1,B://:2"),
+        ("sasl.jaas.config", "M required;"),
+        ("ssl.key.password", r"a\b"),
+        ("super.users", r"User:CN=Doe\, John"),
+    ];
+    check(&container.settings(&environment), &expected);
+    let kept = container.read(&environment).unwrap().backslashes;
+    assert_eq!(kept, Some(SettingsWarning::Backslashes(vec!["KAFKA_SUPER_USERS".to_owned()])));
+}
+
+#[test]
 fn the_jaas_file_is_found_among_the_options_of_java() {
     let read = |options| Container::new(&[]).read(&[("KAFKA_OPTS", options)]).unwrap();
     for options in

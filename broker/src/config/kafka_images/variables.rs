@@ -84,6 +84,12 @@ pub(super) fn meaning(name: &str) -> Option<Meaning> {
     })
 }
 
+/// The variable that has the address of ZooKeeper, if one has.
+pub(super) fn naming_zookeeper(environment: &BTreeMap<String, String>) -> Option<String> {
+    let is_set = |name: &&str| environment.get(*name).is_some_and(|address| !address.trim().is_empty());
+    ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT"].into_iter().find(is_set).map(str::to_owned)
+}
+
 /// Whether an empty value counts as none: the images' scripts test these variables so.
 pub(super) fn is_unset(key: &str, value: &str) -> bool {
     value.trim().is_empty() && matches!(key, "advertised.listeners" | "cluster.id" | "listeners")
