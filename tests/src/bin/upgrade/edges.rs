@@ -11,8 +11,8 @@ use weir_tests::wire::Wire;
 
 use crate::features::signs_of;
 use crate::group_version::GROUP_VERSION;
-use crate::nodes::{self, COMPLAINTS, PATIENCE, Version, create_topic};
-use crate::transaction_version::TRANSACTION_VERSION;
+use crate::nodes::{self, COMPLAINTS, PATIENCE, Release, Version, create_topic};
+use crate::transaction_version::{TRANSACTION_VERSION, commit_one};
 
 const NOT_BY_ITSELF: &str = "auto.finalize.features.enable=false";
 const METADATA_LOG: &str = "__cluster_metadata-0";
@@ -20,8 +20,8 @@ const METADATA_LOG: &str = "__cluster_metadata-0";
 const TOO_OLD: [&str; 2] = ["sets group.version to level 1", "upgrade this node"];
 
 /// A node without peers gets the feature at its first start with this version, and obeys an operator who turns it off.
-pub(crate) fn single_node(released: &Path, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let mut cluster = nodes::form_alone(dir, Version::Released(released))?;
+pub(crate) fn single_node(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let mut cluster = nodes::form_alone(dir, release.version())?;
     create_topic(&mut cluster, "old")?;
     nodes::restart(&mut cluster, 0, Version::Current)?;
     GROUP_VERSION.wait_for(&cluster, 1)?;
@@ -36,14 +36,16 @@ pub(crate) fn single_node(released: &Path, dir: &Path, verdict: &mut Verdict) ->
 
 /// The way back stays open after the last node if the configuration says so, or if an operator disabled the feature.
 /// The released version then starts from snapshots of this one.
-pub(crate) fn held(released: &Path, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let released = Version::Released(released);
+pub(crate) fn held(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let released = release.version();
     let mut cluster = nodes::form(dir, &[released; 3], &[NOT_BY_ITSELF])?;
     let restart_all =
         |cluster: &mut Cluster, version| (0..3).try_for_each(|index| nodes::restart(cluster, index, version));
     restart_all(&mut cluster, Version::Current)?;
-    let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0, 1, 2])?;
-    verdict.check("the configuration holds the features off after the last node", &signs);
+    if !release.has_features {
+        let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0, 1, 2])?;
+        verdict.check("the configuration holds the features off after the last node", &signs);
+    }
     GROUP_VERSION.set(&mut cluster, 0)?;
     write_until_snapshots(&mut cluster)?;
     restart_all(&mut cluster, released)?;
@@ -57,12 +59,18 @@ pub(crate) fn held(released: &Path, dir: &Path, verdict: &mut Verdict) -> Result
     Ok(())
 }
 
-/// A node of this version forms a cluster with two of the released one. Once all are upgraded, the released version
-/// stops, with the node's directory and with an empty one.
-pub(crate) fn formed_mixed(released: &Path, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let released = Version::Released(released);
+/// A node of this version forms a cluster with two of the released one. Once all are upgraded, a release without the
+/// features stops, with the node's directory and with an empty one.
+pub(crate) fn formed_mixed(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let released = release.version();
     let mut cluster = nodes::form(dir, &[Version::Current, released, released], &[])?;
     create_topic(&mut cluster, "mixed")?;
+    if release.has_features {
+        TRANSACTION_VERSION.wait_for(&cluster, 2)?;
+        commit_one(&mut cluster, "transactional")?;
+        verdict.check("no node of a mixed cluster complains", &cluster.complaints(&COMPLAINTS)?);
+        return Ok(());
+    }
     let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0])?;
     verdict.check("a new cluster with voters of the released version begins without the features", &signs);
     (1..3).try_for_each(|index| nodes::restart(&mut cluster, index, Version::Current))?;

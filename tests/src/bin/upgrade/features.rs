@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
-use kafka_protocol::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
+use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
 use kafka_protocol::protocol::StrBytes;
 
 use weir_tests::cluster::Cluster;
@@ -31,11 +31,14 @@ pub(crate) struct Feature {
 impl Feature {
     /// The finalized level, as a node advertises it.
     fn level(self, wire: &mut Wire) -> io::Result<i16> {
-        let request = ApiVersionsRequest::default()
-            .with_client_software_name(StrBytes::from_static_str("upgrade"))
-            .with_client_software_version(StrBytes::from_static_str("1"));
-        let features = wire.call(&request, API_VERSIONS)?.finalized_features;
+        let features = api_versions(wire)?.finalized_features;
         Ok(features.iter().find(|feature| *feature.name == *self.name).map_or(0, |feature| feature.max_version_level))
+    }
+
+    /// Whether the binary of the node with this address has the feature.
+    pub(crate) fn is_supported_at(self, address: &str) -> io::Result<bool> {
+        let features = api_versions(&mut Wire::connect(address)?)?.supported_features;
+        Ok(features.iter().any(|feature| *feature.name == *self.name && feature.max_version > 0))
     }
 
     /// Waits until every node advertises `wanted`.
@@ -69,6 +72,13 @@ impl Feature {
         signs.extend((level != 0).then(|| format!("{} is {level}", self.name)));
         Ok(signs)
     }
+}
+
+fn api_versions(wire: &mut Wire) -> io::Result<ApiVersionsResponse> {
+    let request = ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str("upgrade"))
+        .with_client_software_version(StrBytes::from_static_str("1"));
+    wire.call(&request, API_VERSIONS)
 }
 
 /// Watches the nodes at `places`, which run this version. Returns the signs that one of the features is on.

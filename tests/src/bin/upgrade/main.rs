@@ -3,7 +3,8 @@
 //! `rolling` upgrades three nodes under load, and takes two of them back first. `edges` covers a single node, features
 //! that an operator holds, and nodes of the released version that come too late.
 //!
-//! `upgrade RELEASED`: RELEASED is the `weir` binary of the released version, which `tests/run` builds.
+//! `upgrade RELEASED`: RELEASED is the `weir` binary of a released version. `tests/run` builds each, and runs the suite
+//! once for each.
 
 mod edges;
 mod features;
@@ -21,8 +22,10 @@ use tempfile::TempDir;
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
 
-/// A scenario takes the released binary and a directory for its nodes.
-type Scenario = fn(&Path, &Path, &mut Verdict) -> Result<(), AnyError>;
+use nodes::Release;
+
+/// A scenario takes the release and a directory for its nodes.
+type Scenario = fn(Release<'_>, &Path, &mut Verdict) -> Result<(), AnyError>;
 
 const SCENARIOS: [(&str, Scenario); 4] = [
     ("rolling", rolling::run),
@@ -32,12 +35,13 @@ const SCENARIOS: [(&str, Scenario); 4] = [
 ];
 
 fn main() -> Result<ExitCode, AnyError> {
-    let released = PathBuf::from(env::args_os().nth(1).ok_or("usage: upgrade RELEASED")?);
+    let binary = PathBuf::from(env::args_os().nth(1).ok_or("usage: upgrade RELEASED")?);
     let dir = TempDir::new()?;
+    let release = Release::of(&binary, &dir.path().join("release"))?;
     let mut verdict = Verdict::new("upgrade");
     for (name, scenario) in SCENARIOS {
         println!("upgrade: {name}");
-        let outcome = scenario(&released, &dir.path().join(name), &mut verdict);
+        let outcome = scenario(release, &dir.path().join(name), &mut verdict);
         verdict
             .check(&format!("{name} runs to its end"), &Vec::from_iter(outcome.err().map(|error| error.to_string())));
     }

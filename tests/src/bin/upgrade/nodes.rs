@@ -7,11 +7,34 @@ use std::time::Duration;
 use weir_tests::cluster::{Cluster, NodeOptions};
 use weir_tests::load::Load;
 
+use crate::group_version::GROUP_VERSION;
+
 /// How long anything that must happen may take, on a machine that others use too.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// Texts in a node's log that report a fault.
 pub(crate) const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
 const SETTINGS: [&str; 1] = ["offsets.topic.num.partitions=4"];
+
+/// A released version.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Release<'a> {
+    binary: &'a Path,
+    /// Whether it supports `group.version` and `transaction.version`. The first release has neither, so that an upgrade
+    /// from it turns them on.
+    pub(crate) has_features: bool,
+}
+
+impl<'a> Release<'a> {
+    /// Starts a node of `binary` in `dir`, to ask for its features.
+    pub(crate) fn of(binary: &'a Path, dir: &Path) -> io::Result<Self> {
+        let cluster = form_alone(dir, Version::Released(binary))?;
+        Ok(Release { binary, has_features: GROUP_VERSION.is_supported_at(&cluster.bootstrap())? })
+    }
+
+    pub(crate) fn version(self) -> Version<'a> {
+        Version::Released(self.binary)
+    }
+}
 
 /// The version that a node runs.
 #[derive(Clone, Copy, Debug)]

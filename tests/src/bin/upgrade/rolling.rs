@@ -1,5 +1,6 @@
 //! Three nodes of the released version under a verified load and a consumer group. Two are upgraded and taken back,
-//! then all three are upgraded, one at a time.
+//! then all three are upgraded, one at a time. If the release has them, the group is of the consumer protocol, and a
+//! transaction is committed after each step.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use weir_tests::verified_load::VerifiedLoad;
 
 use crate::features::signs_of;
 use crate::group_version::{self, GROUP_VERSION};
-use crate::nodes::{self, COMPLAINTS, PATIENCE, Version};
+use crate::nodes::{self, COMPLAINTS, PATIENCE, Release, Version};
 use crate::transaction_version::{self, TRANSACTION_VERSION};
 
 const TOPIC: &str = "upgrade";
@@ -31,22 +32,28 @@ struct Loaded {
     cluster: Cluster,
     load: VerifiedLoad,
     group: GroupLoad,
+    /// Whether the release has the features, which are then on all the time.
+    has_features: bool,
+    /// The restarts so far.
+    restarts: usize,
     /// The restarts in which the group went too long without a commit.
     stood_still: Vec<String>,
 }
 
-pub(crate) fn run(released: &Path, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let released = Version::Released(released);
-    let mut loaded = Loaded::begin(nodes::form(dir, &[released; 3], &SETTINGS)?)?;
+pub(crate) fn run(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let released = release.version();
+    let mut loaded = Loaded::begin(nodes::form(dir, &[released; 3], &SETTINGS)?, release.has_features)?;
     loaded.upgrade_two(verdict)?;
     loaded.restart(0, released)?;
     loaded.restart(1, released)?;
     loaded.upgrade_two(verdict)?;
     loaded.restart(2, Version::Current)?;
-    let Loaded { mut cluster, load, group, mut stood_still } = loaded;
+    let Loaded { mut cluster, load, group, mut stood_still, .. } = loaded;
     GROUP_VERSION.wait_for(&cluster, 1)?;
-    let said = cluster.complaints(&[group_version::IS_FINALIZED])?;
-    verdict.holds("one line says that the feature is finalized", said.len() == 1, || format!("{said:?}"));
+    if !release.has_features {
+        let said = cluster.complaints(&[group_version::IS_FINALIZED])?;
+        verdict.holds("one line says that the feature is finalized", said.len() == 1, || format!("{said:?}"));
+    }
     let partitions = group_version::partitions_of_a_member(&cluster, TOPIC)?;
     verdict.holds("a member of the new protocol gets every partition", partitions == PARTITIONS as usize, || {
         format!("it has {partitions}")
@@ -64,10 +71,14 @@ pub(crate) fn run(released: &Path, dir: &Path, verdict: &mut Verdict) -> Result<
 }
 
 impl Loaded {
-    fn begin(cluster: Cluster) -> Result<Loaded, AnyError> {
+    fn begin(cluster: Cluster, has_features: bool) -> Result<Loaded, AnyError> {
+        if has_features {
+            GROUP_VERSION.wait_for(&cluster, 1)?;
+            TRANSACTION_VERSION.wait_for(&cluster, 2)?;
+        }
         let (bootstrap, topic) = (cluster.bootstrap(), TOPIC.to_owned());
         let group = Group {
-            is_of_consumer_protocol: false,
+            is_of_consumer_protocol: has_features,
             bootstrap: bootstrap.clone(),
             id: GROUP.to_owned(),
             topic: topic.clone(),
@@ -82,11 +93,11 @@ impl Loaded {
         let group = GroupLoad::begin(&group)?;
         // The first rebalance is no gap.
         group.begin_gap();
-        Ok(Loaded { cluster, load, group, stood_still: Vec::new() })
+        Ok(Loaded { cluster, load, group, has_features, restarts: 0, stood_still: Vec::new() })
     }
 
     /// Upgrades nodes 1 and 2. One of them becomes the active controller, so that this version writes the metadata and
-    /// has to hold the features back.
+    /// has to hold back the features that the release lacks.
     fn upgrade_two(&mut self, verdict: &mut Verdict) -> Result<(), AnyError> {
         self.restart(0, Version::Current)?;
         self.restart(1, Version::Current)?;
@@ -99,6 +110,9 @@ impl Loaded {
             node.start(PATIENCE)?;
             watch.wait_until_all_whole(PATIENCE)?;
         }
+        if self.has_features {
+            return Ok(());
+        }
         let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut self.cluster, &[0, 1])?;
         verdict.check("the features are off while a node of the released version is registered", &signs);
         let said = self.cluster.complaints(&["Broker 3 does not support this feature"])?;
@@ -110,6 +124,10 @@ impl Loaded {
         // Every node leads its share, so that each version serves writes and the group.
         self.cluster.watch().return_leaders(TOPIC, PATIENCE)?;
         nodes::restart(&mut self.cluster, index, version)?;
+        self.restarts += 1;
+        if self.has_features {
+            transaction_version::commit_one(&mut self.cluster, &format!("transactional-{}", self.restarts))?;
+        }
         let (gap, of_commits) = (self.load.longest_gap(), self.group.longest_gap());
         let step = format!("node {} to {}", index + 1, version.name());
         println!("upgrade: {step}: longest gap of writes {gap:?}, of the group's commits {of_commits:?}");
