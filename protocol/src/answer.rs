@@ -3,7 +3,7 @@
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Encodable, HeaderVersion};
 
-use crate::newer_versions::DescribeLogDirsResponse;
+use crate::newer_versions::{DeleteGroupsResponse, DescribeLogDirsResponse, TxnOffsetCommitResponse};
 
 /// A response to a client.
 pub trait Answer: Encodable + HeaderVersion + Clone {
@@ -35,7 +35,7 @@ with_throttle_time! {
     OffsetFetchResponse, FindCoordinatorResponse, JoinGroupResponse, HeartbeatResponse, LeaveGroupResponse,
     SyncGroupResponse, DescribeGroupsResponse, ListGroupsResponse, ApiVersionsResponse, CreateTopicsResponse,
     DeleteTopicsResponse, DeleteRecordsResponse, InitProducerIdResponse, OffsetForLeaderEpochResponse,
-    AddPartitionsToTxnResponse, AddOffsetsToTxnResponse, EndTxnResponse, TxnOffsetCommitResponse,
+    AddPartitionsToTxnResponse, AddOffsetsToTxnResponse, EndTxnResponse,
     DescribeAclsResponse, CreateAclsResponse, DeleteAclsResponse, DescribeConfigsResponse, AlterConfigsResponse,
     AlterReplicaLogDirsResponse, CreatePartitionsResponse, CreateDelegationTokenResponse,
     RenewDelegationTokenResponse, ExpireDelegationTokenResponse, DescribeDelegationTokenResponse,
@@ -46,6 +46,16 @@ with_throttle_time! {
     UnregisterBrokerResponse, DescribeTransactionsResponse, ListTransactionsResponse,
     ConsumerGroupHeartbeatResponse, ConsumerGroupDescribeResponse, ListConfigResourcesResponse,
     DescribeTopicPartitionsResponse, AddRaftVoterResponse, RemoveRaftVoterResponse, DescribeLogDirsResponse,
+}
+
+impl Answer for TxnOffsetCommitResponse {
+    fn throttle_time_ms(&self) -> i32 {
+        self.0.throttle_time_ms
+    }
+
+    fn set_throttle_time_ms(&mut self, throttle_time_ms: i32) {
+        self.0.throttle_time_ms = throttle_time_ms;
+    }
 }
 
 impl Answer for DescribeQuorumResponse {}

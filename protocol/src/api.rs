@@ -1,6 +1,6 @@
 //! The table of API keys and the versions of each that Weir speaks.
 //!
-//! Owns the versions that are advertised (those of a Kafka 4.3 broker that the codec crate and
+//! Owns the versions that are advertised (those of a Kafka 4.4 broker that the codec crate and
 //! [`crate::newer_versions`] decode), and the versions that are parsed. It does not say which APIs are *answered*, nor
 //! on which listeners: a listener advertises the part of this table that it has handlers for.
 //!
@@ -95,7 +95,7 @@ static TABLE: [Row; 87] = [
     row(ApiKey::DescribeGroups, 0, 6),
     row(ApiKey::ListGroups, 0, 5),
     row(ApiKey::SaslHandshake, 0, 1),
-    row(ApiKey::ApiVersions, 0, 4),
+    row(ApiKey::ApiVersions, 0, 5),
     row(ApiKey::CreateTopics, 2, 7),
     row(ApiKey::DeleteTopics, 1, 6),
     row(ApiKey::DeleteRecords, 0, 2),
@@ -105,7 +105,7 @@ static TABLE: [Row; 87] = [
     row(ApiKey::AddOffsetsToTxn, 0, 4),
     row(ApiKey::EndTxn, 0, 5),
     row(ApiKey::WriteTxnMarkers, 1, 1),
-    row(ApiKey::TxnOffsetCommit, 0, 5),
+    row(ApiKey::TxnOffsetCommit, 0, 6),
     row(ApiKey::DescribeAcls, 1, 3),
     row(ApiKey::CreateAcls, 1, 3),
     row(ApiKey::DeleteAcls, 1, 3),
@@ -119,7 +119,7 @@ static TABLE: [Row; 87] = [
     row(ApiKey::RenewDelegationToken, 1, 2),
     row(ApiKey::ExpireDelegationToken, 1, 2),
     row(ApiKey::DescribeDelegationToken, 1, 3),
-    row(ApiKey::DeleteGroups, 0, 2),
+    row(ApiKey::DeleteGroups, 0, 3),
     row(ApiKey::ElectLeaders, 0, 2),
     row(ApiKey::IncrementalAlterConfigs, 0, 1),
     row(ApiKey::AlterPartitionReassignments, 0, 1),
@@ -227,7 +227,9 @@ mod tests {
             let mut listed = row.versions.key.valid_versions();
             match row.versions.key {
                 ApiKey::ListOffsets => listed.max = 11,
-                ApiKey::DescribeLogDirs => listed.max = 5,
+                ApiKey::DescribeLogDirs | ApiKey::ApiVersions => listed.max = 5,
+                ApiKey::TxnOffsetCommit => listed.max = 6,
+                ApiKey::DeleteGroups => listed.max = 3,
                 _ => {}
             }
             for version in -1..40 {
@@ -254,7 +256,7 @@ mod tests {
 
     #[test]
     fn removed_foreign_and_unheard_of_keys_are_unknown() {
-        for key in [-1, 4, 5, 6, 7, 52, 53, 54, 59, 82, 88, 89, 93, i16::MAX, i16::MIN] {
+        for key in [-1, 4, 5, 6, 7, 52, 53, 54, 59, 82, 88, 89, 93, 94, i16::MAX, i16::MIN] {
             assert_eq!(parses(key, 0), Err(UnsupportedApi { key, version: 0, kind: UnsupportedKind::Key }));
         }
         assert!(all().all(|api| api.key != ApiKey::Vote));

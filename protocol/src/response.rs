@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn the_header_of_api_versions_is_never_flexible() {
-        for version in 0..=4 {
+        for version in 0..=5 {
             let frame =
                 encode_message(&request(ApiKey::ApiVersions, version), &ApiVersionsResponse::default()).unwrap();
             assert_eq!(&frame[4..10], [1, 2, 3, 4, 0, 0], "the error code follows the correlation id at v{version}");
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn api_versions_from_the_future_is_answered_in_v0() {
         let frame = unsupported_api_versions(7).unwrap();
-        let expected = [0, 0, 0, 16, 0, 0, 0, 7, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4];
+        let expected = [0, 0, 0, 16, 0, 0, 0, 7, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 5];
         assert_eq!(&frame[..], expected);
     }
 

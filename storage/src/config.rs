@@ -52,6 +52,8 @@ pub struct LogConfig {
     pub retention_bytes: i64,
     /// `max.message.bytes`: the largest batch a client may append.
     pub max_message_bytes: u32,
+    /// `max.decompressed.message.bytes`: the largest record in a compressed batch that a client may append.
+    pub max_decompressed_message_bytes: u32,
     /// `flush.messages`: an append that leaves this many records unflushed asks for an fsync.
     pub flush_messages: i64,
     /// `flush.ms`: the longest that an appended record waits for an fsync.
@@ -101,6 +103,7 @@ impl Default for LogConfig {
             retention_ms: 7 * DAY_MS,
             retention_bytes: -1,
             max_message_bytes: (1 << 20) + 12,
+            max_decompressed_message_bytes: i32::MAX as u32 - 8,
             flush_messages: i64::MAX,
             flush_ms: i64::MAX,
             file_delete_delay_ms: 60_000,

@@ -21,7 +21,7 @@ const START_PATIENCE: Duration = Duration::from_secs(120);
 /// How long its stop may take.
 const STOP_PATIENCE: Duration = Duration::from_secs(60);
 /// The version of the formatted directory's layout; part of its name in the cache.
-const FORMATTED: &str = "apache-kafka-formatted-2";
+const FORMATTED: &str = "apache-kafka-formatted-3";
 /// A fixed cluster id, which its format tool asks for.
 const CLUSTER_ID: &str = "d2VpcnRlc3RjbHVzdGVyMA";
 
@@ -213,12 +213,14 @@ fn formatted_dir() -> io::Result<PathBuf> {
     }
 }
 
-/// Copies the files of one directory (it has no folders when freshly formatted).
+/// Copies a directory with its folders: the levels of the features are in a snapshot of the metadata log.
 fn copy_files(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        if entry.file_type()?.is_file() {
+        if entry.file_type()?.is_dir() {
+            copy_files(&entry.path(), &to.join(entry.file_name()))?;
+        } else {
             fs::copy(entry.path(), to.join(entry.file_name()))?;
         }
     }

@@ -1,11 +1,16 @@
 //! ApiVersions (18): the APIs and features of this node (KIP-511, KIP-584).
+//!
+//! A client that means to reach another broker, whose address this one has taken over, is told to bootstrap again
+//! (KIP-1242).
 
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use weir_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, StrBytes};
+use weir_protocol::newer_versions::IntendedBroker;
 
 use super::call::Call;
-use super::table;
+use super::table::{self, ListenerKind};
 use crate::administration::Administration;
 use crate::features::FEATURES;
 use crate::net::{ClientSoftware, Dispatch};
@@ -14,7 +19,9 @@ use crate::net::{ClientSoftware, Dispatch};
 const FIRST_VERSION_WITH_LEVEL_ZERO: i16 = 4;
 /// First version in which a client names its software.
 const FIRST_VERSION_WITH_SOFTWARE: i16 = 3;
-/// The most characters of that name which its connection keeps. The client need not have logged in.
+/// First version in which a client names the broker that it means to reach.
+const FIRST_VERSION_WITH_BROKER: i16 = 5;
+/// The most characters of the software's name that its connection keeps. The client need not have logged in.
 const MAX_KEPT_NAME_CHARS: usize = 256;
 
 pub(super) fn handle(call: Call<Administration>, request: ApiVersionsRequest) -> Dispatch {
@@ -31,7 +38,26 @@ pub(super) fn handle(call: Call<Administration>, request: ApiVersionsRequest) ->
         // A client may send ApiVersions twice; the first name is kept.
         let _ = call.connection.client_software.set(software);
     }
+    if call.version() >= FIRST_VERSION_WITH_BROKER
+        && let Err(code) = check_intended(&call, IntendedBroker::of(&request))
+    {
+        return call.ready(&ApiVersionsResponse::default().with_error_code(code.code()));
+    }
     call.ready(&answer(&call))
+}
+
+/// As in Kafka, controllers compare nothing, and brokers nothing before a login.
+fn check_intended(call: &Call<Administration>, intended: IntendedBroker) -> Result<(), ErrorCode> {
+    let (cluster_id, node_id) = match (intended.cluster_id, intended.node_id) {
+        (None, None) => return Ok(()),
+        (Some(cluster_id), Some(node_id)) => (cluster_id, BrokerId(node_id)),
+        _ => return Err(ErrorCode::InvalidRequest),
+    };
+    if call.listener_kind == ListenerKind::Controller || call.connection.session.awaits_login() {
+        return Ok(());
+    }
+    let is_this_cluster = call.image().cluster_id().is_none_or(|id| id.to_string() == cluster_id.as_str());
+    if is_this_cluster && node_id == call.node.id { Ok(()) } else { Err(ErrorCode::RebootstrapRequired) }
 }
 
 fn answer(call: &Call<Administration>) -> ApiVersionsResponse {

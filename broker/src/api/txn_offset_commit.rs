@@ -1,14 +1,11 @@
 //! TxnOffsetCommit (28): stores a group's offsets as a part of a transaction. They count once it commits (KIP-447).
+//! Requests name topics by name up to v5 and by id from v6 on (KIP-1319).
 
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use weir_protocol::messages::txn_offset_commit_response::{
-    TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
-};
-use weir_protocol::messages::{
-    OffsetCommitRequest, OffsetCommitResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
-};
+use weir_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, TxnOffsetCommitRequest};
+use weir_protocol::newer_versions::{TxnOffsetCommitResponse, committed_topic_ids};
 
 use super::call::Call;
 use super::offset_commit::{joined, refuse_unknown};
@@ -25,6 +22,9 @@ const FIRST_WITH_LOAD_IN_PROGRESS: i16 = 2;
 const FIRST_WITH_ABORTABLE: i16 = 4;
 /// First version whose clients send no AddOffsetsToTxn.
 const FIRST_OF_VERSION_2: i16 = 5;
+/// First version in which topics have ids and no names, and whose clients know GROUP_ID_NOT_FOUND and
+/// STALE_MEMBER_EPOCH.
+const FIRST_WITH_TOPIC_IDS: i16 = 6;
 
 pub(super) fn handle(call: Call, request: TxnOffsetCommitRequest) -> Dispatch {
     let authorised = call
@@ -34,7 +34,7 @@ pub(super) fn handle(call: Call, request: TxnOffsetCommitRequest) -> Dispatch {
     let version = TransactionVersion::of_request(call.version(), FIRST_OF_VERSION_2);
     let enlistment = Enlistment::new(request.transactional_id.0.clone(), producer, version);
     let mut commit = as_offset_commit(request);
-    let refused = refuse_unknown(&call, authorised, false, &mut commit);
+    let refused = refuse_unknown(&call, authorised, call.version() >= FIRST_WITH_TOPIC_IDS, &mut commit);
     if commit.topics.is_empty() {
         return call.ready(&answer(&call, joined(refused, OffsetCommitResponse::default())));
     }
@@ -71,7 +71,8 @@ async fn append(
 
 /// The same offsets as an OffsetCommit, whose checks and records they share.
 fn as_offset_commit(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
-    let topics = request.topics.into_iter().map(|topic| {
+    let ids = committed_topic_ids(&request);
+    let topics = request.topics.into_iter().zip(ids).map(|(topic, id)| {
         let partitions = topic.partitions.into_iter().map(|partition| {
             OffsetCommitRequestPartition::default()
                 .with_partition_index(partition.partition_index)
@@ -79,7 +80,10 @@ fn as_offset_commit(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
                 .with_committed_leader_epoch(partition.committed_leader_epoch)
                 .with_committed_metadata(partition.committed_metadata)
         });
-        OffsetCommitRequestTopic::default().with_name(topic.name).with_partitions(partitions.collect())
+        OffsetCommitRequestTopic::default()
+            .with_name(topic.name)
+            .with_topic_id(id)
+            .with_partitions(partitions.collect())
     });
     OffsetCommitRequest::default()
         .with_group_id(request.group_id)
@@ -89,20 +93,19 @@ fn as_offset_commit(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
         .with_topics(topics.collect())
 }
 
-fn answer(call: &Call, committed: OffsetCommitResponse) -> TxnOffsetCommitResponse {
-    let known = |code| match ErrorCode::from_code(code) {
-        ErrorCode::CoordinatorLoadInProgress if call.version() < FIRST_WITH_LOAD_IN_PROGRESS => {
-            ErrorCode::CoordinatorNotAvailable.code()
-        }
-        _ => code,
-    };
-    let topics = committed.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.into_iter().map(|partition| {
-            TxnOffsetCommitResponsePartition::default()
-                .with_partition_index(partition.partition_index)
-                .with_error_code(known(partition.error_code))
-        });
-        TxnOffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions.collect())
-    });
-    TxnOffsetCommitResponse::default().with_topics(topics.collect())
+/// The answer, in the error codes that the client knows.
+fn answer(call: &Call, mut committed: OffsetCommitResponse) -> TxnOffsetCommitResponse {
+    for partition in committed.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+        let known = match ErrorCode::from_code(partition.error_code) {
+            ErrorCode::CoordinatorLoadInProgress if call.version() < FIRST_WITH_LOAD_IN_PROGRESS => {
+                ErrorCode::CoordinatorNotAvailable
+            }
+            ErrorCode::GroupIdNotFound | ErrorCode::StaleMemberEpoch if call.version() < FIRST_WITH_TOPIC_IDS => {
+                ErrorCode::IllegalGeneration
+            }
+            _ => continue,
+        };
+        partition.error_code = known.code();
+    }
+    TxnOffsetCommitResponse(committed)
 }

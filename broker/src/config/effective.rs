@@ -9,7 +9,7 @@ use weir_controller::image::ResourceConfigs;
 
 use super::broker_keys::{BROKER_KEYS, broker_key, unlisted_key};
 use super::definition::Definition;
-use super::group_keys::GROUP_KEYS;
+use super::group_keys::{GROUP_KEYS, broker_synonym};
 use super::settings::{Settings, listener_key};
 use super::topic_keys::{TOPIC_KEYS, TopicKey, UNLISTED_TOPIC_KEYS};
 
@@ -214,10 +214,9 @@ impl Layers<'_> {
         TOPIC_KEYS.iter().chain(unlisted).map(|key| self.topic_value(topic, key)).collect()
     }
 
-    /// A group key's value: the group's own, or that of the broker key of the same name with the prefix `group.`
-    /// (KIP-848).
+    /// A group key's value: the group's own, or that of its broker key (KIP-848).
     pub fn group_value(&self, group: &ResourceConfigs, definition: &'static Definition) -> Effective {
-        let brokers = broker_key(&format!("group.{}", definition.name)).map(|key| self.broker_value(key));
+        let brokers = broker_key(&broker_synonym(definition.name)).map(|key| self.broker_value(key));
         let (mut value, mut synonyms) = match brokers {
             Some(brokers) => (brokers.value, brokers.synonyms),
             None => {

@@ -9,7 +9,7 @@ use weir_controller::image::ResourceConfigs;
 use weir_protocol::error_code::ErrorCode;
 
 use super::broker_keys::why::{SHARE, STREAMS};
-use super::definition::Kind::{self, Boolean, Int, OneOf};
+use super::definition::Kind::{self, Boolean, Int, List, OneOf};
 use super::definition::{Definition, Update};
 use super::settings::Settings;
 
@@ -34,6 +34,10 @@ pub static GROUP_KEYS: &[Definition] = &[
         "Interval between a member's heartbeats, in milliseconds."),
     Definition::new("consumer.session.timeout.ms", Int(1, MAX_INT), Some("45000"), Update::ClusterWide,
         "Time without a heartbeat after which a member is removed, in milliseconds."),
+    key("errors.deadletterqueue.copy.record.enable", Boolean, "false", SHARE,
+        "Whether a record in the dead-letter topic has the key and value of the original."),
+    key("errors.deadletterqueue.topic.name", Kind::String, "", SHARE,
+        "Topic for the records that a share group gives up."),
     key("share.assignment.interval.ms", Int(0, MAX_INT), "1000", SHARE,
         "Minimum time between two assignments, in milliseconds."),
     key("share.auto.offset.reset", Kind::ShareOffsetReset, "latest", SHARE,
@@ -54,12 +58,16 @@ pub static GROUP_KEYS: &[Definition] = &[
         "Time without a heartbeat after which a member is removed, in milliseconds."),
     key("streams.assignment.interval.ms", Int(0, MAX_INT), "1000", STREAMS,
         "Minimum time between two assignments, in milliseconds."),
+    key("streams.assignor.name", Kind::String, "sticky", STREAMS,
+        "Assignor of the group's tasks."),
     key("streams.heartbeat.interval.ms", Int(1, MAX_INT), "5000", STREAMS,
         "Interval between a member's heartbeats, in milliseconds."),
     key("streams.initial.rebalance.delay.ms", Int(0, MAX_INT), "3000", STREAMS,
         "Time that a new group waits for more members, in milliseconds."),
     key("streams.num.standby.replicas", Int(0, MAX_INT), "0", STREAMS,
         "Number of standby replicas of each task."),
+    key("streams.rack.aware.assignment.tags", List, "", STREAMS,
+        "Tags of clients over whose values standby replicas are spread."),
     key("streams.session.timeout.ms", Int(1, MAX_INT), "45000", STREAMS,
         "Time without a heartbeat after which a member is removed, in milliseconds."),
 ];
@@ -85,6 +93,14 @@ pub fn group_key(name: &str) -> Option<&'static Definition> {
     GROUP_KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|found| &GROUP_KEYS[found])
 }
 
+/// The broker key that supplies the value of a group key which is not set, if there is a key of that name.
+pub(super) fn broker_synonym(name: &str) -> String {
+    match name {
+        "streams.assignor.name" => "group.streams.assignors".to_owned(),
+        _ => format!("group.{name}"),
+    }
+}
+
 /// Validates all settings of a group against the broker's own keys. A flaw among the broker's keys alone is not the group's.
 pub fn validate(configs: &ResourceConfigs, settings: &Settings) -> Result<(), ApiError> {
     for (name, value) in configs {
@@ -101,15 +117,15 @@ pub fn validate(configs: &ResourceConfigs, settings: &Settings) -> Result<(), Ap
         if !is_set(&name) {
             continue;
         }
-        for bound in ["min", "max"] {
-            let limit_name = format!("group.{protocol}.{bound}.{rest}");
-            check_bound(&name, worth(&name), bound, &limit_name, settings.number(&limit_name))?;
+        let [min, max] = ["min", "max"].map(|bound| settings.number(&format!("group.{protocol}.{bound}.{rest}")));
+        if !(min..=max).contains(&worth(&name)) {
+            return Err(invalid(format!("{name} must be in the range {min} to {max} inclusive.")));
         }
     }
     let standby = "streams.num.standby.replicas";
-    let most_standby = "group.streams.max.standby.replicas";
-    if is_set(standby) {
-        check_bound(standby, worth(standby), "max", most_standby, settings.number(most_standby))?;
+    let most_standby = settings.number("group.streams.max.standby.replicas");
+    if is_set(standby) && worth(standby) > most_standby {
+        return Err(invalid(format!("{standby} must be less than or equal to {most_standby}")));
     }
     for protocol in ["consumer", "share", "streams"] {
         let (session, heartbeat) =
@@ -119,17 +135,6 @@ pub fn validate(configs: &ResourceConfigs, settings: &Settings) -> Result<(), Ap
         }
     }
     Ok(())
-}
-
-fn check_bound(name: &str, value: i64, bound: &str, limit_name: &str, limit: i64) -> Result<(), ApiError> {
-    let (holds, relation) = match bound {
-        "min" => (value >= limit, "greater"),
-        _ => (value <= limit, "less"),
-    };
-    if holds {
-        return Ok(());
-    }
-    Err(invalid(format!("{name} must be {relation} than or equal to {limit_name}")))
 }
 
 fn invalid(message: String) -> ApiError {
@@ -154,7 +159,7 @@ mod tests {
         assert!(GROUP_KEYS.is_sorted_by_key(|key| key.name));
         for key in GROUP_KEYS {
             assert!(key.check(key.default.unwrap()).is_ok(), "{}", key.name);
-            if let Some(brokers) = broker_key(&format!("group.{}", key.name)) {
+            if let Some(brokers) = broker_key(&broker_synonym(key.name)) {
                 assert_eq!(brokers.default, key.default, "{}", key.name);
             }
         }
@@ -164,9 +169,9 @@ mod tests {
     #[test]
     fn a_group_stays_within_the_brokers_bounds() {
         check(&[("consumer.session.timeout.ms", "50000")], Ok(()));
-        let low = "consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms";
+        let low = "consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive.";
         check(&[("consumer.session.timeout.ms", "44999")], Err(low));
-        let high = "streams.num.standby.replicas must be less than or equal to group.streams.max.standby.replicas";
+        let high = "streams.num.standby.replicas must be less than or equal to 2";
         check(&[("streams.num.standby.replicas", "3")], Err(high));
     }
 

@@ -122,7 +122,7 @@ between the file and `WEIR_*`. Elsewhere a `KAFKA_*` variable has no effect.
 The file follows the rules of `java.util.Properties`, in UTF-8 or, with a byte-order mark, in UTF-16; comments may be in any encoding. Java
 takes each byte for a Latin-1 letter: write other letters than ASCII as `\\uXXXX` in a file for both.
 
-Every key of Apache Kafka 4.3 is accepted and shown, so that its files and tools work. The [last table](#keys-without-effect) lists those
+Every key of Apache Kafka 4.4 is accepted and shown, so that its files and tools work. The [last table](#keys-without-effect) lists those
 that change nothing, and why. A start logs each such key in its settings with the reason, and each unknown key with the nearest known one. A
 wrong value stops the start, with the allowed range.
 

@@ -88,6 +88,7 @@ impl Reader<'_> {
             retention_ms: self.number("retention.ms"),
             retention_bytes: self.number("retention.bytes"),
             max_message_bytes: self.number("max.message.bytes"),
+            max_decompressed_message_bytes: self.number("max.decompressed.message.bytes"),
             flush_messages: self.number("flush.messages"),
             flush_ms: self.number("flush.ms"),
             file_delete_delay_ms: self.number("file.delete.delay.ms"),

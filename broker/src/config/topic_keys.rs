@@ -2,7 +2,7 @@
 
 use weir_controller::autoscale::MAX_PARTITIONS;
 
-use super::broker_keys::why::{LZ4, TIERED};
+use super::broker_keys::why::{LZ4, SHARE, TIERED};
 use super::definition::Kind::{self, Boolean, Double, Int, IntOr, ListOf, Long, OneOf, ThrottledReplicas};
 use super::definition::{Definition, Update};
 
@@ -56,6 +56,8 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
         "Zstd level for batches that the broker compresses; higher levels are smaller and slower."),
     key("delete.retention.ms", Long(0, MAX_LONG), "86400000", &[("log.cleaner.delete.retention.ms", 1)],
         "Minimum time for which a compacted topic keeps tombstones, in milliseconds."),
+    key("errors.deadletterqueue.group.enable", Boolean, "false", &[],
+        "Whether share groups can write the records that they give up to this topic.").without_effect(SHARE),
     key("file.delete.delay.ms", Long(0, MAX_LONG), "60000", &[("log.segment.delete.delay.ms", 1)],
         "Time before the file of a deleted segment is removed, in milliseconds."),
     key("flush.messages", Long(1, MAX_LONG), "9223372036854775807", &[("log.flush.interval.messages", 1)],
@@ -74,6 +76,8 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
         "Time for which a tiered partition keeps data locally, in milliseconds; -2 follows retention.ms.").without_effect(TIERED),
     key("max.compaction.lag.ms", Long(1, MAX_LONG), "9223372036854775807", &[("log.cleaner.max.compaction.lag.ms", 1)],
         "Maximum time until a record is compacted, however little is new, in milliseconds."),
+    key("max.decompressed.message.bytes", Int(1, 2147483639), "2147483639", &[("max.decompressed.message.bytes", 1)],
+        "Maximum size of a record in a compressed batch that a producer sends, decompressed, in bytes."),
     key("max.message.bytes", Int(0, MAX_INT), "1048588", &[("message.max.bytes", 1)],
         "Maximum size of a batch as the producer sends it, in bytes. Decompressed, it can have 64 times that, at least 64 MiB and at most \
          512 MiB."),
@@ -91,6 +95,10 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
         "Number of replicas that must be in sync for writes with acks=all."),
     key("preallocate", Boolean, "false", &[("log.preallocate", 1)],
         "Whether the file of a new segment is allocated at its full size."),
+    key("remote.copy.lag.bytes", Long(-1, MAX_LONG), "-1", &[("log.remote.copy.lag.bytes", 1)],
+        "Size of newer data at which a segment is copied to the object store, in bytes; -1 follows local.retention.bytes.").without_effect(TIERED),
+    key("remote.copy.lag.ms", Long(-1, MAX_LONG), "0", &[("log.remote.copy.lag.ms", 1)],
+        "Age at which a segment is copied to the object store, in milliseconds; -1 follows local.retention.ms.").without_effect(TIERED),
     key("remote.log.copy.disable", Boolean, "false", &[],
         "Whether copying of the topic's segments to the object store is stopped.").without_effect(TIERED),
     key("remote.log.delete.on.disable", Boolean, "false", &[],

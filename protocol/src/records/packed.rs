@@ -20,11 +20,14 @@ pub(super) struct PackedRecords<'a> {
     /// The part of the window that is not yet walked: from `at` to `end`.
     at: usize,
     end: usize,
+    /// Most bytes of one record after its length.
+    pub(super) max_record_bytes: usize,
 }
 
 /// Why a record cannot be read.
 enum SkimError {
     Field(&'static str),
+    TooLarge { size_bytes: usize },
     Compression(CompressionError),
 }
 
@@ -43,7 +46,7 @@ impl From<&'static str> for SkimError {
 impl<'a> PackedRecords<'a> {
     pub(super) fn new(codec: Codec, body: &'a [u8], max_bytes: usize) -> Self {
         let stream = Decompressor::new(codec, body, max_bytes);
-        Self { stream, window: vec![0; WINDOW_BYTES].into_boxed_slice(), at: 0, end: 0 }
+        Self { stream, window: vec![0; WINDOW_BYTES].into_boxed_slice(), at: 0, end: 0, max_record_bytes: usize::MAX }
     }
 
     /// The next record, if `walk` expects one.
@@ -63,6 +66,9 @@ impl<'a> PackedRecords<'a> {
         Some(match self.take(header) {
             Ok(record) => walk.check(index, record.offset_delta).map(|()| record),
             Err(SkimError::Field(field)) => Err(walk.invalid(index, field)),
+            Err(SkimError::TooLarge { size_bytes }) => {
+                Err(walk.fail(RecordError::TooLarge { size_bytes, max_bytes: self.max_record_bytes }))
+            }
             Err(SkimError::Compression(error)) => Err(walk.fail(error)),
         })
     }
@@ -74,6 +80,9 @@ impl<'a> PackedRecords<'a> {
         let mut rest = &self.window[self.at..self.end];
         let length = varint::take_i32(&mut rest).and_then(|length| usize::try_from(length).ok()).ok_or("length")?;
         let prefix_bytes = before - rest.len();
+        if length > self.max_record_bytes {
+            return Err(SkimError::TooLarge { size_bytes: length });
+        }
         if prefix_bytes + length > self.window.len() {
             self.at += prefix_bytes;
             return LongRecord { packed: self, left: length }.take(header);

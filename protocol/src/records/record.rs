@@ -62,6 +62,14 @@ pub enum RecordError {
         /// The field at fault.
         field: &'static str,
     },
+    /// A compressed record is larger than [`super::RecordSkim::with_max_record_bytes`] allows.
+    #[error("Invalid record size: {size_bytes} exceeds the configured maximum record size of {max_bytes}")]
+    TooLarge {
+        /// Bytes of the record after its length, decompressed.
+        size_bytes: usize,
+        /// The limit.
+        max_bytes: usize,
+    },
     /// The batch holds more or fewer records than it says.
     #[error("batch at offset {base_offset} says {records_count} records, but its bytes do not hold exactly that many")]
     CountMismatch {

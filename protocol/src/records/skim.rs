@@ -66,6 +66,14 @@ impl<'a> RecordSkim<'a> {
         Self::new(batch, max_bytes)
     }
 
+    /// Refuses a record of more than `max_bytes`, if the batch is compressed.
+    pub fn with_max_record_bytes(mut self, max_bytes: usize) -> Self {
+        if let Records::Packed(packed) = &mut self.records {
+            packed.max_record_bytes = max_bytes;
+        }
+        self
+    }
+
     /// The header of the batch.
     pub fn header(&self) -> &BatchHeader {
         &self.header

@@ -9,7 +9,7 @@ use weir_protocol::admission::shape::{Field, Kind, Shape};
 use weir_protocol::admission::{self, AdmissionError, requests, responses};
 use weir_protocol::api::{self, ApiKey};
 use weir_protocol::messages::{Encodable, RequestKind, ResponseKind};
-use weir_protocol::newer_versions::{self, DescribeLogDirsResponse};
+use weir_protocol::newer_versions::{self, DeleteGroupsResponse, DescribeLogDirsResponse, TxnOffsetCommitResponse};
 
 /// Every API at every version that is parsed, KRaft's own included.
 pub(crate) fn every_version() -> impl Iterator<Item = (ApiKey, i16)> {
@@ -30,8 +30,10 @@ pub(crate) enum Side {
 pub(crate) enum Decoded {
     Request(RequestKind),
     Response(ResponseKind),
-    /// The one response that is declared by hand.
+    // The responses that are declared by hand.
     LogDirs(DescribeLogDirsResponse),
+    DeleteGroups(DeleteGroupsResponse),
+    TxnOffsetCommit(TxnOffsetCommitResponse),
 }
 
 impl Side {
@@ -57,6 +59,12 @@ impl Side {
             Side::Response if key == ApiKey::DescribeLogDirs => {
                 DescribeLogDirsResponse::decode(body, version).map(Decoded::LogDirs)
             }
+            Side::Response if key == ApiKey::DeleteGroups => {
+                DeleteGroupsResponse::decode(body, version).map(Decoded::DeleteGroups)
+            }
+            Side::Response if key == ApiKey::TxnOffsetCommit => {
+                TxnOffsetCommitResponse::decode(body, version).map(Decoded::TxnOffsetCommit)
+            }
             Side::Response => {
                 ResponseKind::decode(key, body, newer_versions::response_layout(key, version)).map(Decoded::Response)
             }
@@ -78,6 +86,11 @@ impl Decoded {
             Decoded::Response(response @ ResponseKind::ListOffsets(_)) => {
                 response.encode(&mut bytes, newer_versions::response_layout(ApiKey::ListOffsets, version))
             }
+            Decoded::Response(response @ ResponseKind::ApiVersions(_)) => {
+                response.encode(&mut bytes, newer_versions::response_layout(ApiKey::ApiVersions, version))
+            }
+            Decoded::DeleteGroups(response) => response.encode(&mut bytes, version),
+            Decoded::TxnOffsetCommit(response) => response.encode(&mut bytes, version),
             Decoded::Response(response) => response.encode(&mut bytes, version),
             Decoded::LogDirs(response) => response.encode(&mut bytes, version),
         };

@@ -37,6 +37,7 @@ pub(super) fn judge_records(
         now_ms,
         before_max_ms: config.timestamp_before_max_ms,
         after_max_ms: config.timestamp_after_max_ms,
+        max_record_bytes: config.max_decompressed_message_bytes as usize,
     };
     let max_timestamp = rules.largest_timestamp(bytes, decompressed_bytes_limit(config))?;
     if create_time && max_timestamp != header.max_timestamp {
@@ -56,6 +57,8 @@ struct Rules<'a> {
     now_ms: i64,
     before_max_ms: i64,
     after_max_ms: i64,
+    /// Largest record in a compressed batch.
+    max_record_bytes: usize,
 }
 
 impl Rules<'_> {
@@ -63,7 +66,8 @@ impl Rules<'_> {
     fn largest_timestamp(&self, batch: &[u8], max_bytes: usize) -> Result<i64, AppendError> {
         let mut refused = RefusedRecords::default();
         let mut largest = NO_TIMESTAMP;
-        for (index, record) in (0..).zip(RecordSkim::of_producer(batch, max_bytes).map_err(undecodable)?) {
+        let records = RecordSkim::of_producer(batch, max_bytes).map_err(undecodable)?;
+        for (index, record) in (0..).zip(records.with_max_record_bytes(self.max_record_bytes)) {
             let record = record.map_err(undecodable)?;
             if record.offset_delta != index {
                 return Err(AppendError::InvalidRecord(format!(
@@ -115,7 +119,10 @@ fn stamped_by_its_producer(header: &BatchHeader) -> AppendError {
 }
 
 fn undecodable(error: RecordError) -> AppendError {
-    AppendError::InvalidRecord(format!("Record batch does not decode: {error}"))
+    AppendError::InvalidRecord(match error {
+        RecordError::TooLarge { .. } => format!("{error} (max.decompressed.message.bytes)"),
+        _ => format!("Record batch does not decode: {error}"),
+    })
 }
 
 #[cfg(test)]

@@ -217,6 +217,18 @@ mod tests {
     }
 
     #[test]
+    fn a_record_of_a_compressed_batch_has_a_limit_of_its_own() {
+        // The record of `one` has seven bytes after its length.
+        let limited =
+            |max_decompressed_message_bytes| LogConfig { max_decompressed_message_bytes, ..LogConfig::default() };
+        let compressed = one(BatchBuilder::new(Codec::Zstd));
+        check(&compressed, &limited(7)).unwrap();
+        check(&plain(), &limited(6)).unwrap();
+        let refused = check(&compressed, &limited(6)).unwrap_err().to_string();
+        assert!(refused.contains("7 exceeds the configured maximum record size of 6"), "{refused}");
+    }
+
+    #[test]
     fn another_codec_than_the_topics_is_noticed() {
         let config = LogConfig { compression: CompressionType::Codec(Codec::Zstd), ..LogConfig::default() };
         assert!(check(&plain(), &config).unwrap().other_codec);

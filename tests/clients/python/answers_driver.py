@@ -1,6 +1,6 @@
 """The answers to requests by hand, field by field: each API that the broker offers, its successes and its usual errors, nulls included."""
 
-from answers import EVERY_ACL, ask, not_asked
+from answers import CLUSTER_ID, EVERY_ACL, answer, ask, not_asked
 from answers_topics import NOBODY, id_of, look_up, make, topic
 from kafka_batches import batch, message_set
 from outcome import line
@@ -16,6 +16,9 @@ def entries(**values):
 
 ask("ApiVersions", "of a client", clientSoftwareName="tests", clientSoftwareVersion="1.0")
 ask("ApiVersions", "software without a name", clientSoftwareName="", clientSoftwareVersion="!")
+for case, cluster_id, node_id in [("this broker", CLUSTER_ID, 1), ("another broker", CLUSTER_ID, 99), ("another cluster", "other", 1), ("only a cluster", CLUSTER_ID, -1),
+                                  ("only a broker", None, 1)]:
+    ask("ApiVersions", f"meant for {case}", since=5, clientSoftwareName="tests", clientSoftwareVersion="1.0", clusterId=cluster_id, nodeId=node_id)
 ask("DescribeCluster", "brokers", includeClusterAuthorizedOperations=True, includeFencedBrokers=True)
 ask("DescribeCluster", "controllers", since=1, endpointType=2)
 ask("DescribeCluster", "no such endpoints", since=1, endpointType=9)
@@ -334,14 +337,18 @@ def add_partitions(case, producer, partitions=(0,)):
     ask("AddPartitionsToTxn", case, transactions=[{**producer, "topics": topics}], **below_v4)
 
 
-def commit_in_transaction(case, producer):
-    ask("TxnOffsetCommit", case, groupId=TRANSACTION, topics=[{"name": TRANSACTION, "partitions": [{"partitionIndex": 0, "committedOffset": 5}]}], **producer)
+def commit_in_transaction(case, producer, name=TRANSACTION, group=TRANSACTION, **member):
+    topics = [{"name": name, "topicId": id_of(name), "partitions": [{"partitionIndex": 0, "committedOffset": 5}]}]
+    ask("TxnOffsetCommit", case, groupId=group, topics=topics, **producer, **member)
 
 
 add_partitions("no such partition", OWNER, partitions=(0, 9))
 add_partitions("a partition", OWNER)
 ask("AddOffsetsToTxn", "a group", groupId=TRANSACTION, **OWNER)
 commit_in_transaction("an offset", OWNER)
+commit_in_transaction("no such topic", OWNER, name=f"{NAME}-unknown")
+answer("AddOffsetsToTxn", 3, groupId=f"{NAME}-unknown", **OWNER)
+commit_in_transaction("a member of no group", OWNER, group=f"{NAME}-unknown", since=3, generationIdOrMemberEpoch=3, memberId="nobody")
 committed("pending", TRANSACTION, name=TRANSACTION, wanted=(0,), requireStable=True)
 for case, stranger in STRANGERS.items():
     add_partitions(case, stranger)

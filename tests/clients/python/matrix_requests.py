@@ -102,7 +102,7 @@ def of_topics(name, label):
          v3AndBelowTransactionalId=THERE, v3AndBelowProducerId=STRANGER["producerId"], v3AndBelowTopics=partitions)
     offsets = [{"partitionIndex": 0, "committedOffset": 1}]
     case("OffsetCommit", label, groupId=THERE, generationIdOrMemberEpoch=-1, retentionTimeMs=-1, topics=[{**one, "partitions": offsets}])
-    case("TxnOffsetCommit", label, transactionalId=THERE, groupId=THERE, **STRANGER, topics=[{"name": name, "partitions": offsets}])
+    case("TxnOffsetCommit", label, transactionalId=THERE, groupId=THERE, **STRANGER, topics=[{**one, "partitions": offsets}])
     case("OffsetFetch", label, groupId=THERE, topics=[{"name": name, "partitionIndexes": [0]}], groups=[{"groupId": THERE, "topics": [{**one, "partitionIndexes": [0]}]}])
     case("OffsetDelete", label, groupId=THERE, topics=[{"name": name, "partitions": [{"partitionIndex": 9}]}])
     case("ConsumerGroupHeartbeat", label, **heartbeat("nobody", 5), subscribedTopicNames=[name])

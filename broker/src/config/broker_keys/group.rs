@@ -1,7 +1,7 @@
 //! Consumer and streams groups, and the offsets topic.
 
 use super::super::definition::Definition;
-use super::super::definition::Kind::{Int, List, ListOf, Long, OneOfAnyCase, Short};
+use super::super::definition::Kind::{Class, Int, List, ListOf, Long, OneOfAnyCase, Short};
 use super::super::definition::Update::{ClusterWide, ReadOnly};
 use super::row::{MAX_INT, MAX_LONG, MAX_SHORT, key};
 use super::why::{COORDINATOR, STREAMS};
@@ -52,6 +52,8 @@ pub(super) static KEYS: &[Definition] = &[
         "Minimum session timeout that a group member can set, in milliseconds."),
     key("group.streams.assignment.interval.ms", Int(0, MAX_INT), Some("1000"), ClusterWide,
         "Minimum time between two assignments of a group, in milliseconds.").without_effect(STREAMS),
+    key("group.streams.assignors", List, Some("sticky"), ReadOnly,
+        "Assignors that the broker offers.").without_effect(STREAMS),
     key("group.streams.heartbeat.interval.ms", Int(1, MAX_INT), Some("5000"), ReadOnly,
         "Interval between a member's heartbeats, in milliseconds.").without_effect(STREAMS),
     key("group.streams.initial.rebalance.delay.ms", Int(0, MAX_INT), Some("3000"), ReadOnly,
@@ -74,8 +76,12 @@ pub(super) static KEYS: &[Definition] = &[
         "Minimum session timeout that a group can set, in milliseconds.").without_effect(STREAMS),
     key("group.streams.num.standby.replicas", Int(0, MAX_INT), Some("0"), ReadOnly,
         "Number of standby replicas of each task.").without_effect(STREAMS),
+    key("group.streams.rack.aware.assignment.tags", List, Some(""), ReadOnly,
+        "Tags of clients over whose values standby replicas are spread.").without_effect(STREAMS),
     key("group.streams.session.timeout.ms", Int(1, MAX_INT), Some("45000"), ReadOnly,
         "Time without a heartbeat after which a member is removed, in milliseconds.").without_effect(STREAMS),
+    key("group.streams.topology.description.plugin.class", Class, None, ReadOnly,
+        "Class that stores the descriptions of topologies.").without_effect(STREAMS),
     key("offset.metadata.max.bytes", Int(0, MAX_INT), Some("4096"), ReadOnly,
         "Maximum size of the metadata of a committed offset, in bytes."),
     key("offsets.commit.timeout.ms", Int(1, MAX_INT), Some("5000"), ReadOnly,

@@ -96,6 +96,8 @@ pub(super) static KEYS: &[Definition] = &[
         "Maximum size of a segment, in bytes."),
     key("log.segment.delete.delay.ms", Long(0, MAX_LONG), Some("60000"), ClusterWide,
         "Time before the file of a deleted segment is removed, in milliseconds."),
+    key("max.decompressed.message.bytes", Int(1, 2147483639), Some("2147483639"), ClusterWide,
+        "Maximum size of a record in a compressed batch, decompressed, unless the topic sets its own, in bytes."),
     key("message.max.bytes", Int(0, MAX_INT), Some("1048588"), ClusterWide,
         "Maximum size of a batch, unless the topic sets its own, in bytes."),
     key("metadata.log.dir", String, None, ReadOnly,

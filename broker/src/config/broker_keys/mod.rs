@@ -1,4 +1,4 @@
-//! The configuration keys of a broker: those that Apache Kafka 4.3 lists, and Weir's own.
+//! The configuration keys of a broker: those that Apache Kafka 4.4 lists, and Weir's own.
 //!
 //! A key without any effect is marked so in its row, with the reason. The keys of other versions and of plugins are
 //! known too, so that an existing file can be used as it is: each is reported once at start and otherwise ignored.
@@ -111,6 +111,7 @@ const INAPPLICABLE_PREFIXES: &[&str] = &[
     "controller.performance.",
     "eligible.leader",
     "group.consumer.regex.",
+    "group.share.dlq.",
     "group.share.enable",
     "group.share.max.groups",
     "inter.broker.protocol",

@@ -1,13 +1,17 @@
 //! Share groups and their coordinator.
 
 use super::super::definition::Definition;
-use super::super::definition::Kind::{Int, List, Short};
+use super::super::definition::Kind::{Boolean, Int, List, Short, String};
 use super::super::definition::Update::{ClusterWide, ReadOnly};
 use super::row::{ANY_INT, MAX_INT, MAX_SHORT, key};
 use super::why::SHARE;
 
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
+    key("errors.deadletterqueue.auto.create.topics.enable", Boolean, Some("false"), ClusterWide,
+        "Whether the dead-letter topic of a share group is created when it is first needed.").without_effect(SHARE),
+    key("errors.deadletterqueue.topic.name.prefix", String, Some("dlq."), ClusterWide,
+        "Prefix that the names of dead-letter topics must have.").without_effect(SHARE),
     key("group.share.assignment.interval.ms", Int(0, MAX_INT), Some("1000"), ClusterWide,
         "Minimum time between two assignments of a group, in milliseconds.").without_effect(SHARE),
     key("group.share.assignors", List, Some("simple"), ReadOnly,

@@ -10,6 +10,10 @@ use super::why::TIERED;
 pub(super) static KEYS: &[Definition] = &[
     key("follower.fetch.last.tiered.offset.enable", Boolean, Some("false"), ClusterWide,
         "Whether a new follower starts where the leader's local log starts.").without_effect(TIERED),
+    key("log.remote.copy.lag.bytes", Long(-1, MAX_LONG), Some("-1"), ClusterWide,
+        "Size of newer data at which a segment is copied, in bytes; -1 follows log.local.retention.bytes.").without_effect(TIERED),
+    key("log.remote.copy.lag.ms", Long(-1, MAX_LONG), Some("0"), ClusterWide,
+        "Age at which a segment is copied, in milliseconds; -1 follows log.local.retention.ms.").without_effect(TIERED),
     key("remote.fetch.max.wait.ms", Int(1, MAX_INT), Some("500"), ClusterWide,
         "Maximum time that a fetch waits for tiered data, in milliseconds.").without_effect(TIERED),
     key("remote.list.offsets.request.timeout.ms", Long(1, MAX_LONG), Some("30000"), ClusterWide,

@@ -44,7 +44,7 @@ impl GroupCoordinator {
         ListGroupsResponse::default().with_groups(listed)
     }
 
-    /// DeleteGroups v0–v2, with one answer for each named group, even if it is named more than once. The caller has
+    /// DeleteGroups v0–v3, with one answer for each named group, even if it is named more than once. The caller has
     /// removed, and answers for, groups that may not be deleted.
     pub fn delete_groups(&self, request: &DeleteGroupsRequest) -> Reply<DeleteGroupsResponse> {
         let respond = |results| DeleteGroupsResponse::default().with_results(results);

@@ -1,4 +1,4 @@
-//! DeleteGroups v0–v2, for one group: removes the group and its offsets, if it has no members.
+//! DeleteGroups v0–v3, for one group: removes the group and its offsets, if it has no members.
 
 use thiserror::Error;
 use weir_protocol::error_code::ErrorCode;

@@ -83,10 +83,6 @@ impl GroupCoordinatorShard {
         let group_error = match self.validate_commit(i16::MAX, request) {
             _ if is_anonymous => None,
             Ok(()) | Err(CommitError::RebalanceInProgress) => None,
-            // Producers know neither of these codes.
-            Err(CommitError::NoGroup { .. } | CommitError::Consumer(ErrorCode::StaleMemberEpoch)) => {
-                Some(ErrorCode::IllegalGeneration)
-            }
             Err(error) => Some(error.code()),
         };
         self.store_offsets(now, request, group_error, effects)

@@ -1,6 +1,6 @@
 //! Shapes of the requests about what a connection says about itself: versions, authentication, telemetry.
 //!
-//! The facts are those of Kafka 4.1's message definitions; [`super::super::shape`] explains the notation.
+//! The facts are those of Kafka 4.4's message definitions; [`super::super::shape`] explains the notation.
 
 use super::super::shape::{BOOL, BYTES, INT8, INT32, NEVER, STRING, Shape, UUID, field};
 
@@ -10,7 +10,12 @@ pub(super) static SASL_HANDSHAKE: Shape = Shape { flexible_from: NEVER, fields: 
 /// ApiVersions (18).
 pub(super) static API_VERSIONS: Shape = Shape {
     flexible_from: 3,
-    fields: &[field("client_software_name", STRING).since(3), field("client_software_version", STRING).since(3)],
+    fields: &[
+        field("client_software_name", STRING).since(3),
+        field("client_software_version", STRING).since(3),
+        field("cluster_id", STRING).since(5).nullable(),
+        field("node_id", INT32).since(5),
+    ],
 };
 
 /// SaslAuthenticate (36).

@@ -1,11 +1,11 @@
 //! Shapes of the requests about producer ids and transactions.
 //!
-//! The facts are those of Kafka 4.1's message definitions; [`super::super::shape`] explains the notation.
+//! The facts are those of Kafka 4.4's message definitions; [`super::super::shape`] explains the notation.
 
 use kafka_protocol::messages::{add_partitions_to_txn_request, txn_offset_commit_request, write_txn_markers_request};
 
 use super::super::shape::{
-    ARRAY_OF_INT32, ARRAY_OF_INT64, ARRAY_OF_STRING, BOOL, INT16, INT32, INT64, STRING, Shape, field, structs,
+    ARRAY_OF_INT32, ARRAY_OF_INT64, ARRAY_OF_STRING, BOOL, INT16, INT32, INT64, STRING, Shape, UUID, field, structs,
 };
 
 /// InitProducerId (22).
@@ -111,7 +111,8 @@ pub(super) static TXN_OFFSET_COMMIT: Shape = Shape {
         field(
             "topics",
             structs::<txn_offset_commit_request::TxnOffsetCommitRequestTopic>(&[
-                field("name", STRING),
+                field("name", STRING).until(5),
+                field("topic_id", UUID).since(6),
                 field(
                     "partitions",
                     structs::<txn_offset_commit_request::TxnOffsetCommitRequestPartition>(&[

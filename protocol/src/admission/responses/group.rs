@@ -1,6 +1,6 @@
 //! Shapes of the responses about consumer groups and their offsets.
 //!
-//! The facts are those of Kafka 4.3's message definitions; [`super::super::shape`] explains the notation.
+//! The facts are those of Kafka 4.4's message definitions; [`super::super::shape`] explains the notation.
 
 use kafka_protocol::messages::{
     consumer_group_describe_response, consumer_group_heartbeat_response, delete_groups_response,
@@ -227,6 +227,7 @@ pub(super) static DELETE_GROUPS: Shape = Shape {
             structs::<delete_groups_response::DeletableGroupResult>(&[
                 field("group_id", STRING),
                 field("error_code", INT16),
+                field("error_message", STRING).since(3).nullable(),
             ]),
         ),
     ],

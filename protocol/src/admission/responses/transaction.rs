@@ -1,13 +1,13 @@
 //! Shapes of the responses about producer ids and transactions.
 //!
-//! The facts are those of Kafka 4.1's message definitions; [`super::super::shape`] explains the notation.
+//! The facts are those of Kafka 4.4's message definitions; [`super::super::shape`] explains the notation.
 
 use kafka_protocol::messages::{
     add_partitions_to_txn_response, describe_transactions_response, list_transactions_response,
     txn_offset_commit_response, write_txn_markers_response,
 };
 
-use super::super::shape::{ARRAY_OF_INT32, ARRAY_OF_STRING, INT16, INT32, INT64, STRING, Shape, field, structs};
+use super::super::shape::{ARRAY_OF_INT32, ARRAY_OF_STRING, INT16, INT32, INT64, STRING, Shape, UUID, field, structs};
 
 /// InitProducerId (22).
 pub(super) static INIT_PRODUCER_ID: Shape = Shape {
@@ -110,7 +110,8 @@ pub(super) static TXN_OFFSET_COMMIT: Shape = Shape {
         field(
             "topics",
             structs::<txn_offset_commit_response::TxnOffsetCommitResponseTopic>(&[
-                field("name", STRING),
+                field("name", STRING).until(5),
+                field("topic_id", UUID).since(6),
                 field(
                     "partitions",
                     structs::<txn_offset_commit_response::TxnOffsetCommitResponsePartition>(&[

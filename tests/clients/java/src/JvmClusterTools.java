@@ -99,7 +99,7 @@ public final class JvmClusterTools extends ToolCalls {
         verified("reassign.back.verified", back);
         described("reassign.back.then");
         tool("reassign.throttles", JvmClusterTools::plain, org.apache.kafka.tools.TopicCommand::main, with("--describe", "--topics-with-overrides", "--topic", TOPIC));
-        tool("reassign.throttles.broker", line -> line.contains("throttled") ? line : null, kafka.admin.ConfigCommand::main, with("--describe", "--entity-type", "brokers", "--entity-name", "1"));
+        tool("reassign.throttles.broker", line -> line.contains("throttled") ? line : null, org.apache.kafka.tools.ConfigCommand::main, with("--describe", "--entity-type", "brokers", "--entity-name", "1"));
         String unknown = plan("unknown", move(0, List.of(1, 9)));
         tool("reassign.unknown-broker", JvmClusterTools::plain, main, with("--execute", "--reassignment-json-file", unknown));
         tool("reassign.twice", JvmClusterTools::plain, main, with("--execute", "--reassignment-json-file", plan("twice", move(0, List.of(1, 1)))));
@@ -173,7 +173,7 @@ public final class JvmClusterTools extends ToolCalls {
     }
 
     private static void configs() throws Exception {
-        Main main = kafka.admin.ConfigCommand::main;
+        Main main = org.apache.kafka.tools.ConfigCommand::main;
         Plain own = line -> line.contains("sensitive") && !line.contains("log.cleaner.threads") ? null : line;
         tool("configs.default", main, with("--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "log.cleaner.threads=2"));
         tool("configs.default.then", own, main, with("--describe", "--entity-type", "brokers", "--entity-default"));

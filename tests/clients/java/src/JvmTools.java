@@ -67,7 +67,7 @@ public final class JvmTools extends ToolCalls {
     }
 
     private static void configs() {
-        Main main = kafka.admin.ConfigCommand::main;
+        Main main = org.apache.kafka.tools.ConfigCommand::main;
         tool("kafka-configs.describe", main, with("--describe", "--entity-type", "topics", "--entity-name", "tools-topic"));
         tool("kafka-configs.describe-all", main, with("--describe", "--all", "--entity-type", "topics", "--entity-name", "tools-topic"));
         tool("kafka-configs.alter", main, with("--alter", "--entity-type", "topics", "--entity-name", "tools-topic", "--add-config", "retention.ms=2000000,max.message.bytes=2000000"));

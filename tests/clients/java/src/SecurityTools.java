@@ -13,7 +13,7 @@ import org.apache.kafka.common.security.token.delegation.DelegationToken;
 
 /** The tools of Apache Kafka for users, ACLs and delegation tokens, with configuration files, as the life of one user. */
 public final class SecurityTools extends ToolCalls {
-    private static final Main CONFIGS = kafka.admin.ConfigCommand::main;
+    private static final Main CONFIGS = org.apache.kafka.tools.ConfigCommand::main;
     private static final Main ACLS = org.apache.kafka.tools.AclCommand::main;
     private static final Main TOKENS = org.apache.kafka.tools.DelegationTokenCommand::main;
     private static final Main TOPICS = org.apache.kafka.tools.TopicCommand::main;

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use weir_tests::apache_kafka::java;
 use weir_tests::load::AnyError;
-use weir_tests::ports;
+use weir_tests::{paths, ports};
 
 use super::application::Application;
 
@@ -52,7 +52,8 @@ impl Worker {
         let [port] = ports::free_ports()?;
         let config = dir.join("worker.properties");
         let addresses = format!("bootstrap.servers={bootstrap}\nlisteners=http://127.0.0.1:{port}\n");
-        fs::write(&config, addresses + SETTINGS + settings)?;
+        let plugins = format!("plugin.path={}\n", paths::cache_dir().join("file-connectors").display());
+        fs::write(&config, addresses + &plugins + SETTINGS + settings)?;
         let mut command = java(&JVM_FLAGS.map(str::to_owned));
         command.arg("org.apache.kafka.connect.cli.ConnectDistributed").arg(config);
         Ok(Worker { application: Application::start(command, dir.join("connect.log"))?, port })

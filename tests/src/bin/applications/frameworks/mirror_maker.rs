@@ -8,7 +8,7 @@ use std::path::Path;
 use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::protocol::StrBytes;
-use weir_tests::apache_kafka::java;
+use weir_tests::apache_kafka::java_from;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::AnyError;
 use weir_tests::ports;
@@ -123,7 +123,7 @@ fn start(dir: &Path, source: &Cluster, target: &Cluster) -> Result<Application, 
         target.bootstrap()
     );
     fs::write(&config, addresses + SETTINGS)?;
-    let mut command = java(&jvm_flags(384));
+    let mut command = java_from("mirror-maker", &jvm_flags(384));
     command.arg("org.apache.kafka.connect.mirror.MirrorMaker").arg(config);
     Ok(Application::start(command, dir.join("mirror-maker.log"))?)
 }
