@@ -18,6 +18,8 @@ const START_PATIENCE: Duration = Duration::from_secs(60);
 const STOP_PATIENCE: Duration = Duration::from_secs(30);
 /// Seconds that a client may take, such as one whose container starts although it should refuse to.
 const CLIENT_SECONDS: &str = "60";
+/// Seconds that a program may take which starts and stops a container by itself.
+const PROGRAM_SECONDS: &str = "240";
 /// Time between two tries.
 const POLL: Duration = Duration::from_millis(200);
 const PROJECT: &str = "weir-container-suite";
@@ -110,7 +112,9 @@ impl Engine {
     /// Runs a program that uses the engine, with the variables of `program`, and returns its output.
     pub(super) fn run_client(&self, program: &Command) -> io::Result<String> {
         let variables = program.get_envs().filter_map(|(name, value)| Some((name, value?)));
-        output(self.client(program.get_program()).args(program.get_args()).envs(variables), "")
+        let mut command = self.command("timeout");
+        command.args(["--kill-after=10", PROGRAM_SECONDS]).arg(program.get_program()).args(program.get_args());
+        output(command.envs(variables), "")
     }
 
     /// Builds the image as a user does, from the binary under test.
