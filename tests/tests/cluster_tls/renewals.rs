@@ -279,13 +279,13 @@ fn a_node_that_is_only_a_controller_refuses_the_same_and_brokers_report_it() {
     nodes.restore(0);
     nodes.wait_until_well();
 
-    let error_code = |own: &Issued| {
-        let path = nodes.write(0, "proposed", &own.pem);
-        let request = nodes.change(0, ("listener.name.controller.ssl.keystore.location", SET, path.to_str().unwrap()));
-        let mut connection = nodes.connect(nodes.tls_ports[0][0], &nodes.authority).unwrap();
-        connection.call(&request, 1).unwrap().responses[0].error_code
-    };
+    let path = nodes.write(0, "proposed", &foreign.pem);
+    let request = nodes.change(0, ("listener.name.controller.ssl.keystore.location", SET, path.to_str().unwrap()));
+    let mut connection = nodes.connect(nodes.tls_ports[0][0], &nodes.authority).unwrap();
+    let answer = connection.call(&request, 1).unwrap().responses.remove(0);
+    assert!(answer.error_message.unwrap().contains("does not lead to an authority"));
+
     let renewed = nodes.authority.issue("node").unwrap();
-    assert_eq!([error_code(&foreign), error_code(&renewed)], [42, 0]);
+    nodes.write(0, "keystore", &renewed.pem);
     nodes.wait_until("renewed", || nodes.shows(0, &renewed, &nodes.authority));
 }
