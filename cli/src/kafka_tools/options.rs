@@ -2,7 +2,7 @@
 //!
 //! - A long option may have one dash, and an option without a value may be repeated.
 //! - A value may begin with a dash, unless it is an option of the script.
-//! - A script without operands passes over words that belong to no option, as in `--cluster kafka-cluster`.
+//! - A script without actions and operands passes over words that belong to no option, as in `--cluster kafka-cluster`.
 //!
 //! A wrong line ends the process with status 1, and the message repeats no secret.
 
@@ -62,6 +62,7 @@ pub(super) fn try_parse<T: Parser>(words: Words) -> Result<T, clap::Error> {
 
 impl Line {
     fn new(mut command: &Command, words: Words) -> Self {
+        let has_operands = command.has_subcommands() || command.get_positionals().next().is_some();
         let mut words = words.into_iter().enumerate().peekable();
         let mut line = Self { words: words.next().map(|(_, name)| name).into_iter().collect(), ..Self::default() };
         while let Some((place, word)) = words.next() {
@@ -71,7 +72,7 @@ impl Line {
                 break;
             }
             if !text.starts_with('-') || text == "-" {
-                if command.has_subcommands() || command.get_positionals().next().is_some() {
+                if has_operands {
                     command = command.find_subcommand(&word).unwrap_or(command);
                     line.words.push(word);
                 } else {
@@ -190,5 +191,6 @@ mod tests {
     fn repeated_flags_and_words_without_an_option_are_passed_over() {
         check("--delete true --topic a b --delete", "--delete --topic a", &[2, 5]);
         check("--topic=a b", "--topic=a", &[2]);
+        check("format --topic a b", "format --topic a b", &[]);
     }
 }
