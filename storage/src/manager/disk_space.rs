@@ -87,7 +87,9 @@ impl DiskSpace {
     pub(super) fn cleaning_room(&self, reserve: Reserve) -> u64 {
         const SHARE_OF_REST: u64 = 8;
         let above = self.usable.saturating_sub((self.kept_back(reserve) / 2).max(LEAST_ROOM_BYTES));
-        above.max(self.usable / SHARE_OF_REST)
+        // On a very small disk that part would not hold the smallest segment.
+        let least = (self.usable / 2).min(LEAST_ROOM_BYTES);
+        above.max(self.usable / SHARE_OF_REST).max(least)
     }
 
     /// The largest segment of a compacted log: a hundredth of the disk, which is the [`Self::cleaning_room`] of a small
@@ -138,6 +140,7 @@ mod tests {
     fn the_cleaner_has_half_of_the_reserve_and_a_part_of_the_rest() {
         let room = |total, usable| DiskSpace { total, usable }.cleaning_room(default_reserve());
         assert_eq!([1 << 30, 1 << 29, 0].map(|usable| room(1 << 40, usable)), [1 << 29, 1 << 26, 0]);
+        assert_eq!(room(64 << 20, 1 << 20), 512 << 10);
         assert_eq!(room(1 << 20, 3 << 20), 2 << 20, "some room is always left");
     }
 
