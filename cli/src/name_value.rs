@@ -25,6 +25,11 @@ impl FromStr for NameValue {
     }
 }
 
+/// The name of a setting that is to be removed. A value behind it would be taken for a part of it, and be printed.
+pub(crate) fn name_alone(text: &str) -> Result<String, &'static str> {
+    if text.contains(['=', ':']) { Err("write the name alone, such as retention.ms") } else { Ok(text.to_owned()) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

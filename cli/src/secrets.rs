@@ -128,25 +128,29 @@ fn without(secrets: &[Secret], message: &str) -> String {
     for Secret { before, text } in secrets {
         let escaped =
             |text: &str| format!("{text:?}").trim_start_matches('"').strip_suffix('"').unwrap_or_default().to_owned();
-        message = replaced(&message, before, text);
-        // As `{:?}` writes them.
-        message = replaced(&message, &escaped(before), &escaped(text));
+        // Also as `{:?}` writes them.
+        let forms = [text.clone(), escaped(text)];
+        message = replaced(&replaced(&message, before, &forms), &escaped(before), &forms);
     }
     message
 }
 
-/// Hides `secret` wherever it follows `before`. A message may quote only its first words, or the first element of a list.
-fn replaced(message: &str, before: &str, secret: &str) -> String {
+/// Hides a secret, in the longest of its `forms`, wherever it follows `before`.
+/// A message may quote only its first words, or the first element of a list.
+fn replaced(message: &str, before: &str, forms: &[String]) -> String {
     let is_whole_word = before.starts_with(['\'', '"']);
     let (mut done, mut rest) = (String::new(), message);
     while let Some(at) = rest.find(before).filter(|_| !before.is_empty()) {
         let (head, tail) = rest.split_at(at + before.len());
-        let same = tail.chars().zip(secret.chars()).take_while(|(shown, typed)| shown == typed);
-        let same: usize = same.map(|(letter, _)| letter.len_utf8()).sum();
-        let is_part = !is_whole_word && same > 0 && !secret[same..].starts_with(char::is_alphanumeric);
+        let quoted_bytes = |secret: &String| {
+            let same = tail.chars().zip(secret.chars()).take_while(|(shown, typed)| shown == typed);
+            let same: usize = same.map(|(letter, _)| letter.len_utf8()).sum();
+            let is_part = !is_whole_word && !secret[same..].starts_with(char::is_alphanumeric);
+            Some(same).filter(|same| *same > 0 && (*same == secret.len() || is_part))
+        };
         done.push_str(head);
         rest = tail;
-        if same == secret.len() || is_part {
+        if let Some(same) = forms.iter().filter_map(quoted_bytes).max() {
             done.push_str(HIDDEN);
             // The closing quote stays.
             rest = &tail[same - usize::from(is_whole_word)..];

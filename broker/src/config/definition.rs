@@ -298,8 +298,7 @@ pub struct ConfigError {
 
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value = secrets::shown_value(&self.key, &self.value);
-        write!(f, "Invalid value {value} for configuration {}: {}", self.key, self.reason)
+        f.write_str(&secrets::invalid_value(&self.key, &self.value, &self.reason))
     }
 }
 

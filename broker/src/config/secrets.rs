@@ -28,6 +28,22 @@ pub(crate) fn shown_url(url: &str) -> &str {
     if url.contains(['@', '?']) { HIDDEN } else { url }
 }
 
+/// The sentence about a value that its key does not take. `reason` may quote the value, in any case.
+pub(super) fn invalid_value(key: &str, value: &str, reason: &str) -> String {
+    let shown = shown_value(key, value);
+    let lower = shown.to_ascii_lowercase();
+    if ["password=", "secret=", "secret.key=", "jaas.config=", "credentials="].iter().any(|name| lower.contains(name)) {
+        let reason = "It holds the setting of a secret; a stray backslash may have joined two lines";
+        return format!("Invalid value {HIDDEN} for configuration {key}: {reason}");
+    }
+    let sentence = format!("Invalid value {shown} for configuration {key}: {reason}");
+    let login = value.split_once("://").and_then(|(_, rest)| rest.split(',').next()?.rsplit_once('@'));
+    match login {
+        Some((login, _)) => sentence.replace(&format!("{login}@"), &format!("{HIDDEN}@")),
+        None => sentence,
+    }
+}
+
 /// The name of an unknown setting, or [`HIDDEN`] if it must not be shown.
 pub(super) fn shown_name(key: &str) -> &str {
     if is_name(key) { key } else { HIDDEN }
@@ -123,6 +139,24 @@ mod tests {
                 said += &error.to_string();
                 assert!(!said.contains(&SECRET[..6]), "{key}: {said}");
             }
+        }
+    }
+
+    #[test]
+    fn a_secret_in_the_value_of_another_key_is_not_shown() {
+        let files = [
+            format!("num.partitions=1\\\nssl.key.password={SECRET}"),
+            format!("listeners=PLAINTEXT://alice:{SECRET}@host:port"),
+        ];
+        for file in files {
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("server.properties");
+            std::fs::write(&path, file).unwrap();
+            let said = match Settings::load(Some(&path), std::iter::empty(), &[]) {
+                Ok((settings, _)) => BrokerConfig::new(settings).unwrap_err().to_string(),
+                Err(error) => error.to_string(),
+            };
+            assert!(said.contains("[hidden]") && !said.contains(&SECRET[..6]), "{said}");
         }
     }
 

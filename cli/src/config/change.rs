@@ -6,7 +6,7 @@ use weir_protocol::client::{Admin, ConfigChange, ConfigResource};
 
 use crate::command_error::CommandError;
 use crate::help::examples;
-use crate::name_value::NameValue;
+use crate::name_value::{NameValue, name_alone};
 use crate::output::{self, Format};
 use crate::setting::{Setting, Source, Synonym, meant, settings};
 
@@ -31,7 +31,7 @@ pub(super) struct SetArguments {
 ])]
 pub(super) struct UnsetArguments {
     /// The settings to remove.
-    #[arg(value_name = "NAME", required = true)]
+    #[arg(value_name = "NAME", required = true, value_parser = name_alone)]
     names: Vec<String>,
     /// Only ask whether it could be changed.
     #[arg(long)]

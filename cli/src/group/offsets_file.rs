@@ -182,12 +182,14 @@ fn row(line: u64, fields: &[&str], header: Option<&Header>) -> Result<Row, Strin
         (Some(it), _) => (it.group.map(field), field(it.topic), field(it.partition), field(it.offset)),
         (None, [topic, partition, offset]) => (None, *topic, *partition, *offset),
         (None, [group, topic, partition, offset]) => (Some(*group), *topic, *partition, *offset),
-        (None, _) => return Err(COLUMNS.to_owned()),
+        (None, _) => return Err(format!("its number of fields is {}; {COLUMNS}", fields.len())),
     };
     // No topic's name begins as a comment does.
     if topic.is_empty() || topic.starts_with('#') || group == Some("") {
         return Err(COLUMNS.to_owned());
     }
+    // Programs that hold every number as a fraction write it so. More zeros may be a thousand.
+    let [partition, offset] = [partition, offset].map(|number| number.strip_suffix(".0").unwrap_or(number));
     let wrong = |name: &str, text: &str| format!("the {name} is {text:?}, not a number of digits alone; {COLUMNS}");
     let index =
         partition.parse().ok().filter(|&index: &i32| index >= 0).ok_or_else(|| wrong("partition", partition))?;
@@ -239,7 +241,7 @@ mod tests {
         let texts = [
             "a, 0, 7 \n b.c ,\t12,\u{a0}0\n",
             "\u{feff}a,0,7\r\n\r\nb.c,12,0\r\n \r\n,,\r\n",
-            "a,0,7\rb.c,12,0\r",
+            "a,0.0,7.0\rb.c,12,0\r",
             "g ,a,0,7\n g, \"b.c\", \"12\",0,,\n",
             "sep=;\n# before\n#a;1;1\na;0;7\nb.c;12;0",
             "Offset\tTopic\tPartition\tNote\n7\ta\t0\tfirst\n0\tb.c\t12",

@@ -30,7 +30,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "NAME=VALUE", add = completions::topic_settings("="))]
     set: Vec<NameValue>,
     /// Remove a config from the topic, so that the inherited value applies again; may be given many times.
-    #[arg(long, value_name = "NAME", add = completions::topic_settings(""))]
+    #[arg(long, value_name = "NAME", value_parser = crate::name_value::name_alone, add = completions::topic_settings(""))]
     unset: Vec<String>,
     /// Add an element to a config that is a list; may be given many times.
     #[arg(long, value_name = "NAME=VALUE")]

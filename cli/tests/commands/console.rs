@@ -40,7 +40,7 @@ fn an_address_may_have_a_listeners_name_and_a_wrong_one_names_its_option() {
     let named = format!("BROKER://{}", broker.address());
     run(tool("get-offsets", &named, "--topic-partitions orders:1-"), b"").printed("orders:1:1\n");
     broker.weir(&format!("topic list -o json --bootstrap {named}")).json();
-    run(tool("topics", "nowhere", "--list"), b"").failed(1, &["--bootstrap-server: \"nowhere\" is no broker address"]);
+    run(tool("get-offsets", "nowhere", ""), b"").failed(1, &["--bootstrap-server: \"nowhere\" is no broker address"]);
     run(command("kafka-console-producer", "--broker-list nowhere --topic t"), b"").failed(1, &["--broker-list: "]);
 }
 
@@ -91,6 +91,8 @@ fn no_error_repeats_a_secret() {
         "weir topic --create --topic t --config ssl.key.password=hunter2".to_owned(),
         "weir topic alter orders --bootstrap BROKER --set ssl.key.password:hunter2".to_owned(),
         "weir config set broker 1 --bootstrap BROKER ssl.key.password=two hunter2".to_owned(),
+        "weir config unset broker 1 --bootstrap BROKER ssl.key.password=hunter2".to_owned(),
+        "weir topic alter orders --bootstrap BROKER --unset ssl.key.password=hunter2".to_owned(),
         "weir user create alice hunter2 --bootstrap BROKER".to_owned(),
         "weir serve ssl.key.password=hunter2".to_owned(),
     ];

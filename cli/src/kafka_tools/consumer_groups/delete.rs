@@ -59,9 +59,10 @@ pub(super) async fn offsets(admin: &Admin, name: &str, topics: &[TopicPartitions
         }
     };
     rows.extend(answers.into_iter().map(|(partition, answer)| {
-        let status = answer.map_or_else(|error| format!("Error: {}", reason(&error)), |()| "Successful".to_owned());
+        let status =
+            answer.map_or_else(|error| format!("Error: {}", reason(&error)), |()| format!("{:15}", "Successful"));
         vec![partition.topic.to_string(), partition.partition.to_string(), status]
     }));
     rows.sort();
-    output::print(&format!("\n{}", table(&[("TOPIC", 15), ("PARTITION", 10), ("STATUS", 15)], &rows)))
+    output::print(&format!("\n{}", table(&[("TOPIC", 15), ("PARTITION", 10), ("STATUS         ", 0)], &rows)))
 }
