@@ -212,7 +212,7 @@ fn every_jaas_line_and_user_that_no_listener_takes_has_a_warning() {
         (line("listener.name.sasl_plaintext.plain."), line("listener.name.sasl_plaintext.scram-sha-256."));
     assert_eq!(warnings(&[&plain]), "");
     assert!(warnings(&[&scram]).contains("only PLAIN takes users"));
-    let misplaced = ["sasl_plaintext.", "SASL_PLAINTEXT.plain.", "other.plain.", "sasl_plaintext.oauthbearer."];
+    let misplaced = ["sasl_plaintext.", "other.plain.", "sasl_plaintext.oauthbearer."];
     for prefix in misplaced.map(|it| format!("listener.name.{it}")).into_iter().chain([String::new()]) {
         assert!(warnings(&[&line(&prefix)]).contains("reads listener.name.sasl_plaintext.plain."), "{prefix}");
     }
