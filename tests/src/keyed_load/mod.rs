@@ -52,6 +52,11 @@ impl KeyedLoad {
         KeyedLoad { topic, model, writer, goes_on, thread: Some(thread) }
     }
 
+    /// Stops writing, after the present transaction.
+    pub fn stop(&self) {
+        self.goes_on.store(false, Ordering::Relaxed);
+    }
+
     /// The topic.
     pub fn topic(&self) -> &'static str {
         self.topic
@@ -92,7 +97,7 @@ impl KeyedLoad {
 
 impl Drop for KeyedLoad {
     fn drop(&mut self) {
-        self.goes_on.store(false, Ordering::Relaxed);
+        self.stop();
         // A panic of the writer is printed already, and the checks have missed its writes.
         self.thread.take().map(JoinHandle::join);
     }

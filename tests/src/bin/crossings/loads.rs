@@ -39,7 +39,7 @@ pub(crate) const SCRATCH: Topic = Topic { name: "scratch", partitions: 2, replic
 /// Configs of every keyed topic: its segments roll, and are cleaned, every few seconds.
 pub(crate) const KEYED_CONFIGS: [(&str, &str); 2] = [("segment.ms", "2000"), ("max.compaction.lag.ms", "3000")];
 /// Time between two records of [`PLAIN`].
-const PACE: Duration = Duration::from_millis(10);
+const PACE: Duration = Duration::from_millis(20);
 
 impl Topic {
     fn create(&self, cluster: &Cluster, configs: &[(&str, &str)]) -> Result<Load, AnyError> {
@@ -77,7 +77,6 @@ pub(crate) struct Loads {
 
 impl Loads {
     pub(crate) fn begin(cluster: &Cluster, seed: u64) -> Result<Loads, AnyError> {
-        let transactions = TransactionLoad::begin(cluster, seed, PATIENCE)?;
         let plain = VerifiedLoad::begin(PLAIN.create(cluster, &[("segment.bytes", "1048576")])?)?;
         let group = |id: &str, is_of_consumer_protocol| {
             GroupLoad::begin(&Group {
@@ -89,12 +88,15 @@ impl Loads {
                 settle: PATIENCE,
             })
         };
-        Ok(Loads { plain, groups: [group("classic", false)?, group("consumer", true)?], transactions })
+        // The members have short timeouts, so the groups form before the machine gets busy.
+        let groups = [group("classic", false)?, group("consumer", true)?];
+        Ok(Loads { plain, groups, transactions: TransactionLoad::begin(cluster, seed, PATIENCE)? })
     }
 
     /// Ends all loads, also after the failure of one, and judges them.
     pub(crate) fn end(self, stage: &Stage, rounds: usize, verdict: &mut Verdict) -> Result<(), AnyError> {
         for load in &stage.keyed {
+            load.stop();
             let (topic, (acknowledged, committed)) = (load.topic(), load.model().counts());
             println!("crossings: {topic}: {acknowledged} keyed records acknowledged, {committed} of them committed");
         }

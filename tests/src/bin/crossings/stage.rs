@@ -84,8 +84,8 @@ impl Stage {
             prepared.push(Prepared::new(node, &authority)?);
         }
         let cluster = Cluster::of(nodes)?;
-        let keyed = loads::begin_keyed(&cluster, seed)?;
         let loads = Loads::begin(&cluster, seed)?;
+        let keyed = loads::begin_keyed(&cluster, seed)?;
         let (watch, commands) = (cluster.watch(), Commands::new(dir, cluster.bootstrap())?);
         let sites = prepared.into_iter().zip(cluster.into_nodes()).map(|(site, node)| site.with(node)).collect();
         let (journal, (outage, deletion)) = (Journal::create(&dir.join("journal.log"))?, Default::default());
