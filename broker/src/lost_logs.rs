@@ -22,7 +22,7 @@ pub(crate) fn report(troubles: &Troubles, logs: &Arc<LogManager>, image: &Metada
     if !lost.is_empty() {
         let trouble = Trouble {
             severity: Severity::Problem,
-            what: format!("the folder of {} was removed while the broker was stopped", named(&lost)),
+            what: format!("the folder of {} was gone at the start", named(&lost)),
             effect: "No other replica has its records. The partition has started again, empty, at offset 0.".to_owned(),
             next: "stop the broker and put the folder back in place of the new one; if it was removed on purpose, a \
                    restart ends this report"

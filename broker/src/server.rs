@@ -320,6 +320,7 @@ impl Server {
         drop(self.serverless);
         // Events that are still queued for the topic are lost; the file gets all.
         drop(self.audit);
+        end_doubt(&self.broker);
         self.broker.lifecycle.stop();
         self.broker.coordinators.shutdown();
         self.network.shutdown();
@@ -478,6 +479,19 @@ fn spawn_files_thread(broker: Arc<Broker>, tasks: mpsc::Receiver<FileTask>) -> R
     thread.spawn(work).map_err(StartError::Thread)
 }
 
+/// Lets the next start trust the logs, if every replica is in sync.
+fn end_doubt(broker: &Broker) {
+    let image = broker.image();
+    let is_in_sync = || {
+        let mut partitions = image.topics().flat_map(|topic| topic.partitions()).map(|(_, partition)| partition);
+        partitions.all(|it| it.isr.contains(&broker.id()) || !it.replicas.contains(&broker.id()))
+    };
+    if broker.logs.is_in_doubt() && broker.lifecycle.unreadiness(broker.controller(), &image).is_none() && is_in_sync()
+    {
+        broker.logs.trust_logs();
+    }
+}
+
 fn load(broker: &Broker) {
     let image = broker.image();
     let assign = |partition: &TopicPartition, topic_id: Option<TopicId>| {
@@ -487,10 +501,14 @@ fn load(broker: &Broker) {
         match (known, registration) {
             (Some(topic), Some(registration)) if registration.replicas.contains(&broker.id()) => {
                 let config = topic_config(broker.id(), broker.settings(), &image, &partition.topic);
-                match config.log.cleanup.compact && is_outdated(broker.id(), registration) {
-                    true => Assignment::Stray,
-                    false => Assignment::Ours { topic_id: topic.id, config: Arc::new(config.log) },
+                if is_outdated(broker.id(), registration) {
+                    if config.log.cleanup.compact {
+                        return Assignment::Stray;
+                    }
+                    // The topic may have been compacted in the meantime.
+                    broker.logs.doubt_logs();
                 }
+                Assignment::Ours { topic_id: topic.id, config: Arc::new(config.log) }
             }
             _ => Assignment::Stray,
         }

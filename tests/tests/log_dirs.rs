@@ -187,7 +187,7 @@ fn a_replica_whose_folder_is_gone_is_not_well() {
     nodes.run("health");
 
     nodes.while_stopped(1, |_| fs::remove_dir_all(&folder).unwrap());
-    nodes.until(|| nodes.weir("health").1.contains("the folder of orders-0 was removed").then_some(()));
+    nodes.until(|| nodes.weir("health").1.contains("the folder of orders-0 was gone at the start").then_some(()));
     assert!(!nodes.weir("health").0);
 }
 
@@ -217,6 +217,23 @@ fn a_restored_replica_brings_no_deleted_key_back() {
         nodes.cluster.watch().return_leaders(TOPIC, PATIENCE).unwrap();
         assert_eq!(nodes.read(), expected, "{policy}");
     }
+}
+
+#[test]
+fn a_replica_that_was_only_stopped_keeps_its_log_although_the_leader_has_compacted_meanwhile() {
+    let mut nodes = Nodes::start(&[Roles::Combined; 3]);
+    nodes.run("topic create orders -r 3 -c cleanup.policy=compact");
+    nodes.write("kept", Some("1"));
+    nodes.until_whole();
+    nodes.while_stopped(3, |nodes| {
+        ["1", "2", "3"].iter().for_each(|value| nodes.write("overwritten", Some(value)));
+        nodes.until(|| {
+            nodes.weir("topic clean orders");
+            (nodes.read().len() < 4).then_some(())
+        });
+    });
+    nodes.until_whole();
+    assert_eq!(nodes.cluster.complaints(&["copied anew"]).unwrap(), Vec::<String>::new());
 }
 
 #[test]

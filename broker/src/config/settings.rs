@@ -441,11 +441,12 @@ pub(super) fn read_file(path: &Path) -> Result<FileSettings, SettingsError> {
     Ok((pairs, (!lines.is_empty()).then(|| SettingsWarning::NoSettings { path: shown(), lines })))
 }
 
-/// The variables with our prefix that are no settings: the log's filter, those of the other commands, and the file of an
-/// image's defaults.
-const OTHER_VARIABLES: [&str; 7] = [
+/// The variables with our prefix that are no settings: the log's filter, those of the other commands and of tests, and the
+/// file of an image's defaults.
+const OTHER_VARIABLES: [&str; 8] = [
     "WEIR_LOG",
     "WEIR_BOOTSTRAP",
+    weir_storage::hold_point::VARIABLE,
     "WEIR_CONTEXTS_FILE",
     "WEIR_CONTEXT",
     "WEIR_USER",

@@ -31,6 +31,7 @@ use weir_controller::decide::{ControllerResponse, RegisterBrokerRequest};
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::{Controller, MetadataPublisher};
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
+use weir_storage::identity::LastStop;
 use weir_storage::manager::LogManager;
 
 use crate::config::{BrokerConfig, Settings};
@@ -114,13 +115,21 @@ impl Lifecycle {
             wants_to_stop: AtomicBool::new(false),
             changed,
         });
-        let request = registration::registration(config, controller.cluster_id(), incarnation, &logs, addresses);
+        let image = controller.image();
+        let request =
+            registration::registration(config, controller.cluster_id(), incarnation, (&logs, &image), addresses);
         if controller.peer_service().is_none() {
             shared.set_epoch(register_alone(&client, request)?);
             return Ok(Self { shared, thread: Mutex::default() });
         }
         tell_failover_time(&config.settings);
-        if let Some(known) = controller.image().broker(config.node_id) {
+        // Noted before the registration, after which an older copy of the directories looks like the latest.
+        let last_epoch = image.broker(config.node_id).map(|known| known.epoch);
+        let is_older = logs.oldest_clean_stop().is_some_and(|closed_in| Some(closed_in) != last_epoch);
+        if is_older || logs.last_stop() == LastStop::Unclean {
+            logs.doubt_logs();
+        }
+        if let Some(known) = image.broker(config.node_id) {
             let present: Vec<_> = logs.dirs().into_iter().map(|dir| (dir.path, dir.id)).collect();
             if let Some(warning) = missing_dirs::warning(&known.log_dirs, &present) {
                 tracing::warn!("{warning}");

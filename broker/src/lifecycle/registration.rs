@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 use weir_controller::decide::{LogState, RegisterBrokerRequest};
+use weir_controller::image::MetadataImage;
 use weir_controller::record::{BrokerEndpoint, BrokerFeature};
+use weir_protocol::ids::TopicPartition;
 use weir_storage::identity::LastStop;
 use weir_storage::manager::LogManager;
 
@@ -19,7 +21,7 @@ pub(super) fn registration(
     config: &BrokerConfig,
     cluster_id: &Arc<str>,
     incarnation_id: Uuid,
-    logs: &LogManager,
+    (logs, image): (&LogManager, &MetadataImage),
     addresses: &[(Arc<str>, SocketAddr)],
 ) -> RegisterBrokerRequest {
     let features = FEATURES.iter().map(|feature| BrokerFeature {
@@ -27,7 +29,10 @@ pub(super) fn registration(
         min_supported_level: feature.min,
         max_supported_level: feature.max,
     });
-    let is_intact = logs.vanished_logs().is_empty() && logs.last_stop() != LastStop::Unclean;
+    let is_ours = |name: &TopicPartition| {
+        image.partition_by_name(&name.topic, name.partition).is_some_and(|it| it.replicas.contains(&config.node_id))
+    };
+    let is_intact = !logs.vanished_logs().iter().any(is_ours) && logs.last_stop() != LastStop::Unclean;
     RegisterBrokerRequest {
         broker: config.node_id,
         cluster_id: cluster_id.clone(),

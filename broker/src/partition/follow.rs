@@ -47,7 +47,7 @@ pub struct Fetched {
 /// State of a follower that outlasts leader epochs.
 #[derive(Debug, Default)]
 pub(super) struct Following {
-    /// The log was found on disk, and has not been in sync since: see [`has_gap`].
+    /// The log was found on disk by a start in doubt, and has not been in sync since: see [`has_gap`].
     pub(super) may_be_stale: bool,
 }
 

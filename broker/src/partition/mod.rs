@@ -188,7 +188,8 @@ impl Partition {
         }
         let log = self.open_log()?;
         self.report_directory(&log);
-        self.following.lock().may_be_stale = log.log_end_offset() > log.log_start_offset();
+        self.following.lock().may_be_stale =
+            self.local.logs.is_in_doubt() && log.log_end_offset() > log.log_start_offset();
         self.replica.open(log);
         self.opened_log().ok_or_else(|| ErrorCode::NotLeaderOrFollower.into()).and_then(available)
     }

@@ -4,9 +4,10 @@
 //! replica had then, but not an older one, such as a restored backup or the log of a replica that was taken away and given
 //! back. Continued, such a log would keep deleted keys and open transactions for ever.
 //!
-//! A start cannot tell every older log from the latest, so the follower doubts each until it is in sync. If the leader sends
-//! every offset that the log lacks, no tombstone or marker is missing. If an offset is missing, the follower copies the
-//! partition anew. That is needless after an ordinary restart, but happens only if the leader's cleaner made a pass meanwhile.
+//! A start is in doubt unless the last process stopped cleanly or was only killed, and the directories are those that it
+//! left. The follower then looks at the records that it gets, until it is in sync. If the leader sends every offset that the
+//! log lacks, no tombstone or marker is missing. If an offset is missing, the follower copies the partition anew. A power cut
+//! looks like a restored snapshot, so it may cause a needless copy.
 
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batches;

@@ -6,7 +6,7 @@
 //! left for the operator. Leftovers of deletions are removed in the background; moves between directories (`-future`)
 //! start over. A partition that cannot be opened is reported and does not delay the others.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -192,6 +192,9 @@ fn survey(shared: &Shared, directory: &Arc<Directory>, metadata: Metadata<'_>) -
         cleaned: cleaned.get(partition).copied(),
         horizon: horizons.get(partition).copied(),
     };
+    // A new partition must not get the offsets of a folder that was removed.
+    let present: HashSet<_> = partitions.iter().collect();
+    directory.retired.lock().extend(recovery_points.keys().filter(|partition| !present.contains(partition)).cloned());
     let entries = partitions.iter().map(|partition| (partition.clone(), found_of(partition)));
     directory.found.lock().extend(entries);
     Some(Found { directory: Arc::clone(directory), partitions, copies, next: AtomicUsize::new(0) })

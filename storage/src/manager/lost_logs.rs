@@ -8,25 +8,30 @@ use weir_protocol::ids::{Offset, TopicPartition};
 use super::load::folders;
 use super::partition_dir::Folder;
 use super::state::{Shared, Slot};
-use crate::checkpoint::{self, RECOVERY_POINT_FILE};
-use crate::identity::LastStop;
+use crate::checkpoint::{self, HIGH_WATERMARK_FILE, RECOVERY_POINT_FILE};
 use crate::log::Log;
 
-/// Partitions that had records at the last clean stop, and have no folder now. After another kind of stop the checkpoint may
-/// still name deleted partitions, so it proves nothing.
+/// Partitions that had records by the checkpoints, and have no folder now. A deletion asks for a checkpoint; until that is
+/// written, the renamed folder explains the absence.
 pub(super) fn vanished(shared: &Shared) -> Vec<TopicPartition> {
-    let closed = shared.directories.iter().filter(|directory| matches!(directory.last_stop, LastStop::Clean(_)));
-    let offsets =
-        closed.filter_map(|directory| checkpoint::read_offsets(&directory.path.join(RECOVERY_POINT_FILE)).ok());
-    let mut expected: HashSet<_> =
-        offsets.flatten().filter(|(_, end)| *end > Offset(0)).map(|(name, _)| name).collect();
+    let files = shared
+        .directories
+        .iter()
+        .flat_map(|it| [RECOVERY_POINT_FILE, HIGH_WATERMARK_FILE].map(|file| it.path.join(file)));
+    let offsets = files.filter_map(|file| checkpoint::read_offsets(&file).ok()).flatten();
+    let mut expected: HashSet<_> = offsets.filter(|(_, end)| *end > Offset(0)).map(|(name, _)| name).collect();
     for directory in &shared.directories {
         if expected.is_empty() {
             break;
         }
         // The load reports a directory that cannot be listed.
         let Ok(folders) = folders(&directory.path) else { return Vec::new() };
-        for (_, folder) in folders {
+        for (name, folder) in folders {
+            // A renamed folder has the partition's name before its last dot.
+            let folder = match (folder, name.rsplit_once('.')) {
+                (Folder::Deleted | Folder::Stray, Some((partition, _))) => Folder::of(partition),
+                (folder, _) => folder,
+            };
             if let Folder::Partition(partition) = folder {
                 expected.remove(&partition);
             }

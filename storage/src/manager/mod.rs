@@ -21,6 +21,7 @@ mod close;
 mod config;
 mod directory;
 mod disk_space;
+mod doubt;
 mod duplicates;
 mod error;
 mod flusher;
@@ -84,6 +85,7 @@ pub struct LogManager {
     /// Held while loading, so that a stop waits for it.
     loading: Mutex<()>,
     vanished: OnceLock<Vec<TopicPartition>>,
+    is_in_doubt: AtomicBool,
     schedule: Arc<Mutex<Schedule>>,
     housekeeper: Mutex<Option<JoinHandle<()>>>,
     flushers: Mutex<Vec<JoinHandle<()>>>,
@@ -176,6 +178,7 @@ impl LogManager {
         for directory in &directories {
             watcher::watch(directory, &alarm, config.on_offline.clone());
         }
+        let is_in_doubt = AtomicBool::new(doubt::is_noted(&directories));
         let shared = Arc::new(Shared {
             producer_id_expiration_ms: AtomicI64::new(config.producer_id_expiration_ms),
             cleaning: Cleaning::new(config.cleaner.clone()),
@@ -195,6 +198,7 @@ impl LogManager {
             shared,
             loading: Mutex::default(),
             vanished: OnceLock::new(),
+            is_in_doubt,
             schedule,
             housekeeper: Mutex::default(),
             flushers: Mutex::default(),
@@ -296,7 +300,7 @@ impl LogManager {
         load::load(&self.shared, load::Metadata { assign, directory_of }, on_ready)
     }
 
-    /// Partitions that had records at the last clean stop, and whose folders are gone. The first call must precede the load.
+    /// Partitions that had records at the last checkpoint, and whose folders are gone. The first call must precede the load.
     pub fn vanished_logs(&self) -> &[TopicPartition] {
         self.vanished.get_or_init(|| lost_logs::vanished(&self.shared))
     }

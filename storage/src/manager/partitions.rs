@@ -200,6 +200,8 @@ pub(super) fn delete(shared: &Shared, partition: &TopicPartition, topic_id: Topi
     let due_ms = shared.monotonic_ms().saturating_add(delay_ms);
     shared.deletions.lock().push(DueFolder { due_ms, path });
     shared.metrics.partitions_deleted.add(1);
+    // A checkpoint that names a partition without a folder would tell the next start of a loss.
+    directory.flushes.ask(|round| round.checkpoint = true);
     shared.alarm.ring();
     shared.cleaning.note_change();
     Ok(())

@@ -213,15 +213,27 @@ fn the_oldest_clean_stop_of_any_directory_counts() {
 }
 
 #[test]
-fn a_folder_with_records_that_is_removed_after_a_clean_stop_has_vanished() {
+fn a_folder_with_records_that_is_removed_between_two_runs_has_vanished() {
     let node = Node::new(1);
     let manager = node.start();
     for (topic, records) in [("removed", 1), ("kept", 1), ("deleted", 1), ("empty", 0)] {
         append_times(&create(&manager, &partition(topic, 0)), records, 10);
     }
-    manager.delete(&partition("deleted", 0), TOPIC).unwrap();
     manager.close(true, BrokerEpoch(1));
     drop(manager);
+    // This process is killed before its next checkpoint.
+    node.start().delete(&partition("deleted", 0), TOPIC).unwrap();
     ["removed-0", "empty-0"].iter().for_each(|folder| fs::remove_dir_all(node.path(0).join(folder)).unwrap());
     assert_eq!(node.open().vanished_logs(), [partition("removed", 0)]);
+}
+
+#[test]
+fn a_doubt_outlasts_restarts_until_it_is_ended() {
+    let node = Node::new(2);
+    assert!(!node.start().is_in_doubt());
+    node.start().doubt_logs();
+    node.start().close(true, BrokerEpoch(1));
+    assert!(node.start().is_in_doubt());
+    node.start().trust_logs();
+    assert!(!node.start().is_in_doubt());
 }
