@@ -14,7 +14,6 @@ use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 
 use crate::PATIENCE;
-use crate::stage::Stage;
 
 /// A topic as it is created.
 pub(crate) struct Topic {
@@ -76,8 +75,13 @@ pub(crate) struct Loads {
 }
 
 impl Loads {
-    pub(crate) fn begin(cluster: &Cluster, seed: u64) -> Result<Loads, AnyError> {
-        let plain = VerifiedLoad::begin(PLAIN.create(cluster, &[("segment.bytes", "1048576")])?)?;
+    /// Creates [`PLAIN`], and begins the loads if they are wanted.
+    pub(crate) fn begin(cluster: &Cluster, are_wanted: bool, seed: u64) -> Result<Option<Loads>, AnyError> {
+        let plain = PLAIN.create(cluster, &[("segment.bytes", "1048576")])?;
+        if !are_wanted {
+            return Ok(None);
+        }
+        let plain = VerifiedLoad::begin(plain)?;
         let group = |id: &str, is_of_consumer_protocol| {
             GroupLoad::begin(&Group {
                 bootstrap: cluster.bootstrap(),
@@ -90,16 +94,11 @@ impl Loads {
         };
         // The members have short timeouts, so the groups form before the machine gets busy.
         let groups = [group("classic", false)?, group("consumer", true)?];
-        Ok(Loads { plain, groups, transactions: TransactionLoad::begin(cluster, seed, PATIENCE)? })
+        Ok(Some(Loads { plain, groups, transactions: TransactionLoad::begin(cluster, seed, PATIENCE)? }))
     }
 
     /// Ends all loads, also after the failure of one, and judges them.
-    pub(crate) fn end(self, stage: &Stage, rounds: usize, verdict: &mut Verdict) -> Result<(), AnyError> {
-        for load in &stage.keyed {
-            load.stop();
-            let (topic, (acknowledged, committed)) = (load.topic(), load.model().counts());
-            println!("crossings: {topic}: {acknowledged} keyed records acknowledged, {committed} of them committed");
-        }
+    pub(crate) fn end(self, rounds: usize, verdict: &mut Verdict) -> Result<(), AnyError> {
         self.transactions.wind_down();
         // A member has something to commit only while records arrive.
         let groups = self.groups.map(|group| group.end(verdict));

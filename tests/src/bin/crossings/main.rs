@@ -57,6 +57,9 @@ struct Options {
     /// All operations but these.
     #[arg(long, value_delimiter = ',', value_parser = names())]
     without: Vec<String>,
+    /// Leave out all loads but the keyed one, which slows down with the machine.
+    #[arg(long)]
+    keyed_only: bool,
 }
 
 fn names() -> PossibleValuesParser {
@@ -81,7 +84,8 @@ fn main() -> Result<ExitCode, AnyError> {
     for life in 0..lives {
         for &(nodes, shares) in &sizes {
             let operations = OPERATIONS.iter().filter(|it| it.least_nodes <= nodes && is_chosen(it.name)).collect();
-            let run = Run { nodes, seed: first_seed.wrapping_add(life), time: share * shares / lives, operations };
+            let (seed, time) = (first_seed.wrapping_add(life), share * shares / lives);
+            let run = Run { nodes, seed, time, operations, is_keyed_only: options.keyed_only };
             run.carry_out(&mut verdict)?;
         }
     }

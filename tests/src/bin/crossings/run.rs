@@ -26,6 +26,7 @@ pub(crate) struct Run {
     pub(crate) seed: u32,
     pub(crate) time: Duration,
     pub(crate) operations: Vec<&'static Operation>,
+    pub(crate) is_keyed_only: bool,
 }
 
 impl Run {
@@ -46,7 +47,7 @@ impl Run {
     fn live(&self, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
         let (began, failed_before) = (Instant::now(), verdict.failed());
         let mut random = StdRng::seed_from_u64(self.seed.into());
-        let (stage, loads) = Stage::set(dir, self.nodes, random.random())?;
+        let (stage, loads) = Stage::set(dir, self.nodes, self.is_keyed_only, random.random())?;
         let mut without_effect: BTreeSet<&str> = self.operations.iter().map(|operation| operation.name).collect();
         let mut rounds = 0;
         loop {
@@ -73,7 +74,12 @@ impl Run {
         }
         verdict.check("every operation takes effect", &Vec::from_iter(without_effect.into_iter().map(str::to_owned)));
         checks::logs(&stage, verdict)?;
-        loads.end(&stage, rounds, verdict)
+        for load in &stage.keyed {
+            load.stop();
+            let (topic, (acknowledged, committed)) = (load.topic(), load.model().counts());
+            println!("crossings: {topic}: {acknowledged} keyed records acknowledged, {committed} of them committed");
+        }
+        loads.map_or(Ok(()), |loads| loads.end(rounds, verdict))
     }
 }
 

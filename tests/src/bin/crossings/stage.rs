@@ -45,6 +45,8 @@ const SETTINGS: [&str; 11] = [
 pub(crate) struct Stage {
     // Dropped before the nodes, because its writers end with a request.
     pub(crate) keyed: Vec<KeyedLoad>,
+    /// Number of the partitions of the plain topic that a load writes to. It does not follow when the topic grows.
+    pub(crate) plain_partitions: i32,
     pub(crate) sites: Vec<Site>,
     pub(crate) watch: Watch,
     pub(crate) authority: Authority,
@@ -72,7 +74,12 @@ impl Drawn {
 
 impl Stage {
     /// Starts the nodes below `dir`, and their load.
-    pub(crate) fn set(dir: &Path, count: usize, seed: u64) -> Result<(Stage, Loads), AnyError> {
+    pub(crate) fn set(
+        dir: &Path,
+        count: usize,
+        is_keyed_only: bool,
+        seed: u64,
+    ) -> Result<(Stage, Option<Loads>), AnyError> {
         let mut settings: Vec<String> = SETTINGS.into_iter().chain(transactions::SETTINGS).map(str::to_owned).collect();
         // Every acknowledged record is on two nodes, so one of them may forget it.
         settings.push(format!("min.insync.replicas={}", count.min(2)));
@@ -84,12 +91,13 @@ impl Stage {
             prepared.push(Prepared::new(node, &authority)?);
         }
         let cluster = Cluster::of(nodes)?;
-        let loads = Loads::begin(&cluster, seed)?;
+        let loads = Loads::begin(&cluster, !is_keyed_only, seed)?;
+        let plain_partitions = if loads.is_some() { loads::PLAIN.partitions } else { 0 };
         let keyed = loads::begin_keyed(&cluster, seed)?;
         let (watch, commands) = (cluster.watch(), Commands::new(dir, cluster.bootstrap())?);
         let sites = prepared.into_iter().zip(cluster.into_nodes()).map(|(site, node)| site.with(node)).collect();
         let (journal, (outage, deletion)) = (Journal::create(&dir.join("journal.log"))?, Default::default());
-        Ok((Stage { keyed, sites, watch, authority, commands, journal, outage, deletion }, loads))
+        Ok((Stage { keyed, plain_partitions, sites, watch, authority, commands, journal, outage, deletion }, loads))
     }
 
     /// The node with this `node.id`.

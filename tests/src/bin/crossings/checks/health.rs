@@ -45,8 +45,7 @@ fn all_serve(stage: &Stage, first_ends: &mut HashMap<(String, i32), Option<i64>>
             }
             let first_end = first_ends.entry(key.clone()).or_insert(Some(offsets.high_watermark)).unwrap_or_default();
             let mut wire = Wire::connect_within(&leader.address, ANSWER_PATIENCE)?;
-            // The load keeps to the partitions that it began with.
-            if topic == PLAIN.name && state.partition >= PLAIN.partitions {
+            if topic == PLAIN.name && state.partition >= stage.plain_partitions {
                 write(&mut wire, state.partition)?;
             }
             let read = wire.fetch(&topic, state.partition, first_end.max(offsets.log_start_offset), FETCH_BYTES)?;
