@@ -1,5 +1,6 @@
 //! The authoriser that the settings name, and the checks that it does not refuse the nodes themselves.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
@@ -10,11 +11,11 @@ use weir_protocol::troubles::{Severity, Trouble};
 use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};
 use crate::config::effective::Layers;
-use crate::config::{BrokerConfig, ConfigError, Settings, in_metadata};
+use crate::config::{BrokerConfig, ConfigError, ListenerConfig, Settings, in_metadata};
 use crate::coordinator::CONSUMER_OFFSETS;
 use crate::net::SecurityProtocol;
 use crate::security::{AclAuthoriser, Asker, Authoriser, Operation, Principal, Resource, Security};
-use crate::start::StartError;
+use crate::start::{StartError, host_name};
 use crate::tls_settings;
 use crate::troubles::Troubles;
 
@@ -106,8 +107,20 @@ pub(crate) fn check_controller_principal(config: &BrokerConfig, security: &Secur
 fn is_only_voter(config: &BrokerConfig) -> bool {
     config.quorum.as_ref().filter(|_| config.roles.controller).is_some_and(|quorum| match &quorum.voters {
         ConfiguredVoters::Named(voters) => voters.len() == 1,
-        ConfiguredVoters::Bootstrap(servers) => servers.len() == 1,
+        // One address may also be that of another controller, or a name for all of them.
+        ConfiguredVoters::Bootstrap(servers) => {
+            matches!(&servers[..], [only] if quorum.listeners.iter().any(|it| is_at(it, &only.host, only.port)))
+        }
     })
+}
+
+/// Whether the settings show that an address is that of this node's `listener`. No name is looked up.
+fn is_at(listener: &ListenerConfig, host: &str, port: u16) -> bool {
+    let is_loopback = |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|it| it.is_loopback());
+    let is_host = |own: &str| own.eq_ignore_ascii_case(host) || (is_loopback(own) && is_loopback(host));
+    let is_machine = || is_loopback(host) || host_name().is_some_and(|name| is_host(&name));
+    let is_bound = listener.port == port && (is_host(&listener.host) || (listener.is_wildcard() && is_machine()));
+    is_bound || listener.advertised.as_ref().is_some_and(|(own, own_port)| is_host(own) && *own_port == port)
 }
 
 /// Checks that brokers with this node's settings would let it replicate. A node that is a cluster by itself dials no

@@ -115,6 +115,20 @@ fn a_voter_that_is_alone_needs_no_super_user_where_everyone_is_allowed() {
 }
 
 #[test]
+fn one_bootstrap_server_is_the_only_voter_only_if_it_is_this_node() {
+    let open = [&NODE[..3], &SCRAM_BETWEEN_BROKERS, &[AUTHORISER, "allow.everyone.if.no.acl.found=true"]].concat();
+    let advertised = "advertised.listeners=INNER://one.test:9092,CONTROLLER://one.test:9093";
+    for own in ["127.0.0.1:9093", "localhost:9093", "one.test:9093"] {
+        let servers = format!("controller.quorum.bootstrap.servers={own}");
+        started(&[&open[..], &[advertised, servers.as_str()]].concat()).unwrap();
+    }
+    for other in ["127.0.0.1:9094", "controllers.test:9093"] {
+        let servers = format!("controller.quorum.bootstrap.servers={other}");
+        refused(&[&open[..], &[advertised, servers.as_str()]].concat(), "voters call each other before that");
+    }
+}
+
+#[test]
 fn a_node_may_have_its_rights_from_an_acl_for_a_range() {
     let config = configured(&[&NODE[..], &SCRAM_BETWEEN_BROKERS, &[AUTHORISER]].concat());
     let (security, mut image) = (security(&config, &Troubles::default()).unwrap().0, MetadataImage::default());
