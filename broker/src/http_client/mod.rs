@@ -18,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use reqwest::header::{ACCEPT, HeaderMap, HeaderValue, LOCATION};
+use reqwest::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue, LOCATION};
 use reqwest::{Client, Method, Proxy, StatusCode, Url, redirect};
 use rustls::{ClientConfig, RootCertStore};
 use tokio::time::timeout;
@@ -127,6 +127,18 @@ impl HttpClient {
             Route::Exempt => self.exchange(request, false).await.map_err(|error| error.on_route("without the proxy")),
             Route::Proxy => self.exchange(request, true).await,
             Route::ProxyOrDirect => self.by_either_route(request).await,
+            Route::DirectOrProxy => self.directly_if_possible(request).await,
+        }
+    }
+
+    /// Remembers no route: a proxy's own page, as for an unknown host, cannot be told from the server's answer.
+    async fn directly_if_possible(&self, request: &Request) -> Result<Response, HttpError> {
+        match self.exchange(request, false).await {
+            Err(error @ HttpError::Connect(_)) if request.headers.contains_key(AUTHORIZATION) => {
+                Err(error.on_route("without HTTP_PROXY, which gets no token"))
+            }
+            Err(error @ HttpError::Connect(_)) => self.exchange(request, true).await.or(Err(error)),
+            outcome => outcome,
         }
     }
 
@@ -184,9 +196,11 @@ impl HttpClient {
             .pool_max_idle_per_host(MAX_IDLE_CONNECTIONS)
             .pool_idle_timeout(IDLE_TIMEOUT)
             .no_proxy();
-        if uses_proxy {
-            // The rest of the time is for the direct route.
+        if uses_proxy || self.proxies.of_scheme("http").is_some() {
+            // The rest of the time is for the other route.
             builder = builder.connect_timeout(self.limits.timeout / 2);
+        }
+        if uses_proxy {
             let proxies = self.proxies.clone();
             builder = builder.proxy(Proxy::custom(move |url| proxies.of_scheme(url.scheme()).cloned()));
         }

@@ -3,7 +3,8 @@
 //! | the proxy comes from | hosts that are dialled directly | if the proxy fails |
 //! |---|---|---|
 //! | `http.client.*.proxy`, which follow Java's options | `http.client.non.proxy.hosts`; loopback, unless that key is empty | the request fails |
-//! | `HTTPS_PROXY`, `HTTP_PROXY` | the same, `NO_PROXY`, and always loopback | the host is dialled directly |
+//! | `HTTPS_PROXY` | the same, `NO_PROXY`, and always loopback | the host is dialled directly |
+//! | `HTTP_PROXY`, whose proxy reads the request | all; the proxy is for an unreachable host that is not exempt | the request fails |
 //!
 //! A setting is meant for this node. A variable is often set for a whole machine or for all containers, also for hosts
 //! that its proxy cannot reach. The API server of the pod's own Kubernetes cluster is always dialled directly.
@@ -26,6 +27,8 @@ pub(super) enum Route {
     Exempt,
     Proxy,
     ProxyOrDirect,
+    /// The proxy gets only a request that has no credentials, and whose host cannot be reached.
+    DirectOrProxy,
 }
 
 /// The proxies of this node. The default has none.
@@ -93,7 +96,8 @@ impl Proxies {
             || (proxy.is_of_variable && self.is_in_no_proxy(host));
         match (is_exempt, proxy.is_of_variable) {
             (true, _) => Route::Exempt,
-            (false, true) => Route::ProxyOrDirect,
+            (false, true) if url.scheme() == "https" => Route::ProxyOrDirect,
+            (false, true) => Route::DirectOrProxy,
             (false, false) => Route::Proxy,
         }
     }

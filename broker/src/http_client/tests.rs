@@ -179,3 +179,25 @@ async fn the_proxy_of_a_setting_is_not_passed_by_and_its_error_names_no_secret()
     assert!(error.ends_with("(through the proxy)") && !error.contains("hunter2"), "{error}");
     assert_eq!((proxy.requests(), server.requests()), (vec![format!("connect {}", server.address)], vec![]));
 }
+
+#[tokio::test]
+async fn the_proxy_of_a_variable_reads_no_token_and_no_request_for_a_host_that_answers() {
+    let proxy = Server::start(&[KEYS]).await;
+    let server = Server::start(&["HTTP/1.1 503 \r\ncontent-length: 0\r\n\r\n"]).await;
+    let proxies = proxies(&[], &[("HTTP_PROXY", proxy.url("").as_str())]).unwrap();
+    assert_routes(&proxies, Route::DirectOrProxy, "http://hook.test:8080");
+    let client = HttpClient::new(None, proxies, LIMITS);
+    let url = server.url("/").parse().unwrap();
+    let mut request = Request { method: Method::GET, url, headers: HeaderMap::new(), body: None };
+    assert_eq!(client.directly_if_possible(&request).await.unwrap().status, StatusCode::SERVICE_UNAVAILABLE);
+
+    // A port that is bound and does not listen refuses connections.
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    request.url = format!("http://{}/", closed.local_addr().unwrap()).parse().unwrap();
+    assert_eq!(client.directly_if_possible(&request).await.unwrap().body, "keys");
+    request.headers.insert(AUTHORIZATION, HeaderValue::from_static("Bearer hunter2"));
+    let error = client.directly_if_possible(&request).await.err().unwrap().to_string();
+    assert!(error.contains("HTTP_PROXY"), "{error}");
+    assert_eq!(proxy.requests(), [format!("get {}", request.url)]);
+}
