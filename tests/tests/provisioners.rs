@@ -8,5 +8,6 @@ mod provisioners {
     mod kubernetes;
     mod process;
     mod setup;
+    mod strangers;
     mod webhook;
 }

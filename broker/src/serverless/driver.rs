@@ -132,7 +132,7 @@ impl Driver {
                 }
                 ProvisionerCall::Remove(instance) => {
                     provisioner.remove(&instance).await?;
-                    tracing::info!(broker = %instance.broker, "an empty broker was removed, and its disk released");
+                    tracing::info!(broker = %instance.broker, "an empty broker was removed");
                 }
             }
             Ok(Vec::new())
@@ -148,7 +148,13 @@ fn has_replicas(image: &MetadataImage, broker: BrokerId) -> bool {
 
 fn roster(image: &MetadataImage) -> Roster {
     let added: BTreeSet<_> = Fleet::of(image).0.into_keys().collect();
-    Roster { registered: added.iter().copied().filter(|id| image.broker(*id).is_some()).collect(), added }
+    let those = |is_one: &dyn Fn(BrokerId) -> bool| added.iter().copied().filter(|id| is_one(*id)).collect();
+    Roster {
+        registered: those(&|id| image.broker(id).is_some()),
+        in_service: those(&|id| image.is_active(id)),
+        with_replicas: those(&|id| has_replicas(image, id)),
+        added,
+    }
 }
 
 /// Logs decisions, and each problem when it appears.

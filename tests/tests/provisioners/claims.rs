@@ -15,7 +15,7 @@ const EARLIER: &str = "2030-01-01T00:00:00Z";
 
 fn roster(added: &[i32], registered: &[i32]) -> Roster {
     let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect();
-    Roster { added: ids(added), registered: ids(registered) }
+    Roster { added: ids(added), registered: ids(registered), ..Roster::default() }
 }
 
 fn claims(setup: &Setup<Cluster>) -> Vec<String> {
@@ -167,4 +167,35 @@ async fn with_retained_claims_and_an_earlier_role_only_brokers_with_replicas_are
     fails(provisioner.start(&order(5001, &[])).await, &["retains its claims", "Role"]);
     let instance = provisioner.list().await.unwrap().remove(0);
     fails(provisioner.remove(&instance).await, &["retains its claims", "Role"]);
+}
+
+#[tokio::test]
+async fn a_start_makes_no_lower_pod_on_a_new_claim_or_on_that_of_another_cluster() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    setup.server.state().service.claim("data-weir-added-1");
+    provisioner.follow(Roster { with_replicas: [BrokerId(5000)].into(), ..roster(&[5000, 5001], &[]) });
+    for order in [order_again(5001), order(5001, &[])] {
+        fails(provisioner.start(&order).await, &[FIRST, "is gone"]);
+    }
+    assert_eq!(claims(&setup), ["data-weir-added-1"]);
+    setup.server.state().service.claim(FIRST)["annotations"] = json!({ "weir.cluster.id": "other" });
+    fails(provisioner.start(&order_again(5001)).await, &[FIRST, "cluster other"]);
+    setup.server.state().service.claim(FIRST)["annotations"] = json!({});
+    provisioner.start(&order_again(5001)).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_claim_of_a_broker_that_restored_metadata_lack_is_kept_for_good() {
+    let setup = kubernetes();
+    let (provisioner, both) = (setup.provisioner(), roster(&[5000, 5001], &[5000, 5001]));
+    provisioner.follow(both.clone());
+    started(&*provisioner, 5001).await;
+    provisioner.follow(roster(&[5000], &[5000]));
+    provisioner.list().await.unwrap();
+    let next = setup.provisioner();
+    next.follow(both);
+    remove_all(&*next).await;
+    assert_eq!(claims(&setup), ["data-weir-added-1"]);
+    assert!(next.warning().unwrap().what.starts_with("claim data-weir-added-1 may hold records"));
 }

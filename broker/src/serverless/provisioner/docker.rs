@@ -12,9 +12,11 @@ use hyper::{Method, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::troubles::Trouble;
 
 use super::json_api::{Answer, JsonApi, escaped, wrong};
-use super::{Call, Customer, Instance, Order, Provisioner};
+use super::strangers::Strangers;
+use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::definition::list;
 use crate::config::settings::environment_variable;
 use crate::config::{ConfigError, Settings};
@@ -41,6 +43,7 @@ pub(super) struct Docker {
     network: String,
     /// `HostConfig.Mounts`.
     mounts: Vec<Value>,
+    strangers: Strangers,
 }
 
 /// The engine, for the requests of one call.
@@ -127,7 +130,7 @@ impl Docker {
         let mounts = list(settings.text(MOUNTS)).map(mount).collect::<Option<_>>();
         let reason = "Each must be /path or /path:/path/in/container; all are mounted read-only";
         let mounts = mounts.ok_or_else(|| wrong(settings, MOUNTS, reason))?;
-        Ok(Self { api, customer: customer.clone(), image, network, mounts })
+        Ok(Self { api, customer: customer.clone(), image, network, mounts, strangers: Strangers::default() })
     }
 
     async fn engine(&self) -> Result<Engine<'_>, String> {
@@ -234,7 +237,12 @@ impl Provisioner for Docker {
         Box::pin(async move {
             let instance =
                 |(broker, it): (_, Container)| Instance { broker, is_running: it.is_running(), handle: it.id.0 };
-            Ok(self.containers(&self.engine().await?).await?.into_iter().map(instance).collect())
+            let containers = self.containers(&self.engine().await?).await?;
+            // A container that has never run has no records.
+            let (unused, used): (Vec<_>, Vec<_>) = containers.into_iter().partition(|(_, it)| it.state == "created");
+            let mut instances = self.strangers.leave_out(used.into_iter().map(instance).collect());
+            instances.extend(unused.into_iter().map(instance));
+            Ok(instances)
         })
     }
 
@@ -280,6 +288,14 @@ impl Provisioner for Docker {
                 _ => removed.check(&format!("remove container {name}")),
             }
         })
+    }
+
+    fn follow(&self, roster: Roster) {
+        self.strangers.follow(roster);
+    }
+
+    fn warning(&self) -> Option<Trouble> {
+        self.strangers.warning()
     }
 
     fn adds_disks(&self) -> bool {

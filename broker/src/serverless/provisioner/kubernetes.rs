@@ -10,6 +10,7 @@
 
 mod view;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hyper::{Method, StatusCode};
@@ -22,7 +23,7 @@ use weir_protocol::troubles::Trouble;
 use super::json_api::{Answer, JsonApi, escaped, read_word, wrong};
 use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::{ConfigError, Settings};
-use view::{Claim, Items, Metadata, OWNER, StatefulSet, View};
+use view::{Claim, Items, KEEP, Metadata, OWNER, StatefulSet, View};
 
 const URL: &str = "serverless.kubernetes.url";
 const SET: &str = "serverless.kubernetes.statefulset";
@@ -165,6 +166,10 @@ impl Kubernetes {
         broker.0.checked_sub(self.customer.first_id.0)?.try_into().ok()
     }
 
+    fn ordinals(&self, brokers: &BTreeSet<BrokerId>) -> Vec<u16> {
+        brokers.iter().filter_map(|broker| self.ordinal(*broker)).collect()
+    }
+
     fn step_to_start(&self, view: &View, order: &Order) -> Result<Step, String> {
         let (name, broker, replicas) = (&self.name, order.broker, view.set.spec.replicas);
         let Some(ordinal) = self.ordinal(broker).filter(|ordinal| *ordinal < MAX_REPLICAS) else {
@@ -172,7 +177,10 @@ impl Kubernetes {
                 "StatefulSet {name} has no ordinal for broker {broker}; check serverless.broker.id.base"
             ));
         };
-        if let Some((claim, cluster)) = view.claim_of_other_cluster(ordinal) {
+        // A higher scale also makes the pods of the ordinals between.
+        let between = replicas..ordinal;
+        if let Some((claim, cluster)) = between.clone().chain([ordinal]).find_map(|it| view.claim_of_other_cluster(it))
+        {
             return Err(format!(
                 "claim {claim} has the data of cluster {cluster}; give that cluster's first nodes their volumes back, or \
                  delete the claim if that cluster is gone for good"
@@ -180,6 +188,13 @@ impl Kubernetes {
         }
         if ordinal < replicas {
             return Ok(Step::Done);
+        }
+        let with_replicas = self.ordinals(&self.roster.lock().with_replicas);
+        if let Some(claim) = between.filter(|it| with_replicas.contains(it)).find_map(|it| view.missing_claim(it)) {
+            return Err(format!(
+                "its pod comes only with that of a broker which has replicas, and whose claim {claim} is gone; make that \
+                 claim anew for its old volume, or for an empty one if the volume is lost for good"
+            ));
         }
         if order.has_replicas {
             // Others have lowered the scale. The broker gets its pod back at once, even while the old one still ends.
@@ -208,9 +223,16 @@ impl Kubernetes {
         }
     }
 
+    /// Writes [`KEEP`] on a claim. A failure fails the list, which would else lead to the claim's deletion.
+    async fn keep(&self, claim: &Claim) -> Result<(), String> {
+        let (name, body) = (&claim.metadata.name, claim.annotated(KEEP, "true"));
+        let answer = self.api.send(Method::PUT, &format!("{}/{name}", self.claims_path()), Some(body)).await?;
+        answer.check(&format!("annotate claim {name} with {KEEP}"))
+    }
+
     /// Writes this cluster's id on a claim. A failure is only logged: the next list tries again.
     async fn mark(&self, claim: &Claim) {
-        let (name, body) = (&claim.metadata.name, claim.marked(&self.customer.cluster_id));
+        let (name, body) = (&claim.metadata.name, claim.annotated(OWNER, &self.customer.cluster_id));
         let answer = self.api.send(Method::PUT, &format!("{}/{name}", self.claims_path()), Some(body)).await;
         let action = format!("annotate claim {name} with {OWNER}");
         let outcome = answer.and_then(|it| if it.status == StatusCode::CONFLICT { Ok(()) } else { it.check(&action) });
@@ -237,9 +259,16 @@ impl Kubernetes {
 impl Provisioner for Kubernetes {
     fn list(&self) -> Call<'_, Vec<Instance>> {
         Box::pin(async move {
-            let Roster { added, registered } = self.roster.lock().clone();
+            let Roster { added, registered, .. } = self.roster.lock().clone();
             let mut view = self.view().await?;
-            let proven: Vec<_> = registered.into_iter().filter_map(|broker| self.ordinal(broker)).collect();
+            let (added, proven) = (self.ordinals(&added), self.ordinals(&registered));
+            let forgotten = view.forgotten_claims(&added);
+            if !forgotten.is_empty() {
+                for claim in forgotten {
+                    self.keep(claim).await?;
+                }
+                view = self.view().await?;
+            }
             if proven.iter().any(|ordinal| view.unmarked_claims(*ordinal).next().is_some()) {
                 for ordinal in proven {
                     for claim in view.unmarked_claims(ordinal) {
@@ -250,8 +279,7 @@ impl Provisioner for Kubernetes {
             }
             let replicas = view.set.spec.replicas;
             // Beyond the scale only added brokers count. Any other claim there would be taken for surplus, and deleted.
-            let beyond = added.into_iter().filter_map(|broker| self.ordinal(broker));
-            let beyond = beyond.filter(|ordinal| *ordinal >= replicas && view.has_remains(*ordinal));
+            let beyond = added.into_iter().filter(|ordinal| *ordinal >= replicas && view.has_remains(*ordinal));
             let instance = |ordinal| Instance {
                 broker: BrokerId(self.customer.first_id.0 + i32::from(ordinal)),
                 handle: view.handle(ordinal),

@@ -3,11 +3,15 @@
 //! A provisioner decides nothing, and is not believed: the metadata say which brokers serve. Its caller gives each call
 //! a time limit, drops the future when that is over, and repeats calls that failed. So every call must be safe to repeat,
 //! also by another controller.
+//!
+//! Metadata that were restored from a backup lack later brokers and replicas. So a provisioner keeps a disk that it finds
+//! to be ahead of the metadata, and warns of it.
 
 mod docker;
 mod json_api;
 mod kubernetes;
 mod process;
+mod strangers;
 mod webhook;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,6 +84,10 @@ pub struct Roster {
     pub added: BTreeSet<BrokerId>,
     /// Those that have registered, which proves that their disks are this cluster's.
     pub registered: BTreeSet<BrokerId>,
+    /// Those that are in service, and so have compared their logs with the metadata.
+    pub in_service: BTreeSet<BrokerId>,
+    /// Those that have replicas.
+    pub with_replicas: BTreeSet<BrokerId>,
 }
 
 /// A broker to start. It may hold secrets, so it has no `Debug`.

@@ -26,10 +26,11 @@ use rustix::process::{Pid, Signal, kill_process};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::troubles::Trouble;
 
-use super::{Call, Customer, Instance, Order, Provisioner};
+use super::strangers::kept_disks;
+use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::settings::environment_variable;
 use crate::config::{BrokerConfig, ConfigError, ENVIRONMENT_PREFIX};
-use folders::{DATA, Folders};
+use folders::{DATA, Folders, has_unknown_logs, set_aside};
 
 /// Time that a broker gets to stop before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -43,6 +44,7 @@ pub(super) struct Processes {
     program: PathBuf,
     folders: Folders,
     children: Mutex<BTreeMap<BrokerId, Child>>,
+    roster: Mutex<Roster>,
 }
 
 impl Processes {
@@ -52,7 +54,12 @@ impl Processes {
             return Err(wrong("Added processes copy this node's listeners, so it must be a broker too".to_owned()));
         }
         let program = std::env::current_exe().map_err(|error| wrong(format!("This program is not found: {error}")))?;
-        Ok(Self { program, folders: Folders::new(config, &customer.cluster_id)?, children: Mutex::default() })
+        Ok(Self {
+            program,
+            folders: Folders::new(config, &customer.cluster_id)?,
+            children: Mutex::default(),
+            roster: Mutex::default(),
+        })
     }
 
     fn instances(&self) -> io::Result<Vec<Instance>> {
@@ -102,6 +109,7 @@ impl Processes {
 
     async fn stop_and_delete(&self, instance: &Instance) -> io::Result<()> {
         let (folder, began) = (self.folders.of(instance.broker), Instant::now());
+        let was_in_service = self.roster.lock().in_service.contains(&instance.broker);
         let mut sent = None;
         let _lock = loop {
             if !folder.exists() || handle(&folder) != instance.handle {
@@ -121,7 +129,10 @@ impl Processes {
             tokio::time::sleep(STOP_POLL).await;
         };
         self.collect(instance.broker);
-        tokio::task::spawn_blocking(|| fs::remove_dir_all(folder)).await?
+        let release = move || {
+            if has_unknown_logs(&folder, was_in_service)? { set_aside(&folder) } else { fs::remove_dir_all(folder) }
+        };
+        tokio::task::spawn_blocking(release).await?
     }
 
     fn failure(&self, error: &io::Error) -> String {
@@ -154,8 +165,12 @@ impl Provisioner for Processes {
         false
     }
 
+    fn follow(&self, roster: Roster) {
+        *self.roster.lock() = roster;
+    }
+
     fn warning(&self) -> Option<Trouble> {
-        self.folders.warning()
+        self.folders.warning().or_else(|| kept_disks(self.folders.strays().map(|it| it.display().to_string())))
     }
 
     fn close(&self) {
@@ -187,4 +202,38 @@ fn handle(folder: &Path) -> String {
 fn last_line(log: &Path) -> String {
     let log = fs::read(log).unwrap_or_default();
     String::from_utf8_lossy(&log).lines().next_back().unwrap_or_default().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::config::Settings;
+
+    /// Removes a stopped broker whose log directory has `log`, and returns whether that log is kept.
+    async fn keeps(log: &str, is_in_service: bool) -> bool {
+        let (dir, broker) = (TempDir::new().unwrap(), BrokerId(5000));
+        let pairs = [format!("log.dirs={}", dir.path().join("data").display())];
+        let config = BrokerConfig::new(Settings::load(None, std::iter::empty(), &pairs).unwrap().0).unwrap();
+        let processes = Processes::new(&config, &Customer { cluster_id: "c".into(), first_id: broker }).unwrap();
+        fs::create_dir_all(processes.folders.of(broker).join(DATA).join(log)).unwrap();
+        processes
+            .follow(Roster { in_service: is_in_service.then_some(broker).into_iter().collect(), ..Roster::default() });
+        processes.remove(&processes.list().await.unwrap()[0]).await.unwrap();
+        assert_eq!(processes.list().await.unwrap(), []);
+        let mut left = fs::read_dir(processes.folders.home()).unwrap().map(|entry| entry.unwrap().path());
+        let is_kept = left.any(|folder| folder.join(DATA).join(log).exists());
+        assert_eq!(processes.warning().is_some_and(|it| it.what.contains("/c/5000.")), is_kept);
+        is_kept
+    }
+
+    #[tokio::test]
+    async fn a_removal_keeps_logs_that_the_metadata_may_have_forgotten() {
+        assert!(keeps("orders-0", false).await);
+        assert!(keeps("orders-0.1f-stray", true).await);
+        assert!(!keeps("orders-0", true).await);
+        assert!(!keeps("orders-0.1f-delete", false).await);
+        assert!(!keeps("__cluster_metadata-0", false).await);
+    }
 }

@@ -8,9 +8,11 @@ use hyper::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::troubles::Trouble;
 
 use super::json_api::{Answer, JsonApi};
-use super::{Call, Customer, Instance, Order, Provisioner};
+use super::strangers::Strangers;
+use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::secrets::shown_value;
 use crate::config::{ConfigError, Settings};
 
@@ -24,6 +26,7 @@ pub(super) struct Webhook {
     api: JsonApi,
     customer: Customer,
     adds_disks: bool,
+    strangers: Strangers,
 }
 
 #[derive(Deserialize)]
@@ -42,7 +45,8 @@ impl Webhook {
     pub(super) fn new(settings: &Settings, customer: &Customer) -> Result<Self, ConfigError> {
         let url = settings.text("serverless.webhook.url");
         let api = JsonApi::at_url("the webhook", url, settings, "serverless.webhook")?;
-        Ok(Self { api, customer: customer.clone(), adds_disks: settings.flag("serverless.webhook.adds.disks") })
+        let adds_disks = settings.flag("serverless.webhook.adds.disks");
+        Ok(Self { api, customer: customer.clone(), adds_disks, strangers: Strangers::default() })
     }
 
     async fn post(&self, mut body: Value) -> Result<Answer<'_>, String> {
@@ -75,7 +79,8 @@ impl Provisioner for Webhook {
                     "the webhook lists over {MAX_INSTANCES} instances; it must list only this cluster's"
                 ));
             }
-            instances.into_iter().map(|listed| self.instance(listed)).collect()
+            let instances = instances.into_iter().map(|listed| self.instance(listed)).collect::<Result<_, _>>()?;
+            Ok(self.strangers.leave_out(instances))
         })
     }
 
@@ -103,6 +108,14 @@ impl Provisioner for Webhook {
             // A 404 is an error here too: a proxy gives it for a webhook that is down.
             self.post(body).await?.check(&format!("remove broker {}", instance.broker))
         })
+    }
+
+    fn follow(&self, roster: Roster) {
+        self.strangers.follow(roster);
+    }
+
+    fn warning(&self) -> Option<Trouble> {
+        self.strangers.warning()
     }
 
     fn adds_disks(&self) -> bool {

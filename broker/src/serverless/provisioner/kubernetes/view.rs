@@ -4,6 +4,7 @@
 //!
 //! | a claim with a name of the set | is this cluster's to delete |
 //! |---|---|
+//! | has the annotation [`KEEP`] | no |
 //! | has the annotation [`OWNER`], which it gets once its broker has registered | if that is this cluster's id |
 //! | has none, and this set has made it | yes: no broker has served from it |
 //! | has none, and is older than the set or lacks its labels | no |
@@ -15,9 +16,12 @@ use serde_json::{Value, json};
 use weir_protocol::troubles::{Severity, Trouble};
 
 use super::ROLE;
+use crate::serverless::provisioner::strangers::kept_disks;
 
 /// The annotation with the id of the cluster whose data a claim holds.
 pub(super) const OWNER: &str = "weir.cluster.id";
+/// The annotation of a claim of this cluster whose broker the metadata had forgotten. It lasts when the id is used again.
+pub(super) const KEEP: &str = "weir.keep";
 
 #[derive(Deserialize)]
 pub(super) struct StatefulSet {
@@ -100,10 +104,14 @@ impl Claim {
         self.metadata.deletion_timestamp.is_some()
     }
 
-    /// The body of the update that gives the claim to a cluster.
-    pub(super) fn marked(&self, cluster_id: &str) -> Value {
+    fn is_kept(&self) -> bool {
+        self.metadata.annotations.contains_key(KEEP)
+    }
+
+    /// The body of the update that gives the claim an annotation.
+    pub(super) fn annotated(&self, key: &str, value: &str) -> Value {
         let mut annotations = self.metadata.annotations.clone();
-        annotations.insert(OWNER.to_owned(), cluster_id.to_owned());
+        annotations.insert(key.to_owned(), value.to_owned());
         let mut whole = self.whole.clone();
         (whole["apiVersion"], whole["kind"]) = (json!("v1"), json!("PersistentVolumeClaim"));
         whole["metadata"]["annotations"] = json!(annotations);
@@ -146,10 +154,26 @@ impl View {
             let has_labels = spec.selector.match_labels.iter().all(|(key, value)| claim.labels.get(key) == Some(value));
             has_labels && claim.creation_timestamp >= set.creation_timestamp
         };
-        self.claims(ordinal).filter(move |claim| match claim.owner() {
+        self.claims(ordinal).filter(|claim| !claim.is_kept()).filter(move |claim| match claim.owner() {
             Some(owner) => owner == self.cluster_id,
             None => is_made_by_set(&claim.metadata),
         })
+    }
+
+    /// The claims of the set from which a broker of this cluster has served, within the scale or not, with their ordinals.
+    fn used_claims(&self) -> impl Iterator<Item = (u16, &Claim)> {
+        let claims = self.claims.iter().flatten();
+        let own = claims.filter(|(_, claim)| claim.owner() == Some(self.cluster_id.as_str()) && !claim.is_ending());
+        own.filter_map(|(name, claim)| {
+            let ordinal: u16 = name.rsplit_once('-')?.1.parse().ok()?;
+            self.claim_names(ordinal).any(|it| it == *name).then_some((ordinal, claim))
+        })
+    }
+
+    /// The claims that need [`KEEP`]. A cluster forgets a broker only once its claim is gone, or by a restore.
+    pub(super) fn forgotten_claims(&self, known: &[u16]) -> Vec<&Claim> {
+        let forgotten = self.used_claims().filter(|(ordinal, claim)| !known.contains(ordinal) && !claim.is_kept());
+        forgotten.map(|(_, claim)| claim).collect()
     }
 
     pub(super) fn unmarked_claims(&self, ordinal: u16) -> impl Iterator<Item = &Claim> {
@@ -192,8 +216,13 @@ impl View {
         Ok(())
     }
 
-    /// The warning about a set whose claims Kubernetes deletes, whatever they hold.
     pub(super) fn warning(&self) -> Option<Trouble> {
+        let kept = self.used_claims().filter(|(_, claim)| claim.is_kept());
+        self.policy_warning().or_else(|| kept_disks(kept.map(|(_, claim)| format!("claim {}", claim.metadata.name))))
+    }
+
+    /// The warning about a set whose claims Kubernetes deletes, whatever they hold.
+    fn policy_warning(&self) -> Option<Trouble> {
         let (name, field) =
             (&self.set.metadata.name, ["whenScaled", "whenDeleted"].into_iter().find(|it| self.deletes(it))?);
         Some(Trouble {

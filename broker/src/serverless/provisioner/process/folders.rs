@@ -6,7 +6,8 @@
 //! | `<directory of the metadata>-brokers` | if it is in the volume of a log directory or is a volume, and can be written |
 //! | `<first log directory>/added-brokers` | otherwise, as where that directory is a mount point |
 //!
-//! A broker that has a folder keeps it, in whichever place it lies.
+//! A broker that has a folder keeps it, in whichever place it lies. The folder of a removed broker is renamed to
+//! `<node id>.<random>-stray` if it has logs that the metadata may have forgotten.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -27,6 +28,8 @@ pub(super) const DATA: &str = "data";
 const DIR: &str = "serverless.process.dir";
 /// The place in a log directory. No partition has such a name.
 const INSIDE: &str = "added-brokers";
+/// The end of the name of a folder that was set aside: a log's, or a whole broker's.
+const STRAY: &str = "-stray";
 /// The most folders beside the node's in which a missing one is looked for.
 const MAX_NEIGHBOURS: usize = 256;
 
@@ -103,6 +106,12 @@ impl Folders {
         Ok(found.into_iter().flatten().collect())
     }
 
+    /// The folders that were set aside.
+    pub(super) fn strays(&self) -> impl Iterator<Item = PathBuf> {
+        let entries = self.places().filter_map(|place| fs::read_dir(place).ok()).flatten().flatten();
+        entries.filter(|entry| entry.file_name().to_string_lossy().ends_with(STRAY)).map(|entry| entry.path())
+    }
+
     /// Fails unless the broker has a log directory that was used before. Creates nothing, so that a plain `mv` mends it.
     pub(super) fn check_data(&self, broker: BrokerId) -> Result<(), String> {
         let folder = self.of(broker);
@@ -136,6 +145,26 @@ impl Folders {
             next: format!("stop this node, move the folders in it to {}, and start the node", self.home.display()),
         })
     }
+}
+
+/// Whether the folder of a retired broker has a log that was not deleted at the metadata's word. A broker that was in
+/// service has set such logs aside, and was about to delete all others.
+pub(super) fn has_unknown_logs(folder: &Path, was_in_service: bool) -> io::Result<bool> {
+    let entries = match fs::read_dir(folder.join(DATA)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        entries => entries?.collect::<io::Result<Vec<_>>>()?,
+    };
+    let is_replica = |name: &str| {
+        let parts = name.rsplit_once('-');
+        parts.is_some_and(|(topic, index)| topic != "__cluster_metadata" && index.parse::<u32>().is_ok())
+    };
+    let is_unknown = |name: &str| name.ends_with(STRAY) || (!was_in_service && is_replica(name));
+    Ok(entries.iter().any(|entry| is_unknown(&entry.file_name().to_string_lossy())))
+}
+
+/// Gives a broker's folder a name that no broker has.
+pub(super) fn set_aside(folder: &Path) -> io::Result<()> {
+    fs::rename(folder, folder.with_extension(format!("{}{STRAY}", uuid::Uuid::new_v4().simple())))
 }
 
 fn has_data(folder: &Path) -> bool {
