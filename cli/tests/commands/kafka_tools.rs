@@ -320,21 +320,24 @@ fn output_and_status_are_those_of_kafkas_own_tools() {
     broker.weir("topic create orders --partitions 2 --config retention.ms=60000");
     broker.produce("orders --partition 0", b"a\nb\n").printed("");
     broker.weir("consume orders --group billing --from earliest -n 1").printed("a\n");
-    std::thread::scope(|scope| {
-        for (name, class, line) in OWN_TOOLS {
-            let (broker, jars, tests) = (&broker, &jars, &tests);
-            scope.spawn(move || {
-                let mut java = Command::new("java");
-                java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]).arg("-cp").arg(jars.join("*"));
-                java.arg(format!(
-                    "-Dlog4j2.configurationFile={}",
-                    tests.join("clients/java/log4j2.properties").display()
-                ));
-                java.args([class, "--bootstrap-server", broker.address()]).args(line.split(' '));
-                let own: CommandOutput = java.output().expect("java starts").into();
-                let ours = broker.script(name, line);
-                assert_eq!((ours.code, ours.out), (own.code, own.out), "{name} {line}");
-            });
-        }
-    });
+    // Kafka's tools give up after 5 s, which many JVMs at once need for their start alone.
+    for tools in OWN_TOOLS.chunks(2) {
+        std::thread::scope(|scope| {
+            for &(name, class, line) in tools {
+                let (broker, jars, tests) = (&broker, &jars, &tests);
+                scope.spawn(move || {
+                    let mut java = Command::new("java");
+                    java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]).arg("-cp").arg(jars.join("*"));
+                    java.arg(format!(
+                        "-Dlog4j2.configurationFile={}",
+                        tests.join("clients/java/log4j2.properties").display()
+                    ));
+                    java.args([class, "--bootstrap-server", broker.address()]).args(line.split(' '));
+                    let own: CommandOutput = java.output().expect("java starts").into();
+                    let ours = broker.script(name, line);
+                    assert_eq!((ours.code, ours.out), (own.code, own.out), "{name} {line}");
+                });
+            }
+        });
+    }
 }
