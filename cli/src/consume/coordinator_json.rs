@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde_json::json;
 use weir_broker::coordinator::LogRecord;
 use weir_broker::group::{CoordinatorRecord, GroupMetadataValue, MemberMetadata, OffsetCommitValue, RecordError};
-use weir_broker::transaction::{Transaction, TransactionRecord, TransactionVersion};
+use weir_broker::transaction::{Transaction, TransactionRecord, TransactionState, TransactionVersion};
 use weir_protocol::records::Record;
 use weir_storage::identity::format_uuid;
 
@@ -119,7 +119,10 @@ fn transaction(value: &Transaction) -> Object {
         .with("producerEpoch", value.producer.epoch.get())
         .with("transactionTimeoutMs", value.timeout_ms)
         .with("transactionStatus", json!(value.state.name()))
-        .with("transactionPartitions", array(topics))
+        .with(
+            "transactionPartitions",
+            if value.state == TransactionState::Empty { "null".to_owned() } else { array(topics) },
+        )
         .with("transactionLastUpdateTimestampMs", value.updated_ms)
         .with("transactionStartTimestampMs", value.started_ms)
         .with_some("clientTransactionVersion", (value.version == TransactionVersion::Two).then_some(2))
@@ -143,6 +146,9 @@ mod tests {
         assert_eq!(printed(Kind::GroupMetadata, key, Some(value)).unwrap(), None);
         let tombstone = printed(Kind::Transactions, b"\0\0\0\x01x", None).unwrap().unwrap();
         assert_eq!(tombstone, r#"{"key":{"type":0,"data":{"transactionalId":"x"}},"value":null}"#);
+        // Version 0 with zeros in every field is an id without a transaction.
+        let unused = printed(Kind::Transactions, b"\0\0\0\x01x", Some(&[0; 37])).unwrap().unwrap();
+        assert!(unused.contains(r#""transactionStatus":"Empty","transactionPartitions":null,"#), "{unused}");
         assert!(printed(Kind::Offsets, key, Some(b"\0\x02\0")).is_err());
     }
 }
