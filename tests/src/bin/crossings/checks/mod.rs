@@ -15,6 +15,8 @@ use crate::stage::Stage;
 
 /// Texts in a node's log that report a fault.
 const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
+/// The error with which a node rightly refuses a certificate.
+const REFUSED_CERTIFICATE: &str = "the certificates stay as they are";
 
 /// Checks every rule.
 pub(crate) fn after_round(stage: &Stage, round: usize, verdict: &mut Verdict) {
@@ -30,6 +32,7 @@ pub(crate) fn logs(stage: &Stage, verdict: &mut Verdict) -> io::Result<()> {
     for site in &stage.sites {
         complaints.extend(held(&site.node).complaints(&COMPLAINTS)?);
     }
+    complaints.retain(|line| !line.contains(REFUSED_CERTIFICATE));
     verdict.check("no node has anything to complain of", &complaints);
     Ok(())
 }

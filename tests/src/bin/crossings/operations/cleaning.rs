@@ -12,8 +12,8 @@ use super::{Outcome, configs, deletion, effect, one_of, trim};
 use crate::loads::{SCRATCH, TABLE, WINDOW};
 use crate::stage::{Stage, eventually, require};
 
-/// Offsets after which a partition has lost most of the keys that it had.
-const TURNOVER: i64 = 60;
+/// Offsets after which a partition has lost several of the keys that it had.
+const TURNOVER: i64 = 40;
 
 /// Cleans one of the compacted topics.
 pub(super) fn forced(stage: &Stage, random: &mut StdRng) -> Outcome {

@@ -5,7 +5,6 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::PoisonError;
-use std::time::Duration;
 use std::{fs, io};
 
 use rand::Rng;
@@ -21,9 +20,6 @@ use crate::PATIENCE;
 use crate::loads::TABLE;
 use crate::site::{Site, held};
 use crate::stage::{Drawn, Stage, eventually, require};
-
-/// A copy is put back at this age, also if the others still have their tombstones.
-const AGE_MAX: Duration = Duration::from_secs(45);
 
 pub(super) fn whole_node(stage: &Stage, random: &mut StdRng) -> Outcome {
     restore(stage, random, |site| &site.log_dirs)
@@ -51,7 +47,7 @@ fn restore(stage: &Stage, random: &mut StdRng, dirs_of: fn(&Site) -> &[PathBuf])
 
     let copy = TempDir::with_prefix_in("copy-", &site.dir)?;
     take_copy(stage, site, dirs_of(site), copy.path(), random.random_ratio(2, 3))?;
-    cleaning::outlast_tombstones(stage, TABLE.name, partition, AGE_MAX)?;
+    cleaning::outlast_tombstones(stage, TABLE.name, partition, PATIENCE)?;
     put_back(stage, site, dirs_of(site), copy.path(), random.random())?;
 
     // Only a leader aborts a transaction that no coordinator knows.
