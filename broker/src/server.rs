@@ -515,7 +515,7 @@ fn load(broker: &Broker) {
     };
     let directory_of =
         |name: &TopicPartition| image.partition_by_name(&name.topic, name.partition)?.directory_of(broker.id());
-    lost_logs::report(&broker.administration.troubles, &broker.logs, &image, broker.id());
+    lost_logs::report(broker, &image);
     let summary = broker.logs.load_registered(&assign, &directory_of, &|_| {});
     broker.set_loaded();
     broker.logs.acknowledge_last_stop();

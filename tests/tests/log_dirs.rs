@@ -192,6 +192,23 @@ fn a_replica_whose_folder_is_gone_is_not_well() {
 }
 
 #[test]
+fn an_only_replica_that_a_restored_directory_lacks_is_not_well() {
+    let mut nodes = Nodes::start(&[Roles::Combined]);
+    nodes.run("topic create orders");
+    nodes.write("key", Some("1"));
+    let move_to = |nodes: &Nodes, index| {
+        nodes.run(&format!("partition move-dir orders-0 --broker 1 --to {}", nodes.log_dir(1, index).display()));
+        nodes.until(|| (!nodes.log_dir(1, 1 - index).join("orders-0").exists()).then_some(()));
+    };
+    move_to(&nodes, 0);
+    let disk = nodes.log_dir(1, 1);
+    nodes.while_stopped(1, |nodes| nodes.back_up(&disk));
+    move_to(&nodes, 1);
+    nodes.while_stopped(1, |nodes| nodes.restore(&disk));
+    nodes.until(|| nodes.weir("health").1.contains("the folder of orders-0 was gone at the start").then_some(()));
+}
+
+#[test]
 fn a_restored_replica_brings_no_deleted_key_back() {
     // The policy at the time of the restore does not matter.
     for policy in ["compact", "delete"] {

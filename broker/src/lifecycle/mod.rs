@@ -71,6 +71,8 @@ pub(crate) struct Lifecycle {
     shared: Arc<Shared>,
     /// `None` if the node is a cluster of its own.
     thread: Mutex<Option<JoinHandle<()>>>,
+    /// Whether a directory may not be as the last process left it. A power cut looks the same as a restored snapshot.
+    pub(crate) may_be_restored: bool,
 }
 
 struct Shared {
@@ -118,15 +120,16 @@ impl Lifecycle {
         let image = controller.image();
         let request =
             registration::registration(config, controller.cluster_id(), incarnation, (&logs, &image), addresses);
-        if controller.peer_service().is_none() {
-            shared.set_epoch(register_alone(&client, request)?);
-            return Ok(Self { shared, thread: Mutex::default() });
-        }
-        tell_failover_time(&config.settings);
-        // Noted before the registration, after which an older copy of the directories looks like the latest.
         let last_epoch = image.broker(config.node_id).map(|known| known.epoch);
         let is_older = logs.oldest_clean_stop().is_some_and(|closed_in| Some(closed_in) != last_epoch);
-        if is_older || logs.last_stop() == LastStop::Unclean {
+        let may_be_restored = is_older || logs.last_stop() == LastStop::Unclean;
+        if controller.peer_service().is_none() {
+            shared.set_epoch(register_alone(&client, request)?);
+            return Ok(Self { shared, thread: Mutex::default(), may_be_restored });
+        }
+        tell_failover_time(&config.settings);
+        if may_be_restored {
+            // Noted before the registration, after which an older copy of the directories looks like the latest.
             logs.doubt_logs();
         }
         if let Some(known) = image.broker(config.node_id) {
@@ -162,7 +165,7 @@ impl Lifecycle {
         let thread = thread.spawn(live).map_err(StartError::Thread)?;
         let stopped = || Err(StartError::Registration("the thread that registers this broker ended".into()));
         is_registered.recv().unwrap_or_else(|_| stopped()).inspect_err(|_| shared.replicas.stop())?;
-        Ok(Self { shared, thread: Mutex::new(Some(thread)) })
+        Ok(Self { shared, thread: Mutex::new(Some(thread)), may_be_restored })
     }
 
     /// The epoch of this process's registration.

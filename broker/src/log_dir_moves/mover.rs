@@ -30,6 +30,8 @@ const LAST_STRETCH_BYTES: u64 = 1 << 20;
 /// Delay before a failed move is tried again. It doubles up to `LONGEST_RETRY`.
 const FIRST_RETRY: Duration = Duration::from_millis(100);
 const LONGEST_RETRY: Duration = Duration::from_secs(10);
+/// Interval at which a throttled copy looks whether it still has to wait.
+const THROTTLE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Time that the replacement waits for running appends before it is tried again later.
 const REPLACE_PATIENCE: Duration = Duration::from_millis(200);
 
@@ -110,9 +112,15 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
         match copy_chunk(shared, partition, future, chunk)? {
             Copied::Bytes(bytes) => {
                 unflushed += bytes;
-                let wait = rate.copied(Instant::now(), bytes, bytes_per_second);
-                if !wait.is_zero() {
-                    shared.pause(wait);
+                let now = Instant::now();
+                if !throttle(
+                    shared,
+                    partition,
+                    future,
+                    bytes_per_second,
+                    now + rate.copied(now, bytes, bytes_per_second),
+                ) {
+                    *rate = Rate::new(Instant::now());
                 }
                 if unflushed >= FLUSH_BYTES {
                     // Housekeeping does not visit copies.
@@ -147,6 +155,19 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
         tracing::info!(partition = %name, dir = %future.context().path().display(), "a replica has moved to another log directory");
     }
     Ok(moved)
+}
+
+/// Waits until `until`. Returns false sooner if the rate is changed, or if the move ends: at a low rate, one batch may take
+/// hours, and other moves wait behind this one.
+fn throttle(shared: &Shared, partition: &Partition, future: &Arc<Log>, bytes_per_second: u64, until: Instant) -> bool {
+    while let Some(left) = until.checked_duration_since(Instant::now()) {
+        shared.pause(left.min(THROTTLE_CHECK_INTERVAL));
+        let goes_on = !shared.stops() && shared.logs.follow_truncation(&partition.topic_partition(), future).is_ok();
+        if !goes_on || shared.bytes_per_second.load(Ordering::Relaxed) != bytes_per_second {
+            return false;
+        }
+    }
+    true
 }
 
 /// Copies the next batches.

@@ -108,6 +108,17 @@ fn a_move_is_not_changed_while_its_last_step_runs() {
     assert_eq!(partition.change_move(Duration::ZERO, || ()), Some(()));
 }
 
+#[test]
+fn a_throttled_copy_stops_waiting_once_the_rate_is_changed_or_the_move_is_cancelled() {
+    let (world, moves) = world();
+    let (future, partition, logs) = (begin(&world), world.partition(1), &world.broker(1).logs);
+    let waits = |rate, time| throttle(&moves.shared, &partition, &future, rate, Instant::now() + time);
+    assert!(waits(u64::MAX, Duration::from_millis(1)));
+    assert!(!waits(10, Duration::from_secs(60)));
+    moves.begin(&partition, logs.directory_id(&partition.log().unwrap()).unwrap()).unwrap();
+    assert!(!waits(u64::MAX, Duration::from_secs(60)));
+}
+
 fn finish(world: &World, moves: &LogDirMoves, future: &Arc<Log>) {
     assert!(copy(&moves.shared, &world.partition(1), future, &mut Rate::new(Instant::now())).unwrap());
 }
