@@ -1,6 +1,7 @@
 //! `weir partition`: moves replicas and elects leaders (KIP-455, KIP-460).
 
 mod changes;
+mod directories;
 mod moves;
 mod throttled;
 
@@ -58,7 +59,7 @@ enum Action {
     /// Show the moves that are under way, between brokers and between their directories.
     #[command(after_help = examples!["weir partition moves"])]
     Moves,
-    /// Cancel moves that are under way: the partitions keep the replicas from before.
+    /// Cancel moves that are under way, between brokers and between their directories: the replicas stay where they were.
     #[command(after_help = examples!["weir partition cancel orders-0"])]
     Cancel {
         /// The partitions, as TOPIC-PARTITION.
@@ -96,15 +97,14 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         }
         Action::MoveDir { partitions, broker, to } => {
             let partitions: Vec<TopicPartition> = partitions.into_iter().map(|Named(partition)| partition).collect();
-            let outcome = admin.move_to_log_dir(BrokerId(broker), &to, &partitions).await;
-            let outcome = outcome.map_err(|error| CommandError::client(format!("ask broker {broker}"), error))?;
-            each(outcome, format, "move", &format!("is moving to {to} on broker {broker}"))
+            directories::move_to(&admin, BrokerId(broker), &to, &partitions, format).await
         }
         Action::Moves => moves::show(&admin, format).await,
         Action::Cancel { partitions } => {
             let moves: Vec<_> = partitions.into_iter().map(|Named(partition)| (partition, None)).collect();
             let outcome = admin.move_partitions(&moves).await;
-            let outcome = outcome.map_err(|error| CommandError::client("end the moves", error))?;
+            let mut outcome = outcome.map_err(|error| CommandError::client("end the moves", error))?;
+            directories::take_back(&admin, &mut outcome).await;
             let each = each(outcome, format, "end the move of", "stays where it was");
             CommandError::both(each, throttled::clear_if_nothing_moves(&admin).await)
         }

@@ -25,7 +25,7 @@ use super::wire::{error_fields, owned, text};
 use crate::administration::Administration;
 use crate::config::broker_keys::broker_key;
 use crate::config::definition::{Definition, list};
-use crate::config::settings::definition_of;
+use crate::config::settings::{SettingsWarning, definition_of, listener_key};
 use crate::net::Dispatch;
 use crate::reconfigure::{is_about_certificates, is_judged_by_the_broker};
 use crate::sealed_settings;
@@ -41,6 +41,9 @@ pub(super) fn replace(call: Call<Administration>, request: AlterConfigsRequest) 
     let mut work = Work::default();
     for asked in &request.resources {
         work.add(&call, (asked.resource_type, owned(&asked.resource_name)), |resource| {
+            for config in asked.configs.iter().filter(|config| config.value.is_some()) {
+                refuse_capitals(&owned(&config.name))?;
+            }
             let configs = asked.configs.iter().map(|config| (owned(&config.name), config.value.as_ref().map(owned)));
             Ok(ResourceConfigValues { resource, configs: configs.collect() })
         });
@@ -74,6 +77,9 @@ pub(super) fn change(call: Call<Administration>, request: IncrementalAlterConfig
         work.add(&call, (asked.resource_type, owned(&asked.resource_name)), |resource| {
             let operations = asked.configs.iter().map(|config| {
                 let operation = operation_type(config.config_operation)?;
+                if operation != ConfigOperationType::Delete {
+                    refuse_capitals(&owned(&config.name))?;
+                }
                 Ok(ConfigOperation { key: owned(&config.name), operation, value: config.value.as_ref().map(owned) })
             });
             Ok(ResourceConfigOperations { resource, operations: operations.collect::<Result<_, ApiError>>()? })
@@ -101,6 +107,15 @@ pub(super) fn change(call: Call<Administration>, request: IncrementalAlterConfig
         });
         IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
     })
+}
+
+/// No listener reads a key that names it in capitals. Stored, it would look as if it were in force.
+fn refuse_capitals(key: &str) -> Result<(), ApiError> {
+    if listener_key(key).is_some() && key.contains(|letter: char| letter.is_ascii_uppercase()) {
+        let message = format!("Nothing was changed: {}", SettingsWarning::Capitals(key.to_owned()));
+        return Err(ApiError::new(ErrorCode::InvalidConfig, message));
+    }
+    Ok(())
 }
 
 fn seal(call: &Call<Administration>, resource: &ConfigResource, key: &str, value: &mut Option<Arc<str>>) {

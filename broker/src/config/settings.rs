@@ -278,6 +278,13 @@ impl Settings {
         settings.values.extend(serverless::derived(&settings));
         settings.derive_min_insync_replicas();
         warnings.extend(settings.correct_consumer_intervals());
+        for prefix in settings.values.keys().filter_map(|key| key.strip_suffix("ssl.keystore.location")) {
+            let is_set = |key: &str| settings.set(&format!("{prefix}{key}")).is_some_and(|value| !value.is_empty());
+            if is_set("ssl.keystore.location") && is_set("ssl.key.location") && is_set("ssl.certificate.location") {
+                let why = "the files of ssl.key.location and ssl.certificate.location are used instead";
+                without_effect.entry(why).or_default().push(format!("{prefix}ssl.keystore.location"));
+            }
+        }
         let without_effect = without_effect.into_iter();
         warnings.extend(without_effect.map(|(why, keys)| SettingsWarning::WithoutEffect { keys, why: why.to_owned() }));
         if !inapplicable.is_empty() {
@@ -594,6 +601,14 @@ mod tests {
         assert_eq!((settings.number("num.partitions"), settings.text("sasl.jaas.config")), (7, "a 7;"));
         assert_eq!((settings.passed_on("sasl.jaas.config"), warnings), (Some("a ${env:N};"), Vec::new()));
         assert!(load(&[], &overrides).unwrap_err().to_string().contains("the variable N is not set"));
+    }
+
+    #[test]
+    fn a_key_store_that_two_files_replace_is_warned_of() {
+        let lines = ["ssl.keystore.location=node.pem", "ssl.key.location=tls.key", "ssl.certificate.location=tls.crt"];
+        let (_, warnings) = load(&[], &lines).unwrap();
+        assert!(warnings[0].to_string().ends_with("are used instead: ssl.keystore.location"), "{warnings:?}");
+        assert!(load(&[], &lines[..2]).unwrap().1.is_empty(), "the store still gives the chain");
     }
 
     #[test]

@@ -54,10 +54,12 @@ pub(super) fn try_parse<T: Parser>(words: Words) -> Result<T, clap::Error> {
     let mut command = T::command();
     command.build();
     let line = Line::new(&command, words);
+    // After an unknown option, the word that was passed over may be its value.
+    let parsed = T::try_parse_from(line.words)?;
     for place in line.passed_over {
         output::remark(&format!("argument {place} belongs to no option and is ignored, as Kafka's tool does"));
     }
-    T::try_parse_from(line.words)
+    Ok(parsed)
 }
 
 impl Line {

@@ -1,6 +1,8 @@
 //! The commands that every user meets first: topics, produce, consume, the cluster.
 
+use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -161,6 +163,50 @@ fn a_replica_moves_to_another_directory_and_is_seen_on_its_way() {
     assert!(wrong.err.contains("LOG_DIR_NOT_FOUND") && wrong.err.contains("`weir cluster dirs`"), "{wrong:?}");
     let unknown = broker.weir(&format!("partition move-dir none-0 --broker {id} --to {to} -o json"));
     assert!(unknown.err.contains("REPLICA_NOT_AVAILABLE"), "{unknown:?}");
+}
+
+#[test]
+fn a_move_between_directories_is_taken_back_by_cancel_and_by_move_dir() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let paths = [1, 2].map(|number| directory.path().join(format!("disk-{number}")).display().to_string());
+    // At this rate the move would take half a minute.
+    let rate = "replica.alter.log.dirs.io.max.bytes.per.second=262144".to_owned();
+    let broker = Broker::start_with(&[format!("log.dirs={}", paths.join(",")), rate]);
+    broker.weir("topic create orders -p 1 -o json").json();
+    let id = broker.weir("cluster describe -o json").json()["controller_id"].to_string();
+    broker.produce("orders", format!("{}\n", "x".repeat(1023)).repeat(8192).as_bytes()).printed("");
+    let holds = |path: &str| Path::new(path).join("orders-0").exists();
+    let (from, to) = if holds(&paths[0]) { (&paths[0], &paths[1]) } else { (&paths[1], &paths[0]) };
+    let wait_for_moves = |count: usize| {
+        let deadline = Instant::now() + Duration::from_secs(20);
+        while broker.weir("partition moves -o json").json().as_array().map(Vec::len) != Some(count) {
+            assert!(Instant::now() < deadline, "there are not {count} moves");
+        }
+    };
+    let move_dir = |to: &str| format!("partition move-dir orders-0 --broker {id} --to {to}/");
+    let ways_back = [
+        ("partition cancel orders-0".to_owned(), "orders-0 stays where it was\n".to_owned()),
+        (move_dir(from), format!("orders-0 stays in {from} on broker {id}: its move is taken back\n")),
+    ];
+    for (command, said) in ways_back {
+        broker.weir(&move_dir(to)).printed(&format!("orders-0 is moving to {to} on broker {id}\n"));
+        wait_for_moves(1);
+        broker.weir(&command).printed(&said);
+        wait_for_moves(0);
+        assert!(holds(from) && !holds(to), "{command}");
+    }
+    broker.weir("partition cancel orders-0").failed(1, &["NO_REASSIGNMENT_IN_PROGRESS"]);
+}
+
+#[test]
+fn a_key_with_its_listener_in_capitals_cannot_be_set_but_removed() {
+    let broker = Broker::start();
+    let id = broker.weir("cluster describe -o json").json()["controller_id"].to_string();
+    let key = "listener.name.PLAINTEXT.max.connections";
+    let refused = broker.weir(&format!("config set broker {id} {key}=100"));
+    refused.failed(1, &["write listener.name.plaintext.max.connections"]);
+    let removed = broker.weir(&format!("config unset broker {id} {key}"));
+    assert_eq!(removed.code, Some(0), "{removed:?}");
 }
 
 #[test]

@@ -24,7 +24,8 @@ pub(super) fn in_service(survey: &Survey) -> Outcome {
     };
     let next = if away.is_disjoint(&survey.added) {
         let (again, gone) = if away.len() == 1 { ("it", "it".to_owned()) } else { ("them", format!("broker {first}")) };
-        format!("start {again} again; if {gone} is gone for good, {}", last_steps(survey, *first))
+        let read = if away.len() == 1 { "its log if it runs" } else { "the logs of those that run" };
+        format!("start {again} again, or read {read}; if {gone} is gone for good, {}", last_steps(survey, *first))
     } else {
         start_again(survey, &away)
     };
@@ -110,7 +111,7 @@ mod tests {
         let finding = found(in_service(&survey));
         assert_eq!(finding.headline(), "1 broker out of service: 3 (host-3:9092)");
         assert_eq!(finding.effect, "2 partitions have fewer replicas until it is back.");
-        let drain = "start it again; if it is gone for good, `weir cluster drain 3` moves its replicas to others";
+        let drain = "start it again, or read its log if it runs; if it is gone for good, `weir cluster drain 3` moves its replicas to others";
         assert_eq!(finding.next, format!("{drain}, and `weir cluster unregister 3` forgets it"));
         assert_eq!(reachable(&survey), Outcome::Well, "it need not answer");
 
@@ -131,7 +132,11 @@ mod tests {
             "{finding:?}"
         );
         survey.fence(2);
-        assert!(found(in_service(&survey)).next.starts_with("start them again; if broker 2 is gone for good, "));
+        assert!(
+            found(in_service(&survey))
+                .next
+                .starts_with("start them again, or read the logs of those that run; if broker 2 is gone for good, ")
+        );
     }
 
     #[test]

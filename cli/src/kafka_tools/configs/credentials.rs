@@ -1,6 +1,7 @@
 //! The SCRAM credentials of users in `kafka-configs` (KIP-554). Only the salted password leaves this process.
 
 use weir_protocol::client::Admin;
+use weir_protocol::quota::QuotaKey;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use super::super::ToolError;
@@ -35,6 +36,13 @@ impl<'a> Alteration<'a> {
             return Err(ToolError(wrong.to_owned()));
         };
         if let Some(names) = changes.unexpected(|name| mechanism(name).is_some()) {
+            // The name of a quota is no piece of a password.
+            let quotas: Vec<_> = changes.names().filter(|name| QuotaKey::from_name(name).is_some()).collect();
+            let names = if changes.has_secret() && !quotas.is_empty() {
+                format!("{} (change quotas in a second command)", quotas.join(","))
+            } else {
+                names
+            };
             return Err(ToolError(format!(
                 "Cannot alter both quota and SCRAM credential configs simultaneously for 'users'. Unexpected config \
                  names: {names}"
