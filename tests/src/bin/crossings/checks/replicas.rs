@@ -1,7 +1,6 @@
 //! Every replica of a keyed topic that is in sync, and so may lead at any moment, agrees with the model.
 
 use std::io;
-use std::time::Instant;
 
 use weir_tests::keyed_load::{Finding, KeyedLoad, Rule};
 use weir_tests::verdict::Verdict;
@@ -10,7 +9,6 @@ use crate::PATIENCE;
 use crate::stage::{Stage, eventually, require};
 
 pub(super) fn check(stage: &Stage, verdict: &mut Verdict) {
-    let deadline = Instant::now() + PATIENCE;
     let (mut findings, mut unread) = (Vec::new(), Vec::new());
     for load in &stage.keyed {
         let topic = load.topic();
@@ -18,7 +16,8 @@ pub(super) fn check(stage: &Stage, verdict: &mut Verdict) {
         let partitions = partitions.inspect_err(|error| unread.push(format!("{topic}: {error}"))).unwrap_or_default();
         for partition in partitions.iter().map(|state| state.partition) {
             let end = load.model().acknowledged_end(partition);
-            let patience = deadline.saturating_duration_since(Instant::now());
+            // Once the rule is broken, the other partitions only add evidence.
+            let patience = if unread.is_empty() { PATIENCE } else { PATIENCE / 10 };
             if let Err(error) = eventually(patience, || judge_all(stage, load, partition, end, &mut findings)) {
                 unread.push(format!("{topic}-{partition}: {error}"));
             }
