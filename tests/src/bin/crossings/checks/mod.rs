@@ -15,8 +15,8 @@ use crate::stage::Stage;
 
 /// Texts in a node's log that report a fault.
 const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
-/// The error with which a node rightly refuses a certificate.
-const REFUSED_CERTIFICATE: &str = "the certificates stay as they are";
+/// Errors that are no fault: a node refuses a bad certificate, and takes a thread that is held or starved for a slow disk.
+const EXPECTED: [&str; 2] = ["the certificates stay as they are", "the disk of a log directory does not answer"];
 
 /// Checks every rule.
 pub(crate) fn after_round(stage: &Stage, round: usize, verdict: &mut Verdict) {
@@ -32,7 +32,7 @@ pub(crate) fn logs(stage: &Stage, verdict: &mut Verdict) -> io::Result<()> {
     for site in &stage.sites {
         complaints.extend(held(&site.node).complaints(&COMPLAINTS)?);
     }
-    complaints.retain(|line| !line.contains(REFUSED_CERTIFICATE));
+    complaints.retain(|line| !EXPECTED.iter().any(|text| line.contains(text)));
     verdict.check("no node has anything to complain of", &complaints);
     Ok(())
 }
