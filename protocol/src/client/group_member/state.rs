@@ -61,6 +61,7 @@ pub enum GroupEvent {
 
 /// The next thing to do.
 #[derive(Debug, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "a member has one at a time")]
 pub(super) enum Next {
     /// Send this, and hand the answer to [`MemberState::on_answer`].
     Ask(Request),
