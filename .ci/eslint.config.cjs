@@ -1,0 +1,4 @@
+// ESLint's recommended rules, for scripts that Node runs.
+const globals = { console: "readonly", process: "readonly" };
+
+module.exports = [require("@eslint/js").configs.recommended, { languageOptions: { sourceType: "commonjs", globals } }];
