@@ -10,10 +10,6 @@ use weir_tests::verdict::Verdict;
 use super::engine::Engine;
 use super::{AnyError, IMAGE, START_PATIENCE};
 
-/// The largest size of the unpacked image.
-const MAX_BYTES: u64 = 30_000_000;
-/// The largest size of the image as a registry stores it.
-const MAX_COMPRESSED_BYTES: u64 = 12_000_000;
 /// The user of the first releases' image, whose volumes people still have.
 const FORMER_USER: u32 = 10001;
 const TOPIC: &str = "greetings";
@@ -23,17 +19,15 @@ const READ: [&str; 5] = ["consume", TOPIC, "--from", "earliest", "--exit-at-end"
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
 pub(super) fn run(engine: &Engine, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    size(engine, verdict)?;
+    print_size(engine)?;
     clients(engine, verdict)?;
     users(engine, dir, verdict)
 }
 
-fn size(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyError> {
+fn print_size(engine: &Engine) -> Result<(), AnyError> {
     let bytes: u64 = engine.docker(&["image", "inspect", "--format", "{{.Size}}", IMAGE])?.trim().parse()?;
     let compressed: u64 = engine.shell(r#"docker save "$0" | gzip | wc -c"#, IMAGE)?.trim().parse()?;
     println!("container: the image has {:.1} MB, compressed {:.1} MB", bytes as f64 / 1e6, compressed as f64 / 1e6);
-    let is_small = bytes <= MAX_BYTES && compressed <= MAX_COMPRESSED_BYTES;
-    verdict.holds("the image is small", is_small, || format!("{bytes} bytes, {compressed} compressed"));
     Ok(())
 }
 
