@@ -60,7 +60,9 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
     /// does.
     fn begin(&self, partition: PartitionIndex, leader_epoch: LeaderEpoch, attempt: Option<u64>) -> bool {
         let now = self.clock.now();
-        let Some(mut locked) = self.slot(partition).map(|slot| slot.lock()) else { return false };
+        // Slots are made in blocks, so there are some beyond the last partition.
+        let exists = usize::try_from(partition.0).is_ok_and(|index| index < self.log.partition_count());
+        let Some(mut locked) = self.slot(partition).filter(|_| exists).map(|slot| slot.lock()) else { return false };
         let is_loaded = matches!(*locked, Slot::Active(_)) && locked.leader_epoch() == Some(leader_epoch);
         if is_loaded || locked.leader_epoch().is_some_and(|known| leader_epoch < known) {
             return false;
