@@ -224,7 +224,8 @@ pub(super) static DELETE_GROUPS: Shape = Shape {
         field("throttle_time_ms", INT32),
         field(
             "results",
-            structs::<delete_groups_response::DeletableGroupResult>(&[
+            // The codec crate's results are held until they are wrapped.
+            structs::<(delete_groups_response::DeletableGroupResult, crate::newer_versions::DeletedGroup)>(&[
                 field("group_id", STRING),
                 field("error_code", INT16),
                 field("error_message", STRING).since(3).nullable(),

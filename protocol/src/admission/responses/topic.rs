@@ -144,7 +144,8 @@ pub(super) static DESCRIBE_LOG_DIRS: Shape = Shape {
         field("error_code", INT16).since(3),
         field(
             "results",
-            structs::<DescribedLogDir>(&[
+            // The codec crate's results are held until they are wrapped.
+            structs::<(describe_log_dirs_response::DescribeLogDirsResult, DescribedLogDir)>(&[
                 field("error_code", INT16),
                 field("log_dir", STRING),
                 field(
