@@ -335,7 +335,7 @@ fn the_last_of_three_nodes_says_that_the_quorum_is_lost() {
 }
 
 #[test]
-fn a_new_cluster_of_three_has_every_feature_at_its_highest_level() {
+fn a_new_cluster_of_three_has_every_feature_at_the_highest_level_that_it_uses() {
     let dir = TempDir::new().expect("a directory");
     let cluster = Cluster::start(dir.path(), 3, &[]).expect("three nodes form a cluster");
     let request = ApiVersionsRequest::default()
@@ -344,7 +344,10 @@ fn a_new_cluster_of_three_has_every_feature_at_its_highest_level() {
     for address in cluster.bootstrap().split(',') {
         let has_all = cluster.watch().wait_for(PATIENCE, || {
             let told = Wire::connect(address)?.call(&request, 4)?;
-            let highest: Vec<_> = told.supported_features.iter().map(|it| (&*it.name, it.max_version)).collect();
+            // Level 2 of this feature waits for the first ACL for a range of addresses.
+            let used = |name: &str, highest| if name == "weir.security.version" { 1 } else { highest };
+            let highest: Vec<_> =
+                told.supported_features.iter().map(|it| (&*it.name, used(&it.name, it.max_version))).collect();
             let levels: Vec<_> = told.finalized_features.iter().map(|it| (&*it.name, it.max_version_level)).collect();
             let has_all = levels == highest && levels.contains(&("group.version", 1));
             has_all.then_some(()).ok_or_else(|| std::io::Error::other(format!("{levels:?}")))

@@ -20,7 +20,7 @@ fn checks(verdict: &str, said: &CommandOutput) -> Vec<String> {
 fn a_broker_that_is_well_takes_one_line() {
     let broker = Broker::start();
     broker.weir("topic create orders -p 3 -o json").json();
-    assert_eq!(checks("well", &broker.weir("health -o json")).len(), 12);
+    assert_eq!(checks("well", &broker.weir("health -o json")).len(), 13);
     let screen = broker.weir("health");
     assert!(screen.out.contains(": 1 broker in service, 1 topic, 3 partitions\n"), "{screen:?}");
     assert_eq!((screen.code == Some(0), screen.err.as_str()), (screen.out.starts_with("all is well"), ""));

@@ -178,7 +178,7 @@ mod tests {
         const MIB: u64 = 1 << 20;
         let has_some = |(total, usable)| DiskSpace { total, usable }.has_some(default_reserve());
         assert_eq!([(1 << 40, 255 * MIB), (1 << 40, 256 * MIB)].map(has_some), [false, true]);
-        assert_eq!([(512 * MIB, 7 * MIB), (512 * MIB, 8 * MIB)].map(has_some), [false, true]);
+        assert_eq!([(512 * MIB, 11 * MIB), (512 * MIB, 12 * MIB)].map(has_some), [false, true]);
         assert_eq!([(8 * MIB, MIB - 1), (8 * MIB, MIB)].map(has_some), [false, true]);
     }
 
