@@ -1,14 +1,13 @@
 //! The network over real sockets, with a toy handler: the guarantees that every handler gets.
 
-mod net_support;
-
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use net_support::{FILE_BYTES, Server, frame, is_closed, listener, read_frame, request};
 use weir_broker::net::{ConnectionLimits, ListenerConfig, ListenerSecurity, NetworkConfig, SHUTDOWN_BOUND};
+
+use crate::net_support::{FILE_BYTES, Server, frame, is_closed, listener, read_frame, request};
 
 #[test]
 fn answers_leave_in_request_order_although_they_ripen_out_of_order() {

@@ -1,14 +1,11 @@
 //! TLS listeners over real sockets, with a toy handler.
 
-mod net_support;
-
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use net_support::{Server, frame, is_closed, read_frame, request};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::crypto::{CipherSuiteCommon, CryptoProvider};
 use rustls::pki_types::pem::PemObject;
@@ -19,6 +16,8 @@ use rustls::{
     SupportedProtocolVersion, Tls12CipherSuite,
 };
 use weir_broker::net::{ClientAuth, ListenerSecurity, NetworkConfig, TlsServerConfig};
+
+use crate::net_support::{Server, frame, is_closed, read_frame, request};
 
 type TlsStream = StreamOwned<ClientConnection, TcpStream>;
 

@@ -1,21 +1,20 @@
 //! `weir serve`: its settings, and the ports and addresses that it tells; while it runs, it obeys changes of its
 //! configuration at once, and keeps its log small.
 
-mod broker;
-
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use broker::Broker;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{
     DescribeClusterRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest, MetadataRequest, MetadataResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 use weir_protocol::client::{Connection, TlsConfig};
+
+use crate::broker::Broker;
 
 /// Kafka's resource type for the configs of brokers.
 const BROKER: i8 = 4;

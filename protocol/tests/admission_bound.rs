@@ -1,18 +1,14 @@
 //! Hostile bytes: the walk never allocates or panics, and a message that it admits makes the decoder hold no more than
 //! `admission::decoded_bytes_limit`.
 
-#![allow(missing_docs)]
-
-mod counting_allocator;
-mod random_message;
-
 use bytes::Bytes;
-use counting_allocator::peak_bytes;
 use proptest::prelude::*;
-use random_message::{Random, Side, Sizes, every_version};
 use weir_protocol::admission::{self, Refusal};
 use weir_protocol::api::ApiKey;
 use weir_protocol::request::{self, RequestError, RequestHeader};
+
+use crate::counting_allocator::peak_bytes;
+use crate::random_message::{Random, Side, Sizes, every_version};
 
 /// Room for an error's text and its chain.
 const ERROR_BYTES: usize = 4096;

@@ -1,15 +1,12 @@
 //! The tables of shapes against the codec crate: two descriptions of Kafka's messages that must be the same.
 
-#![allow(missing_docs)]
-
-mod random_message;
-
 use bytes::Bytes;
-use random_message::{Random, Side, Sizes, every_version};
 use weir_protocol::admission::shape::{Field, Kind};
 use weir_protocol::admission::{Refusal, requests};
 use weir_protocol::api::{self, ApiKey};
 use weir_protocol::request;
+
+use crate::random_message::{Random, Side, Sizes, every_version};
 
 const SEEDS: u64 = 64;
 

@@ -1,13 +1,10 @@
 //! Decompression bombs: checking the records of a batch, or writing them in another codec, takes a fixed amount of
 //! memory, however large the output is.
 
-#![allow(missing_docs)]
-
-mod counting_allocator;
-
-use counting_allocator::peak_bytes;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::{BatchBuilder, RecordSkim, TranscodeLimits, transcode};
+
+use crate::counting_allocator::peak_bytes;
 
 const MIB: usize = 1 << 20;
 const BOMB_BYTES: usize = 16 * MIB;

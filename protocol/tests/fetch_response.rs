@@ -1,7 +1,5 @@
 //! Our Fetch response against the codec crate's: the same bytes, for random responses at every version.
 
-#![allow(missing_docs)]
-
 use bytes::{Bytes, BytesMut};
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -1,7 +1,6 @@
 //! The quorum, the registrations and the placement of replicas, as an administrator's client asks for them over the
 //! wire, and every command of `weir` that asks a cluster of three.
 
-#[path = "cluster_admin/quotas.rs"]
 mod quotas;
 
 use std::process::{Command, Output};

@@ -1,10 +1,7 @@
 //! Three nodes that encrypt all their connections to each other; each side asks the other for its certificate.
 
-#[path = "cluster_tls/passwords.rs"]
 mod passwords;
-#[path = "cluster_tls/renewals.rs"]
 mod renewals;
-#[path = "cluster_tls/securing.rs"]
 mod securing;
 
 use std::time::{Duration, Instant};

@@ -1,6 +1,4 @@
 //! A broker of the binary under test, on free ports and a directory of its own, killed when the test ends.
-// Each test program uses a part of it.
-#![allow(dead_code)]
 
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader};

@@ -19,9 +19,9 @@ use weir_protocol::records::BatchBuilder;
 use weir_protocol::sasl::ScramMechanism;
 
 use crate::broker::Broker;
-use crate::groups::{broker_with_orders, with_client};
-use crate::kafka_tools::script;
-use crate::{CommandOutput, weir};
+use crate::commands::groups::{broker_with_orders, with_client};
+use crate::commands::kafka_tools::script;
+use crate::commands::{CommandOutput, weir};
 
 const CLUSTER_ID: &str = "-L6g3nShT-eMCtK--X86sw";
 

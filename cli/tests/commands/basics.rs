@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::broker::Broker;
-use crate::{CommandOutput, weir};
+use crate::commands::{CommandOutput, weir};
 
 #[test]
 fn the_first_message_goes_round_as_the_readme_says() {

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::CommandOutput;
 use crate::broker::Broker;
+use crate::commands::CommandOutput;
 
 #[test]
 fn producing_tells_rates_and_latencies_and_leaves_no_topic() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::broker::Broker;
-use crate::groups::{broker_with_orders, commit};
+use crate::commands::groups::{broker_with_orders, commit};
 
 #[test]
 fn a_compacted_topic_keeps_the_last_record_of_each_key_and_tells_what_that_saved() {

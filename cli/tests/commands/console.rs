@@ -7,9 +7,9 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::CommandOutput;
 use crate::broker::Broker;
-use crate::groups::broker_with_orders;
+use crate::commands::CommandOutput;
+use crate::commands::groups::broker_with_orders;
 
 /// The binary under a name, with the words of `line` as a shell reads them.
 fn command(name: &str, line: &str) -> Command {

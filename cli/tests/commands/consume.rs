@@ -4,8 +4,8 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::CommandOutput;
 use crate::broker::Broker;
+use crate::commands::CommandOutput;
 
 /// A broker whose groups begin at once, with a topic `t` that holds the numbers from 0 on.
 fn broker_with(partitions: u32, numbers: u32) -> Broker {

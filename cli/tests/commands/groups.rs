@@ -17,7 +17,7 @@ use weir_protocol::messages::{
 };
 
 use crate::broker::Broker;
-use crate::{CommandOutput, weir_with};
+use crate::commands::{CommandOutput, weir_with};
 
 /// A group name that a shell and a table may stumble over.
 const ODD_NAME: &str = "die größte gruppe 🦀";

@@ -12,7 +12,7 @@ use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
 use crate::broker::Broker;
-use crate::{CommandOutput, weir_with};
+use crate::commands::{CommandOutput, weir_with};
 
 /// `weir` with these words and variables, and no other that names a cluster.
 fn command(variables: &[(&str, &str)], line: &str) -> Command {

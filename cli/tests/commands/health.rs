@@ -4,9 +4,9 @@ use std::net::TcpListener;
 
 use serde_json::Value;
 
-use crate::CommandOutput;
 use crate::broker::Broker;
-use crate::groups::{broker_with_orders, commit, join};
+use crate::commands::CommandOutput;
+use crate::commands::groups::{broker_with_orders, commit, join};
 
 /// The checks with this verdict. The machine's disk may well be full, so that check is left out.
 fn checks(verdict: &str, said: &CommandOutput) -> Vec<String> {
@@ -111,5 +111,5 @@ fn a_member_that_commits_nothing_is_told_after_it_was_watched() {
 
 #[test]
 fn without_a_cluster_the_command_fails_like_any_other() {
-    crate::weir("127.0.0.1:1", "health", b"").failed(1, &["cannot reach the cluster", "`weir serve`"]);
+    crate::commands::weir("127.0.0.1:1", "health", b"").failed(1, &["cannot reach the cluster", "`weir serve`"]);
 }

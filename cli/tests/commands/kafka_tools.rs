@@ -7,9 +7,9 @@ use std::process::{Command, Stdio};
 
 use weir_protocol::acl::STANDARD_AUTHORISER;
 
-use crate::CommandOutput;
 use crate::broker::Broker;
-use crate::groups::{broker_with_orders, join};
+use crate::commands::CommandOutput;
+use crate::commands::groups::{broker_with_orders, join};
 
 /// Runs the binary under the name of a script.
 pub(crate) fn script(path: &str, line: &str, input: &[u8]) -> CommandOutput {
@@ -23,7 +23,7 @@ pub(crate) fn script(path: &str, line: &str, input: &[u8]) -> CommandOutput {
 }
 
 impl Broker {
-    pub(crate) fn script(&self, name: &str, line: &str) -> CommandOutput {
+    pub(super) fn script(&self, name: &str, line: &str) -> CommandOutput {
         script(&format!("/opt/kafka/bin/{name}.sh"), &format!("--bootstrap-server {} {line}", self.address()), b"")
     }
 }

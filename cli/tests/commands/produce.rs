@@ -4,8 +4,8 @@ use std::io::Write;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use crate::CommandOutput;
 use crate::broker::Broker;
+use crate::commands::CommandOutput;
 
 fn start(broker: &Broker, line: &str) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_weir"));

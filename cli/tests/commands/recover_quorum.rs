@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::chown;
 use std::process::Command;
 
-use crate::CommandOutput;
+use crate::commands::CommandOutput;
 
 /// Owner of the data, whom root may not become.
 const OWNER: u32 = 1000;

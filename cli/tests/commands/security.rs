@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::CommandOutput;
 use crate::broker::Broker;
-use crate::kafka_tools::script;
+use crate::commands::CommandOutput;
+use crate::commands::kafka_tools::script;
 
 /// The node that `weir security init` makes, on ports that the kernel chooses, and the home of its administrator.
 struct Secured {

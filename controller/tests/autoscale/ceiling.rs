@@ -3,8 +3,8 @@
 use weir_controller::autoscale::ProvisionerCall;
 use weir_protocol::ids::BrokerId;
 
-use crate::cluster::registration;
-use crate::rig::{Rig, is_removal};
+use crate::autoscale::rig::{Rig, is_removal};
+use crate::decide::cluster::registration;
 
 /// Lets a cluster want as many brokers as its ceiling allows.
 fn at_ceiling(mut rig: Rig, brokers: usize, is_stacked: bool) -> Rig {

@@ -3,7 +3,7 @@
 use weir_controller::autoscale::short_of_disk;
 use weir_controller::image::ConfigResource;
 
-use crate::rig::Rig;
+use crate::autoscale::rig::Rig;
 
 const GB: u64 = 1_000_000_000;
 

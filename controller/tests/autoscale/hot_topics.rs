@@ -3,8 +3,8 @@
 use weir_controller::autoscale::MAX_PARTITIONS;
 use weir_controller::image::ConfigResource;
 
-use crate::cluster::ORDERS;
-use crate::rig::{CAPACITY, Rig};
+use crate::autoscale::rig::{CAPACITY, Rig};
+use crate::decide::cluster::ORDERS;
 
 const LIMIT: u64 = CAPACITY / 10;
 

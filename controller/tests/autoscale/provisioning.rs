@@ -3,7 +3,7 @@
 use weir_controller::autoscale::{ProvisionerCall, Reports};
 use weir_protocol::ids::BrokerId;
 
-use crate::rig::{Rig, is_removal, is_start};
+use crate::autoscale::rig::{Rig, is_removal, is_start};
 
 fn wanting(floor: usize) -> Rig {
     let mut rig = Rig::single();

@@ -12,7 +12,7 @@ use weir_controller::image::ConfigResource;
 use weir_controller::record::PartitionChangeRecord;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
-use crate::cluster::{Cluster, ORDERS, directory, registration};
+use crate::decide::cluster::{Cluster, ORDERS, directory, registration};
 
 /// Capacity of a broker for writes, in bytes a second.
 pub(crate) const CAPACITY: u64 = 1_000_000;

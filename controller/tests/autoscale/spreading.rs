@@ -3,8 +3,8 @@
 use weir_controller::decide::{AlterPartitionReassignmentsRequest, PartitionReassignment, UnregisterBrokerRequest};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
-use crate::cluster::{ORDERS, brokers};
-use crate::rig::{CAPACITY, Rig};
+use crate::autoscale::rig::{CAPACITY, Rig};
+use crate::decide::cluster::{ORDERS, brokers};
 
 fn reassign(rig: &mut Rig, partition: i32, replicas: &[i32]) {
     let (partition, replicas) = (TopicPartition::new("orders", partition), Some(brokers(replicas)));

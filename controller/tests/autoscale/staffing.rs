@@ -3,8 +3,8 @@
 use weir_controller::autoscale::ProvisionerCall;
 use weir_protocol::ids::BrokerId;
 
-use crate::cluster::registration;
-use crate::rig::{Rig, is_removal, is_start};
+use crate::autoscale::rig::{Rig, is_removal, is_start};
+use crate::decide::cluster::registration;
 
 #[test]
 fn a_broker_is_emptied_retired_removed_and_unregistered_in_this_order() {

@@ -1,6 +1,6 @@
 //! The time at which spare brokers go. The rig's `scale_in_after_ms` is one minute.
 
-use crate::rig::Rig;
+use crate::autoscale::rig::Rig;
 
 /// A cluster that has grown to eight brokers.
 fn eight() -> Rig {

@@ -1,6 +1,6 @@
 //! The number of brokers.
 
-use crate::rig::{CAPACITY, Rig};
+use crate::autoscale::rig::{CAPACITY, Rig};
 
 /// A cluster that has grown to three brokers.
 fn three() -> Rig {

@@ -20,7 +20,7 @@ use weir_controller::image::{
 use weir_controller::record::{BrokerFeature, FeatureLevelRecord, LeaderRecoveryState};
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, directory};
+use crate::decide::cluster::{Cluster, ORDERS, directory};
 
 /// A record: the leader epoch in which it was appended, and its content.
 type Record = (LeaderEpoch, u32);

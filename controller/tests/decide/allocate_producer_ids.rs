@@ -5,7 +5,7 @@ use weir_controller::record::ProducerIdsRecord;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, ProducerId};
 
-use crate::cluster::{Cluster, decided, error};
+use crate::decide::cluster::{Cluster, decided, error};
 
 fn request(broker: i32, epoch: i64) -> AllocateProducerIdsRequest {
     AllocateProducerIdsRequest { broker: BrokerId(broker), broker_epoch: BrokerEpoch(epoch) }

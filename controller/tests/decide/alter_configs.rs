@@ -5,7 +5,7 @@ use weir_controller::image::ConfigResource;
 use weir_controller::record::{ConfigRecord, ConfigResourceType, MetadataRecord};
 use weir_protocol::error_code::ErrorCode;
 
-use crate::cluster::{Cluster, ORDERS, decided, error};
+use crate::decide::cluster::{Cluster, ORDERS, decided, error};
 
 fn cluster() -> Cluster {
     let orders = ConfigResource::topic("orders");

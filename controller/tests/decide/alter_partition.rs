@@ -9,7 +9,7 @@ use weir_controller::record::{
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, brokers, decided, directory};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided, directory};
 
 /// A partition on 1, 2 and 3, of which 1 and 2 are in sync, with leader epoch 0 and partition epoch 1.
 fn cluster() -> Cluster {

@@ -9,7 +9,7 @@ use weir_controller::record::{FeatureLevelRecord, LeaderRecoveryState, Partition
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex, TopicPartition};
 
-use crate::cluster::{Cluster, DerivedMinIsr, ORDERS, brokers, decided, directory, error};
+use crate::decide::cluster::{Cluster, DerivedMinIsr, ORDERS, brokers, decided, directory, error};
 
 fn cluster() -> Cluster {
     Cluster::of(&[1, 2, 3, 4, 5]).with_topic("orders", ORDERS, &[&[1, 2, 3]])

@@ -9,7 +9,7 @@ use weir_controller::record::{PartitionChangeRecord, PartitionRecord, RegisterBr
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, decided, directory, partition, registration};
+use crate::decide::cluster::{Cluster, ORDERS, decided, directory, partition, registration};
 
 /// Another directory of broker 1, beside `directory(1)`.
 const SECOND: Uuid = Uuid::from_u64_pair(0xd2, 1);

@@ -7,7 +7,7 @@ use weir_controller::decide::{
 use weir_controller::image::{ConfigResource, MetadataImage};
 use weir_controller::record::{BrokerFeature, MetadataRecord};
 
-use crate::cluster::{Cluster, decided, registration};
+use crate::decide::cluster::{Cluster, decided, registration};
 use FeatureUpdateType::{SafeDowngrade, UnsafeDowngrade, Upgrade};
 
 const GROUP: &str = "group.version";

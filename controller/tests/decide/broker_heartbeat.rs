@@ -8,7 +8,7 @@ use weir_controller::record::{
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, brokers, decided, directory, registration};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided, directory, registration};
 
 pub(crate) fn heartbeat(broker: i32) -> BrokerHeartbeatRequest {
     BrokerHeartbeatRequest {

@@ -9,7 +9,7 @@ use weir_controller::image::{MetadataDelta, MetadataImage, SECURITY_VERSION_FEAT
 use weir_controller::record::FeatureLevelRecord;
 use weir_protocol::error_code::ErrorCode;
 
-use crate::cluster::{Cluster, decided, error};
+use crate::decide::cluster::{Cluster, decided, error};
 
 const PRODUCE: &str = "producer_byte_rate";
 const TIME: &str = "request_percentage";

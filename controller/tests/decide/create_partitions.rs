@@ -6,7 +6,7 @@ use weir_controller::record::{MetadataRecord, PartitionChangeRecord};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 
-use crate::cluster::{Cluster, ORDERS, brokers, decided, error, partition};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided, error, partition};
 
 fn grow(count: i32, assignments: Option<&[&[i32]]>) -> NewPartitions {
     let assignments = assignments.map(|given| given.iter().map(|replicas| brokers(replicas)).collect());

@@ -8,7 +8,7 @@ use weir_controller::record::{MetadataRecord, TopicRecord};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, brokers, decided, directory, error, partition};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided, directory, error, partition};
 
 fn topic(name: &str, num_partitions: i32, replication_factor: i16) -> NewTopic {
     NewTopic { name: name.into(), num_partitions, replication_factor, assignments: vec![], configs: vec![] }

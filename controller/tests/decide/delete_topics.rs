@@ -5,7 +5,7 @@ use weir_controller::decide::{ApiError, DeleteTopicsRequest, DeletedTopic, Topic
 use weir_controller::record::{MetadataRecord, RemoveTopicRecord};
 use weir_protocol::error_code::ErrorCode;
 
-use crate::cluster::{Cluster, ORDERS, decided, error};
+use crate::decide::cluster::{Cluster, ORDERS, decided, error};
 
 fn delete(cluster: &mut Cluster, topics: Vec<TopicRef>) -> (Vec<MetadataRecord>, Vec<Result<DeletedTopic, ApiError>>) {
     let (records, response) = decided!(cluster, DeleteTopics(DeleteTopicsRequest { topics }));

@@ -5,7 +5,7 @@ use weir_controller::record::{MetadataRecord, PartitionChangeRecord};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
-use crate::cluster::{Cluster, ORDERS, brokers, decided, error};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided, error};
 
 fn elect(
     cluster: &mut Cluster,

@@ -10,8 +10,8 @@ use weir_controller::record::{FeatureLevelRecord, LeaderRecoveryState, MetadataR
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
 
-use crate::cluster::{Cluster, ORDERS, decided, directory, error};
-use crate::outage::{
+use crate::decide::cluster::{Cluster, ORDERS, decided, directory, error};
+use crate::decide::outage::{
     FEATURE, MIN_ISR, alter_isr, cluster, cluster_of, fence, heartbeat, register, request, set, state, unfence,
 };
 

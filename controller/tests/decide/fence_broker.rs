@@ -4,7 +4,7 @@ use weir_controller::decide::{ControllerRequest, ElectLeadersRequest, ElectionTy
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
 
-use crate::cluster::{Cluster, ORDERS, decided};
+use crate::decide::cluster::{Cluster, ORDERS, decided};
 
 fn silent(broker: i32, epoch: i64) -> FenceBrokerRequest {
     FenceBrokerRequest { broker: BrokerId(broker), broker_epoch: BrokerEpoch(epoch) }

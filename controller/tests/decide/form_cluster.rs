@@ -4,7 +4,7 @@ use weir_controller::decide::FormClusterRequest;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{ClusterIdRecord, FeatureLevelRecord};
 
-use crate::cluster::{Cluster, decided};
+use crate::decide::cluster::{Cluster, decided};
 
 fn request(cluster_id: &str) -> FormClusterRequest {
     FormClusterRequest { cluster_id: cluster_id.into(), features: vec![("metadata.version".into(), 25)] }

@@ -8,7 +8,7 @@ use weir_controller::record::{ConfigRecord, ConfigResourceType, MAX_STRING_BYTES
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
-use crate::cluster::{Cluster, ORDERS, decided, error};
+use crate::decide::cluster::{Cluster, ORDERS, decided, error};
 use ConfigOperationType::{Append, Delete, Set, Subtract};
 
 /// Key and value of a config record.

@@ -6,7 +6,7 @@ use weir_controller::decide::{PartitionReassignment, internal_replication_raises
 use weir_controller::record::{BrokerRegistrationChangeRecord, PartitionChangeRecord};
 use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, brokers, directory, registration};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, directory, registration};
 
 const OFFSETS: &str = "__consumer_offsets";
 const NO_LIMIT: usize = 100;

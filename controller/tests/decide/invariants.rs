@@ -13,7 +13,7 @@ use weir_controller::image::{ConfigResource, ELIGIBLE_LEADER_REPLICAS_FEATURE, M
 use weir_controller::record::{BrokerFeature, FeatureLevelRecord};
 use weir_protocol::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex, TopicId};
 
-use crate::cluster::{Cluster, directory};
+use crate::decide::cluster::{Cluster, directory};
 
 /// A request whose epochs are filled in from the image when its turn comes.
 #[derive(Clone, Debug)]

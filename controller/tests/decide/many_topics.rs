@@ -5,7 +5,7 @@ use std::time::Instant;
 use weir_controller::decide::{CreateTopicsRequest, NewTopic};
 use weir_controller::record::{decode_change, encode_change};
 
-use crate::cluster::{Cluster, decided};
+use crate::decide::cluster::{Cluster, decided};
 
 const TOPICS: usize = 1000;
 

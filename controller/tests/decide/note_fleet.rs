@@ -9,7 +9,7 @@ use weir_controller::decide::{
 use weir_controller::image::ConfigResource;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
-use crate::cluster::{Cluster, ORDERS, brokers, decided};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided};
 
 const ADDED: BrokerId = BrokerId(5000);
 

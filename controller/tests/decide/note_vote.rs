@@ -6,7 +6,7 @@ use weir_controller::decide::{AlterConfigsRequest, NoteVoteRequest, ResourceConf
 use weir_controller::image::ConfigResource;
 use weir_protocol::ids::BrokerId;
 
-use crate::cluster::{Cluster, decided};
+use crate::decide::cluster::{Cluster, decided};
 
 fn note(cluster: &mut Cluster, voter: i32, is_removed: bool) -> bool {
     decided!(cluster, NoteVote(NoteVoteRequest { voter: BrokerId(voter), is_removed })).1

@@ -11,7 +11,7 @@ use weir_controller::record::{BrokerFeature, FeatureLevelRecord, LeaderRecoveryS
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, decided, directory};
+use crate::decide::cluster::{Cluster, ORDERS, decided, directory};
 
 pub(crate) const FEATURE: &str = "eligible.leader.replicas.version";
 pub(crate) const MIN_ISR: &str = "min.insync.replicas";

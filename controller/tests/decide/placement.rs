@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use weir_controller::decide::{CreateTopicsRequest, NewTopic};
 use weir_controller::record::{MetadataRecord, PartitionRecord, RegisterBrokerRecord};
 
-use crate::cluster::{Cluster, decided, directory, registration};
+use crate::decide::cluster::{Cluster, decided, directory, registration};
 
 /// Brokers, each with its id, its zone and whether it is fenced.
 fn zones(brokers: &[(i32, &str, bool)]) -> Cluster {

@@ -9,8 +9,8 @@ use weir_controller::image::{DIRECTORY_LOST, DIRECTORY_UNASSIGNED};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicPartition};
 
-use crate::cluster::{Cluster, ORDERS, decided, directory};
-use crate::outage::{alter_isr, cluster, cluster_of, epoch, fence, register, request, state, unfence};
+use crate::decide::cluster::{Cluster, ORDERS, decided, directory};
+use crate::decide::outage::{alter_isr, cluster, cluster_of, epoch, fence, register, request, state, unfence};
 
 /// Registers a broker that has just started after its machine lost power.
 fn start_after_power_cut(cluster: &mut Cluster, broker: i32) {

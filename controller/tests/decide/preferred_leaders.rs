@@ -4,8 +4,8 @@ use weir_controller::decide::{BrokerHeartbeatRequest, returnable_leaderships};
 use weir_controller::record::PartitionChangeRecord;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
-use crate::broker_heartbeat::heartbeat;
-use crate::cluster::{Cluster, ORDERS, brokers, decided, directory};
+use crate::decide::broker_heartbeat::heartbeat;
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided, directory};
 
 /// Three partitions that prefer broker 1 and are led by 2; all are in sync.
 fn led_by_another() -> Cluster {

@@ -7,7 +7,7 @@ use weir_controller::record::{BrokerFeature, BrokerRegistrationChangeRecord, Fea
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, decided, directory, error};
+use crate::decide::cluster::{Cluster, ORDERS, decided, directory, error};
 
 /// A new incarnation of a broker that serves at once.
 fn request(broker: i32) -> RegisterBrokerRequest {

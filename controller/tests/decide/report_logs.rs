@@ -7,7 +7,7 @@ use weir_controller::record::{FeatureLevelRecord, LeaderRecoveryState, Partition
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
 
-use crate::cluster::{Cluster, ORDERS, brokers, decided};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided};
 
 /// A partition on 1, 2 and 3 with a minimum ISR of two. 3 was the last leader, and 2 and 3 restarted uncleanly.
 fn leaderless() -> Cluster {

@@ -17,7 +17,7 @@ use weir_protocol::error_code::ErrorCode::{self, *};
 use weir_protocol::sasl::ScramMechanism::{Sha256, Sha512};
 use weir_protocol::sasl::{ScramCredential, Secret};
 
-use crate::cluster::{Cluster, decided, registration};
+use crate::decide::cluster::{Cluster, decided, registration};
 
 fn cluster() -> Cluster {
     let mut cluster = Cluster::of(&[1]);

@@ -4,7 +4,7 @@ use weir_controller::decide::UnregisterBrokerRequest;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
-use crate::cluster::{Cluster, ORDERS, decided, error};
+use crate::decide::cluster::{Cluster, ORDERS, decided, error};
 
 #[test]
 fn a_broker_that_leaves_gives_up_its_partitions() {

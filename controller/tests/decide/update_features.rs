@@ -8,7 +8,7 @@ use weir_controller::record::{FeatureLevelRecord, MetadataRecord};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
-use crate::cluster::{Cluster, decided, error, registration};
+use crate::decide::cluster::{Cluster, decided, error, registration};
 use FeatureUpdateType::{SafeDowngrade, UnsafeDowngrade, Upgrade};
 
 fn update(name: &str, level: i16, update_type: FeatureUpdateType) -> FeatureUpdate {

@@ -5,7 +5,7 @@ use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, Topic
 use weir_controller::record::{ConfigResourceType, MetadataRecord, PartitionChangeRecord};
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 
-use crate::generate::{change, config, history, id, partition, register, remove, replay, topic};
+use crate::image::generate::{change, config, history, id, partition, register, remove, replay, topic};
 
 fn delta(before: &MetadataImage, records: &[MetadataRecord]) -> (MetadataDelta, MetadataImage) {
     let mut image = before.clone();

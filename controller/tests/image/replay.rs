@@ -8,7 +8,7 @@ use weir_controller::record::{
 };
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionIndex, ProducerId};
 
-use crate::generate::{any_record, brokers, change, config, id, partition, register, remove, replay, topic};
+use crate::image::generate::{any_record, brokers, change, config, id, partition, register, remove, replay, topic};
 
 fn refuses(image: &MetadataImage, record: MetadataRecord, expected: ReplayError) {
     let mut changed = image.clone();

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{ClusterIdRecord, FeatureLevelRecord, MetadataRecord, decode_change, encode_change};
 
-use crate::generate::{history, register, replay, topic};
+use crate::image::generate::{history, register, replay, topic};
 
 #[test]
 fn the_cluster_id_and_the_metadata_version_come_first() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use weir_controller::quorum::{ConfiguredVoters, Controller, ControllerConfig, PeerRpcKind};
 use weir_protocol::ids::BrokerId;
 
-use crate::peers::Quorum;
+use crate::quorum::peers::Quorum;
 
 /// Offset between a node's first port and the one to which it moves.
 const MOVED: u16 = 1_000;

@@ -20,8 +20,8 @@ use weir_controller::record::{BrokerEndpoint, LeaderRecoveryState};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex};
 
-use crate::cluster::{create, register_as};
-use crate::peers::Quorum;
+use crate::quorum::cluster::{create, register_as};
+use crate::quorum::peers::Quorum;
 
 /// Session timeout that is longer than any test: a broker that is fenced nevertheless was found dead.
 const NEVER: Duration = Duration::from_secs(600);

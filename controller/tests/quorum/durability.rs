@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use weir_controller::quorum::{MetadataLogError, StartError};
 
-use crate::cluster::{Cluster, copy_as_a_kill_leaves_it, create, start};
+use crate::quorum::cluster::{Cluster, copy_as_a_kill_leaves_it, create, start};
 
 /// The newest segment of a metadata log.
 fn last_segment(metadata_log: &Path) -> PathBuf {

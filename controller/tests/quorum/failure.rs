@@ -7,7 +7,7 @@ use std::time::Duration;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::{ControllerFailure, MetadataPublisher, StartError, SubmitError};
 
-use crate::cluster::{Cluster, create, start};
+use crate::quorum::cluster::{Cluster, create, start};
 
 struct Failures(mpsc::Sender<Arc<ControllerFailure>>);
 

@@ -9,8 +9,8 @@ use weir_controller::quorum::{
     SubmitError,
 };
 
-use crate::cluster::{copy_as_a_kill_leaves_it, create};
-use crate::peers::{Faults, Node, PATIENCE, Quorum};
+use crate::quorum::cluster::{copy_as_a_kill_leaves_it, create};
+use crate::quorum::peers::{Faults, Node, PATIENCE, Quorum};
 
 /// The voters, as the leader reports them.
 fn voters(quorum: &Quorum) -> BTreeSet<RaftNodeId> {
@@ -71,7 +71,7 @@ fn a_follower_cut_off_and_back_deposes_nobody() {
 fn lost_repeated_and_late_messages_lose_nothing_that_was_acknowledged() {
     for seed in [11, 12] {
         let mut quorum = Quorum::of(3);
-        quorum.wires = crate::peers::Wires::seeded(seed);
+        quorum.wires = crate::quorum::peers::Wires::seeded(seed);
         quorum.start_all();
         quorum.register_broker();
         let late_by = Duration::from_millis(40);
@@ -241,14 +241,14 @@ fn voters_are_added_and_removed_while_the_cluster_serves() {
     let added = quorum.node(4).id();
     let add = quorum.node(leader).controller().add_voter(added, Vec::new());
     assert_eq!(
-        quorum.runtime.block_on(async { tokio::time::timeout(crate::peers::PATIENCE, add).await.unwrap() }),
+        quorum.runtime.block_on(async { tokio::time::timeout(crate::quorum::peers::PATIENCE, add).await.unwrap() }),
         Ok(())
     );
     assert!(voters(&quorum).contains(&added));
     let removed = quorum.nodes.iter().map(Node::id).find(|id| *id != added && *id != quorum.node(leader).id()).unwrap();
     let remove = quorum.node(leader).controller().remove_voter(removed);
     assert_eq!(
-        quorum.runtime.block_on(async { tokio::time::timeout(crate::peers::PATIENCE, remove).await.unwrap() }),
+        quorum.runtime.block_on(async { tokio::time::timeout(crate::quorum::peers::PATIENCE, remove).await.unwrap() }),
         Ok(())
     );
     assert_eq!(voters(&quorum).len(), 3);

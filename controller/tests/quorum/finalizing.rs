@@ -7,8 +7,8 @@ use weir_controller::image::GROUP_VERSION_FEATURE;
 use weir_controller::quorum::PeerRpcKind;
 use weir_controller::record::BrokerFeature;
 
-use crate::cluster::{BROKER, register_as};
-use crate::peers::Quorum;
+use crate::quorum::cluster::{BROKER, register_as};
+use crate::quorum::peers::Quorum;
 
 impl Quorum {
     /// Restarts a node with the build that has `group.version`.

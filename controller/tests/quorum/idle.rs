@@ -8,8 +8,8 @@ use std::time::Duration;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::{Controller, MetadataPublisher};
 
-use crate::cluster::Cluster;
-use crate::peers::Quorum;
+use crate::quorum::cluster::Cluster;
+use crate::quorum::peers::Quorum;
 
 /// Duration of one watch of an idle controller. A tick of a quorum with peers takes an eighth of it.
 const WATCHED: Duration = Duration::from_millis(400);

@@ -8,8 +8,8 @@ use weir_controller::decide::{ControllerResponse, RegisterBrokerRequest, Unregis
 use weir_controller::quorum::{QuorumTiming, RaftNodeId, ReplicaState, VoterChangeError};
 use weir_protocol::ids::BrokerId;
 
-use crate::cluster::{create, register_as};
-use crate::peers::{Faults, Node, PATIENCE, Quorum};
+use crate::quorum::cluster::{create, register_as};
+use crate::quorum::peers::{Faults, Node, PATIENCE, Quorum};
 
 /// Silence after which a member counts as dead.
 const DEAD_AFTER: Duration = Duration::from_millis(1_500);

@@ -24,7 +24,7 @@ use weir_controller::quorum::{
 };
 use weir_protocol::ids::BrokerId;
 
-use crate::cluster::{HIGHEST_METADATA_VERSION, LOWEST_METADATA_VERSION, Record, config, create, register_as};
+use crate::quorum::cluster::{HIGHEST_METADATA_VERSION, LOWEST_METADATA_VERSION, Record, config, create, register_as};
 
 /// Time limit for anything that must happen, even on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
@@ -368,7 +368,7 @@ impl Quorum {
         self.wires.hang_up(port);
         let node = self.node_mut(number);
         let controller = node.controller.take().unwrap();
-        let left = crate::cluster::copy_as_a_kill_leaves_it(node.directory.path());
+        let left = crate::quorum::cluster::copy_as_a_kill_leaves_it(node.directory.path());
         controller.shutdown();
         node.directory = left;
         self.wires.mend();

@@ -11,7 +11,7 @@ use weir_controller::record::MAX_CHANGE_RECORDS;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 
-use crate::cluster::{BROKER, Cluster, create};
+use crate::quorum::cluster::{BROKER, Cluster, create};
 
 /// Submits everything at once and waits for every answer.
 fn submit_all(cluster: &Cluster, requests: Vec<ControllerRequest>) -> Vec<ControllerResponse> {

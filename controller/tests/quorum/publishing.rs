@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::MetadataPublisher;
 
-use crate::cluster::{Cluster, create};
+use crate::quorum::cluster::{Cluster, create};
 
 /// Records the topics of each delta, and whether the image that came with it has them.
 #[derive(Clone, Default)]

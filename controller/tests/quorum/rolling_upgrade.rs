@@ -10,8 +10,8 @@ use weir_controller::image::METADATA_VERSION_FEATURE;
 use weir_controller::quorum::{CLUSTER_METADATA_FOLDER, Controller, MetadataLogError, StartError};
 use weir_protocol::error_code::ErrorCode;
 
-use crate::cluster::HIGHEST_METADATA_VERSION;
-use crate::peers::{Node, Quorum};
+use crate::quorum::cluster::HIGHEST_METADATA_VERSION;
+use crate::quorum::peers::{Node, Quorum};
 
 /// A level that only the newer build supports.
 const NEWER: i16 = HIGHEST_METADATA_VERSION + 1;

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::cluster::{Cluster, start};
+use crate::quorum::cluster::{Cluster, start};
 
 fn checkpoints(metadata_log: &Path) -> Vec<PathBuf> {
     let files = fs::read_dir(metadata_log).unwrap().map(|file| file.unwrap().path());

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weir_controller::quorum::{Controller, SoleVoterError};
 use weir_protocol::ids::BrokerId;
 
-use crate::peers::{Node, Quorum};
+use crate::quorum::peers::{Node, Quorum};
 
 fn voters(quorum: &Quorum) -> usize {
     let members = quorum.node(quorum.leader()).controller().describe_quorum().replicas;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use uuid::Uuid;
 use weir_controller::quorum::{CLUSTER_METADATA_FOLDER, Controller, ControllerConfig, MemberRecord, StartError};
 
-use crate::cluster::{Cluster, Record, config, start};
+use crate::quorum::cluster::{Cluster, Record, config, start};
 
 #[test]
 fn a_blank_directory_becomes_a_cluster_with_an_id_and_the_highest_features() {
@@ -80,7 +80,7 @@ fn a_stop_is_quick() {
     cluster.controller.shutdown();
     assert!(begun.elapsed() < Duration::from_millis(100), "{:?}", begun.elapsed());
     assert_eq!(
-        cluster.submit(crate::cluster::create("late", 1).into()),
+        cluster.submit(crate::quorum::cluster::create("late", 1).into()),
         Err(weir_controller::quorum::SubmitError::ShuttingDown)
     );
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use weir_controller::quorum::{QuorumRequest, QuorumResponse, SubmitError};
 
-use crate::cluster::create;
-use crate::peers::Quorum;
+use crate::quorum::cluster::create;
+use crate::quorum::peers::Quorum;
 
 #[test]
 fn three_blank_voters_form_one_cluster_and_show_the_same_metadata() {

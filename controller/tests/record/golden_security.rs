@@ -8,7 +8,7 @@ use weir_controller::record::{
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::sasl::{ScramCredential, ScramMechanism, Secret};
 
-use crate::golden::{id, is};
+use crate::record::golden::{id, is};
 
 #[test]
 fn acls() {

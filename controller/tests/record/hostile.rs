@@ -6,7 +6,7 @@ use weir_controller::record::{
     DecodeError, EncodeError, MAX_CHANGE_RECORDS, MetadataRecord, NoOpRecord, TopicRecord, decode_change, encode_change,
 };
 
-use crate::golden::every_kind;
+use crate::record::golden::every_kind;
 
 #[test]
 fn an_unknown_type_is_named() {

@@ -11,7 +11,7 @@ use crate::paths;
 /// The toolchain a driver needs, as `tests/run` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Toolchain {
-    /// Nothing beyond this crate's own binaries.
+    /// Nothing: the driver is a part of the program `suites`.
     Cargo,
     /// The binary in the cache that is built from `tests/clients/rust`, outside the workspace.
     Rust,
@@ -132,7 +132,7 @@ impl Driver {
     fn needs(&self) -> PathBuf {
         let cache = paths::cache_dir();
         match self.toolchain {
-            Toolchain::Cargo => sibling_binary(self.program),
+            Toolchain::Cargo => env::current_exe().unwrap_or_default(),
             Toolchain::Rust => cache.join("rust/debug").join(self.program),
             Toolchain::Java => cache.join("java/classes").join(format!("{}.class", self.program)),
             Toolchain::Python => cache.join("python/bin/python"),
@@ -176,7 +176,12 @@ impl Driver {
                 command.env("KAFKAJS_NO_PARTITIONER_WARNING", "1");
                 command
             }
-            Toolchain::Go | Toolchain::Cargo | Toolchain::Rust => Command::new(self.needs()),
+            Toolchain::Cargo => {
+                let mut command = Command::new(self.needs());
+                command.arg(self.program);
+                command
+            }
+            Toolchain::Go | Toolchain::Rust => Command::new(self.needs()),
         };
         // A profile, a role or a token of the person who runs the tests must not reach a cloud's SDK.
         for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("AWS_")) {
@@ -190,9 +195,4 @@ impl Driver {
 /// The directory of Amazon's signers: jars in `lib`, packages in `python`.
 fn signers_dir() -> PathBuf {
     paths::cache_dir().join("iam")
-}
-
-/// Path of another binary of this crate, beside the running one.
-fn sibling_binary(name: &str) -> PathBuf {
-    env::current_exe().ok().and_then(|me| Some(me.parent()?.join(name))).unwrap_or_else(|| PathBuf::from(name))
 }

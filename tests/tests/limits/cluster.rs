@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use weir_tests::cluster::Cluster;
 use weir_tests::wire::Wire;
 
-use crate::{PATIENCE, USAGE_TOPIC, produce, usage, wait_until, weir};
+use crate::limits::{PATIENCE, USAGE_TOPIC, produce, usage, wait_until, weir};
 
 const TOPIC: &str = "orders";
 const BATCH_BYTES: usize = 10_000;

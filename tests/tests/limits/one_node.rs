@@ -19,7 +19,7 @@ use weir_tests::ports;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{FETCH, NewTopic, PRODUCE, Wire, fetch_request, produce_request};
 
-use crate::{USAGE_TOPIC, batch, produce, usage, wait_until, weir};
+use crate::limits::{USAGE_TOPIC, batch, produce, usage, wait_until, weir};
 
 const TOPIC: &str = "orders";
 const INVALID_TOPIC: i16 = 17;
@@ -313,7 +313,8 @@ fn a_stop_keeps_the_last_usage_and_no_client_can_add_to_it() {
 fn a_kill_loses_the_open_interval_of_the_bill_and_nothing_else() {
     let Node { weir: first, logins, _dir } = Node::start(&["serverless.usage.interval.ms=100"]);
     let billed = |weir: &Weir| {
-        let csv = crate::weir(&weir.bootstrap(), "cluster usage --from 1h --by principal --csv").unwrap_or_default();
+        let csv =
+            crate::limits::weir(&weir.bootstrap(), "cluster usage --from 1h --by principal --csv").unwrap_or_default();
         csv.lines().nth(1).and_then(|line| line.split(',').nth(2)?.parse::<u32>().ok())
     };
     let write = |weir: &Weir, bytes| produce(&mut Wire::connect(&weir.bootstrap()).unwrap(), (TOPIC, 0), bytes);

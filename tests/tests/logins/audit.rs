@@ -9,8 +9,8 @@ use kafka_protocol::messages::{AlterClientQuotasRequest, AlterConfigsRequest, Sa
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use crate::one_node::Node;
-use crate::{PATIENCE, handshake, log_in};
+use crate::logins::one_node::Node;
+use crate::logins::{PATIENCE, handshake, log_in};
 
 const BROKER_RESOURCE: i8 = 4;
 

@@ -12,7 +12,7 @@ use weir_tests::ports;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{Wire, read_frame};
 
-use crate::{handshake, is_closed, log_in};
+use crate::logins::{handshake, is_closed, log_in};
 
 const UNSUPPORTED_SASL_MECHANISM: i16 = 33;
 const ILLEGAL_SASL_STATE: i16 = 34;

@@ -8,8 +8,8 @@ use tempfile::TempDir;
 use weir_tests::ports;
 use weir_tests::weir::{Weir, WeirOptions};
 
-use crate::one_node::Node;
-use crate::{AUTHORISER, PATIENCE, assert_fails, weir};
+use crate::logins::one_node::Node;
+use crate::logins::{AUTHORISER, PATIENCE, assert_fails, weir};
 
 /// Waits until the cluster has finalized `weir.security.version` at `level`.
 fn wait_for_security_version(node: &Node, level: i16) {

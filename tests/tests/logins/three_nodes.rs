@@ -23,7 +23,7 @@ use weir_protocol::sasl::ScramMechanism::Sha512;
 use weir_protocol::sasl::Secret;
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 
-use crate::{AUTHORISER, PATIENCE};
+use crate::logins::{AUTHORISER, PATIENCE};
 
 const TOPIC: &str = "orders";
 const AUDIT: &str = "audit";

@@ -18,8 +18,8 @@ use tempfile::TempDir;
 use weir_tests::authority::Authority;
 use weir_tests::ports;
 
-use crate::one_node::Node;
-use crate::{AUTHORISER, PATIENCE, assert_fails, log_in, weir};
+use crate::logins::one_node::Node;
+use crate::logins::{AUTHORISER, PATIENCE, assert_fails, log_in, weir};
 
 /// A token provider on 127.0.0.1. Its server ends with the test's process.
 struct Provider {

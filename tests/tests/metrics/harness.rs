@@ -15,7 +15,7 @@ use weir_tests::cluster::Cluster;
 use weir_tests::load::{self, Quiet};
 use weir_tests::paths;
 
-use crate::scrape::{self, Sample};
+use crate::metrics::scrape::{self, Sample};
 
 const NODES: usize = 3;
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use promql_parser::label::Labels;
 use promql_parser::parser::{Expr, LabelModifier, VectorSelector, parse};
 
-use crate::scrape::Sample;
+use crate::metrics::scrape::Sample;
 
 /// The labels that Prometheus adds to every sample.
 const ADDED: [&str; 2] = ["instance", "job"];

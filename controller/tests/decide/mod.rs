@@ -1,0 +1,34 @@
+//! Decisions: a literal state and one request, then the records, the answer and the resulting state.
+
+mod acknowledged;
+mod allocate_producer_ids;
+mod alter_configs;
+mod alter_partition;
+mod alter_partition_reassignments;
+mod assign_replicas_to_dirs;
+mod automatic_features;
+mod broker_heartbeat;
+mod client_quotas;
+pub(crate) mod cluster;
+mod create_partitions;
+mod create_topics;
+mod delete_topics;
+mod elect_leaders;
+mod eligible_leaders;
+mod fence_broker;
+mod form_cluster;
+mod incremental_alter_configs;
+mod internal_replication;
+mod invariants;
+mod many_topics;
+mod note_fleet;
+mod note_vote;
+mod outage;
+mod placement;
+mod power_cuts;
+mod preferred_leaders;
+mod register_broker;
+mod report_logs;
+mod security;
+mod unregister_broker;
+mod update_features;

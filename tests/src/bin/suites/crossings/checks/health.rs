@@ -1,0 +1,69 @@
+//! `weir health` ends well after a round, and then every partition takes writes and reads.
+
+use std::collections::HashMap;
+use std::io;
+use std::time::{Duration, SystemTime};
+
+use weir_protocol::compression::Codec;
+use weir_protocol::records::BatchBuilder;
+use weir_tests::verdict::Verdict;
+use weir_tests::wire::Wire;
+
+use super::violations;
+use crate::crossings::PATIENCE;
+use crate::crossings::loads::PLAIN;
+use crate::crossings::stage::{Stage, eventually, require};
+
+const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
+const FETCH_BYTES: i32 = 1_024;
+
+pub(super) fn check(stage: &Stage, verdict: &mut Verdict) {
+    let health = stage.insist("health");
+    let is_well = health.is_ok();
+    verdict.check("`weir health` ends well once the operations are over", &violations(health));
+    if is_well {
+        let mut first_ends = HashMap::new();
+        let served = eventually(PATIENCE, || all_serve(stage, &mut first_ends));
+        verdict.check("`weir health` ends well only if every partition takes writes and reads", &violations(served));
+    }
+}
+
+/// Checks that every partition has served a record beyond the end that it had when it was first asked. `first_ends` has
+/// those ends, and `None` for the partitions that have passed.
+fn all_serve(stage: &Stage, first_ends: &mut HashMap<(String, i32), Option<i64>>) -> io::Result<()> {
+    let mut failures = Vec::new();
+    for (topic, state) in stage.watch.all_partitions()? {
+        let key = (topic.clone(), state.partition);
+        if first_ends.get(&key) == Some(&None) {
+            continue;
+        }
+        let served = stage.replica(&topic, &state, state.leader).and_then(|leader| {
+            let offsets = leader.offsets()?;
+            // Clients cannot write to an internal topic, and no coordinator may use this partition.
+            if topic.starts_with("__") {
+                return Ok(());
+            }
+            let first_end = first_ends.entry(key.clone()).or_insert(Some(offsets.high_watermark)).unwrap_or_default();
+            let mut wire = Wire::connect_within(&leader.address, ANSWER_PATIENCE)?;
+            if topic == PLAIN.name && state.partition >= stage.plain_partitions {
+                write(&mut wire, state.partition)?;
+            }
+            let read = wire.fetch(&topic, state.partition, first_end.max(offsets.log_start_offset), FETCH_BYTES)?;
+            let has_grown = read.records.is_some_and(|records| !records.is_empty());
+            require(has_grown, || format!("nothing follows offset {first_end} (error {})", read.error_code))
+        });
+        match served {
+            Ok(()) => drop(first_ends.insert(key, None)),
+            Err(error) => failures.push(format!("{topic}-{}: {error}", state.partition)),
+        }
+    }
+    require(failures.is_empty(), || failures.join("; "))
+}
+
+fn write(wire: &mut Wire, partition: i32) -> io::Result<()> {
+    let now_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+    let mut batch = BatchBuilder::new(Codec::None);
+    batch.append(now_ms, Some(b"probe"), Some(b"probe"), &[]).map_err(io::Error::other)?;
+    let code = wire.produce(PLAIN.name, partition, batch.build().map_err(io::Error::other)?.freeze())?.error_code;
+    require(code == 0, || format!("a write is answered with error {code}"))
+}

@@ -1,0 +1,93 @@
+//! The crossings suite: administrative operations that overlap, repeat and are taken back, on one node and on three,
+//! under a verified load of plain, keyed and transactional writers and of both kinds of group.
+//!
+//! ```text
+//! seed ──► schedule ──► round: every operation, each on a thread of its own ──► checks ──► next round
+//! ```
+//!
+//! - `operations`: the list. A new operation is a function and a row there.
+//! - `schedule`: the moments of a round; `run`: the rounds of one cluster; `checks`: the rules after each round.
+//! - `stage`: the cluster as operations see it; `site`: one of its nodes; `commands`: the `weir` commands;
+//!   `loads`: topics and clients; `journal`: what happened when.
+//!
+//! The seed decides the schedule and the random numbers of each operation. It does not decide the nodes' timing.
+
+mod checks;
+mod commands;
+mod journal;
+mod loads;
+mod operations;
+mod run;
+mod schedule;
+mod site;
+mod stage;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Parser;
+use clap::builder::PossibleValuesParser;
+
+use weir_tests::load::AnyError;
+use weir_tests::verdict::Verdict;
+
+use operations::OPERATIONS;
+use run::Run;
+
+/// How long anything may take that must happen, on a machine that others use too. Only a failure waits this long.
+const PATIENCE: Duration = Duration::from_secs(90);
+/// The longest life of a cluster. Its logs and the models grow all the time, and a failure should be quick to repeat.
+const LIFE_MAX: Duration = Duration::from_secs(600);
+
+/// Crosses administrative operations with each other, under a verified load.
+#[derive(Debug, Parser)]
+struct Options {
+    /// The time for all rounds. Every cluster has at least one round.
+    #[arg(default_value_t = 2)]
+    minutes: u32,
+    /// The seed of the schedule; by default a random one.
+    #[arg(long)]
+    seed: Option<u32>,
+    /// Only clusters of so many nodes.
+    #[arg(long, value_parser = ["1", "3"])]
+    nodes: Option<String>,
+    /// Only these operations.
+    #[arg(long, value_delimiter = ',', value_parser = names())]
+    only: Vec<String>,
+    /// All operations but these.
+    #[arg(long, value_delimiter = ',', value_parser = names())]
+    without: Vec<String>,
+    /// Leave out all loads but the keyed one, which slows down with the machine.
+    #[arg(long)]
+    keyed_only: bool,
+}
+
+fn names() -> PossibleValuesParser {
+    PossibleValuesParser::new(OPERATIONS.iter().map(|operation| operation.name))
+}
+
+pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
+    let options = Options::parse_from(std::iter::once("crossings".to_owned()).chain(arguments));
+    let first_seed = options.seed.unwrap_or_else(rand::random);
+    println!("crossings: {} minutes, seed {first_seed}", options.minutes);
+    let is_chosen = |name: &str| {
+        let is_in = |names: &[String]| names.iter().any(|it| it == name);
+        (options.only.is_empty() || is_in(&options.only)) && !is_in(&options.without)
+    };
+    // The numbers of nodes, and their shares of the time.
+    let mut sizes = vec![(1_usize, 1_u32), (3, 2)];
+    sizes.retain(|(nodes, _)| options.nodes.as_ref().is_none_or(|only| *only == nodes.to_string()));
+    let share = Duration::from_secs(60) * options.minutes / sizes.iter().map(|(_, shares)| shares).sum::<u32>();
+    let lives = (share * 2).as_secs().div_ceil(LIFE_MAX.as_secs()).max(1) as u32;
+
+    let mut verdict = Verdict::new("crossings");
+    for life in 0..lives {
+        for &(nodes, shares) in &sizes {
+            let operations = OPERATIONS.iter().filter(|it| it.least_nodes <= nodes && is_chosen(it.name)).collect();
+            let (seed, time) = (first_seed.wrapping_add(life), share * shares / lives);
+            let run = Run { nodes, seed, time, operations, is_keyed_only: options.keyed_only };
+            run.carry_out(&mut verdict)?;
+        }
+    }
+    Ok(verdict.finish())
+}

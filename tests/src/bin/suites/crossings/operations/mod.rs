@@ -1,0 +1,103 @@
+//! The operations. To add one, write a function and give it a row in [`OPERATIONS`].
+//!
+//! An operation runs beside any other, so it expects refusals. Before it ends it takes back whatever would keep the
+//! cluster from being well. Its error is a finding.
+
+mod certificates;
+mod cleaning;
+mod configs;
+mod deletion;
+mod drain;
+mod kill;
+mod last_step;
+mod move_dir;
+mod move_replicas;
+mod read;
+mod restore;
+mod trim;
+
+use std::thread;
+use std::time::Duration;
+
+use rand::Rng;
+use rand::rngs::StdRng;
+
+use weir_tests::load::AnyError;
+
+use crate::crossings::stage::Stage;
+
+/// A row of the list.
+pub(crate) struct Operation {
+    pub(crate) name: &'static str,
+    /// The smallest cluster in which it makes sense.
+    pub(crate) least_nodes: usize,
+    /// How often it starts in a round.
+    pub(crate) times: usize,
+    pub(crate) run: fn(&Stage, &mut StdRng) -> Outcome,
+}
+
+/// Whether an operation did what it is there for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Taken,
+    /// It was refused, or came too late.
+    Missed,
+}
+
+type Outcome = Result<Effect, AnyError>;
+
+/// Name, least nodes, times in a round, function.
+pub(crate) const OPERATIONS: &[Operation] = &[
+    row("move-dir", 1, 3, move_dir::repeated),
+    row("move-dir-back", 1, 3, move_dir::taken_back),
+    row("move-dir-back-before-rename", 1, 1, move_dir::taken_back_before_rename),
+    row("move-dir-back-after-rename", 1, 1, move_dir::taken_back_after_rename),
+    row("move-dir-elsewhere", 3, 1, move_dir::redirected),
+    row("move-dir-overtaken", 1, 2, move_dir::overtaken),
+    row("move", 3, 3, move_replicas::repeated),
+    row("move-cancelled", 3, 1, move_replicas::cancelled),
+    row("move-elsewhere", 3, 1, move_replicas::redirected),
+    row("move-away-and-back", 3, 1, move_replicas::away_and_back),
+    row("elect", 3, 2, move_replicas::elect),
+    row("drain", 1, 1, drain::taken_back),
+    row("clean", 1, 2, cleaning::forced),
+    row("clean-overtaken", 1, 2, cleaning::overtaken),
+    row("trim", 1, 2, trim::any),
+    row("policy", 1, 2, configs::policy),
+    row("retention", 1, 1, configs::retention),
+    row("more-partitions", 1, 1, configs::more_partitions),
+    row("recreate", 1, 1, deletion::recreate),
+    row("recreate-before-rename", 1, 1, deletion::recreate_before_rename),
+    row("certificate", 1, 1, certificates::renew),
+    row("certificate-refused", 1, 1, certificates::offer_bad_one),
+    row("restore-node", 3, 1, restore::whole_node),
+    row("restore-directory", 3, 1, restore::last_directory),
+    row("restore-first-directory", 3, 1, restore::first_directory),
+    row("kill", 1, 1, kill::any_time),
+    row("kill-in-last-step", 1, 1, kill::in_last_step),
+    row("read", 1, 8, read::leader),
+];
+
+const fn row(
+    name: &'static str,
+    least_nodes: usize,
+    times: usize,
+    run: fn(&Stage, &mut StdRng) -> Outcome,
+) -> Operation {
+    Operation { name, least_nodes, times, run }
+}
+
+/// The outcome of an operation that had no error.
+fn effect(is_taken: bool) -> Outcome {
+    Ok(if is_taken { Effect::Taken } else { Effect::Missed })
+}
+
+/// Lets a random time pass, so that the next step meets the cluster in any state.
+fn linger(random: &mut StdRng, max_ms: u64) {
+    thread::sleep(random.random_range(Duration::ZERO..Duration::from_millis(max_ms)));
+}
+
+/// Draws one of a few things.
+fn one_of<T, const N: usize>(random: &mut StdRng, choices: [T; N]) -> T {
+    choices.into_iter().nth(random.random_range(0..N)).expect("the index is below the length")
+}

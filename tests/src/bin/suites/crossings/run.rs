@@ -1,0 +1,123 @@
+//! The life of one cluster: its rounds, until the time is over or a rule is broken.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use tempfile::TempDir;
+
+use weir_tests::load::AnyError;
+use weir_tests::verdict::Verdict;
+
+use crate::crossings::checks;
+use crate::crossings::operations::{Effect, Operation};
+use crate::crossings::schedule::{self, Start};
+use crate::crossings::stage::Stage;
+
+/// How often an operation that has never taken effect is repeated after its round.
+const REPETITIONS_MAX: usize = 8;
+
+/// The plan for one cluster.
+pub(crate) struct Run {
+    pub(crate) nodes: usize,
+    pub(crate) seed: u32,
+    pub(crate) time: Duration,
+    pub(crate) operations: Vec<&'static Operation>,
+    pub(crate) is_keyed_only: bool,
+}
+
+impl Run {
+    /// Starts the cluster and plays its rounds. After a failure its directories are kept.
+    pub(crate) fn carry_out(&self, verdict: &mut Verdict) -> Result<(), AnyError> {
+        let (dir, failed_before) = (TempDir::new()?, verdict.failed());
+        let outcome = self.live(dir.path(), verdict);
+        verdict.check("the suite can do its work", &Vec::from_iter(outcome.err().map(|error| error.to_string())));
+        if verdict.failed() > failed_before {
+            let Run { nodes, seed, time, .. } = self;
+            let minutes = time.as_secs().div_ceil(60);
+            println!("crossings: to repeat this schedule: crossings {minutes} --nodes {nodes} --seed {seed}");
+            println!("crossings: everything is kept in {}", dir.keep().display());
+        }
+        Ok(())
+    }
+
+    fn live(&self, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+        let (began, failed_before) = (Instant::now(), verdict.failed());
+        let mut random = StdRng::seed_from_u64(self.seed.into());
+        let (stage, loads) = Stage::set(dir, self.nodes, self.is_keyed_only, random.random())?;
+        let mut without_effect: BTreeSet<&str> = self.operations.iter().map(|operation| operation.name).collect();
+        let mut rounds = 0;
+        loop {
+            let round_began = Instant::now();
+            rounds += 1;
+            let starts = schedule::draw(&self.operations, &mut random);
+            let errors = play_until_effective(&stage, &starts, &mut without_effect);
+            let played = round_began.elapsed();
+            verdict.check("every operation ends well", &errors);
+            checks::after_round(&stage, rounds, verdict);
+            let lines = stage.journal.take();
+            let (round, checked) =
+                (format!("{} nodes, seed {}, round {rounds}", self.nodes, self.seed), round_began.elapsed() - played);
+            println!("crossings: {round}: {} operations in {played:.1?}, checks in {checked:.1?}", starts.len());
+            if verdict.failed() > failed_before {
+                let starts: Vec<String> = starts.iter().map(Start::to_string).collect();
+                println!("crossings: the schedule of this round: {}", starts.join(", "));
+                lines.iter().for_each(|line| println!("crossings:   {line}"));
+                break;
+            }
+            if began.elapsed() + round_began.elapsed() > self.time {
+                break;
+            }
+        }
+        verdict.check("every operation takes effect", &Vec::from_iter(without_effect.into_iter().map(str::to_owned)));
+        checks::logs(&stage, verdict)?;
+        for load in &stage.keyed {
+            load.stop();
+            let (topic, (acknowledged, committed)) = (load.topic(), load.model().counts());
+            println!("crossings: {topic}: {acknowledged} keyed records acknowledged, {committed} of them committed");
+        }
+        loads.map_or(Ok(()), |loads| loads.end(rounds, verdict))
+    }
+}
+
+/// Plays a round. Others may keep an operation from taking effect, so it is repeated until it has done so once in the
+/// cluster's life. Returns the errors.
+fn play_until_effective(stage: &Stage, starts: &[Start], without_effect: &mut BTreeSet<&str>) -> Vec<String> {
+    let mut starts = starts.to_vec();
+    for _ in 0..=REPETITIONS_MAX {
+        let mut errors = Vec::new();
+        for (start, outcome) in starts.iter().zip(play(stage, &starts)) {
+            match outcome {
+                Ok(Effect::Taken) => drop(without_effect.remove(start.operation.name)),
+                Ok(Effect::Missed) => {}
+                Err(error) => errors.push(format!("{start}: {error}")),
+            }
+        }
+        if !errors.is_empty() {
+            return errors;
+        }
+        starts.retain(|start| without_effect.contains(start.operation.name));
+        starts.iter_mut().for_each(|start| (start.at, start.seed) = (start.at / 10, start.seed.wrapping_add(1)));
+    }
+    Vec::new()
+}
+
+/// Runs each operation at its time on a thread of its own, and waits for all.
+fn play(stage: &Stage, starts: &[Start]) -> Vec<Result<Effect, AnyError>> {
+    let began = Instant::now();
+    thread::scope(|scope| {
+        let threads = starts.iter().enumerate().map(|(number, start)| {
+            thread::sleep(start.at.saturating_sub(began.elapsed()));
+            thread::Builder::new().name(format!("{}#{number}", start.operation.name)).spawn_scoped(scope, move || {
+                let outcome = (start.operation.run)(stage, &mut StdRng::seed_from_u64(start.seed));
+                stage.journal.note(format!("ends: {outcome:?}"));
+                outcome
+            })
+        });
+        let threads: Vec<_> = threads.collect();
+        threads.into_iter().map(|thread| thread?.join().map_err(|_| "the operation panicked")?).collect()
+    })
+}

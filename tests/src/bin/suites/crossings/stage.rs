@@ -1,0 +1,163 @@
+//! The cluster under its load, as operations and checks see it from many threads.
+
+use std::io;
+use std::path::Path;
+use std::sync::{Mutex, RwLock};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rand::Rng;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+
+use weir_tests::authority::Authority;
+use weir_tests::cluster::{Cluster, NodeOptions, PartitionState, Watch};
+use weir_tests::keyed_load::{KeyedLoad, Replica};
+use weir_tests::load::AnyError;
+use weir_tests::transactions;
+
+use crate::crossings::PATIENCE;
+use crate::crossings::commands::Commands;
+use crate::crossings::journal::Journal;
+use crate::crossings::loads::{self, Loads};
+use crate::crossings::site::{Prepared, Site};
+
+/// Interval between two attempts at something that has to succeed in the end.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Settings of every node: whatever takes minutes by default happens many times in a round.
+const SETTINGS: [&str; 11] = [
+    "auto.create.topics.enable=false",
+    "group.initial.rebalance.delay.ms=0",
+    "group.consumer.heartbeat.interval.ms=500",
+    "group.consumer.min.heartbeat.interval.ms=500",
+    "log.cleaner.backoff.ms=200",
+    "log.cleaner.delete.retention.ms=300",
+    "log.cleaner.threads=3",
+    "log.retention.check.interval.ms=300",
+    "log.segment.delete.delay.ms=200",
+    "offsets.topic.num.partitions=2",
+    // A machine that others use too should not fence brokers all the time. A dead one is still noticed at once.
+    "broker.session.timeout.ms=4000",
+];
+
+/// A running cluster.
+pub(crate) struct Stage {
+    // Dropped before the nodes, because its writers end with a request.
+    pub(crate) keyed: Vec<KeyedLoad>,
+    /// Number of the partitions of the plain topic that a load writes to. It does not follow when the topic grows.
+    pub(crate) plain_partitions: i32,
+    pub(crate) sites: Vec<Site>,
+    pub(crate) watch: Watch,
+    pub(crate) authority: Authority,
+    pub(crate) commands: Commands,
+    pub(crate) journal: Journal,
+    /// Shared while a node is away, and exclusive while one forgets: a voter that has lost its last votes and entries
+    /// counts as a failure, and three voters bear only one.
+    pub(crate) outage: RwLock<()>,
+    /// Held while a topic is deleted and created again.
+    pub(crate) deletion: Mutex<()>,
+}
+
+/// A partition, as Metadata had it when it was drawn.
+pub(crate) struct Drawn {
+    pub(crate) topic: String,
+    pub(crate) state: PartitionState,
+}
+
+impl Drawn {
+    /// `TOPIC-PARTITION`, as commands take it.
+    pub(crate) fn name(&self) -> String {
+        format!("{}-{}", self.topic, self.state.partition)
+    }
+}
+
+impl Stage {
+    /// Starts the nodes below `dir`, and their load.
+    pub(crate) fn set(
+        dir: &Path,
+        count: usize,
+        is_keyed_only: bool,
+        seed: u64,
+    ) -> Result<(Stage, Option<Loads>), AnyError> {
+        let mut settings: Vec<String> = SETTINGS.into_iter().chain(transactions::SETTINGS).map(str::to_owned).collect();
+        // Every acknowledged record is on two nodes, so one of them may forget it.
+        settings.push(format!("min.insync.replicas={}", count.min(2)));
+        let (mut nodes, authority) = (NodeOptions::combined(dir, count, &settings)?, Authority::new("crossings")?);
+        let mut prepared = Vec::new();
+        for node in &mut nodes {
+            // Only with a third directory can a move be given another target.
+            node.log_dir_count = if node.id == 3 { 3 } else { 2 };
+            prepared.push(Prepared::new(node, &authority)?);
+        }
+        let cluster = Cluster::of(nodes)?;
+        let loads = Loads::begin(&cluster, !is_keyed_only, seed)?;
+        let plain_partitions = if loads.is_some() { loads::PLAIN.partitions } else { 0 };
+        let keyed = loads::begin_keyed(&cluster, seed)?;
+        let (watch, commands) = (cluster.watch(), Commands::new(dir, cluster.bootstrap())?);
+        let sites = prepared.into_iter().zip(cluster.into_nodes()).map(|(site, node)| site.with(node)).collect();
+        let (journal, (outage, deletion)) = (Journal::create(&dir.join("journal.log"))?, Default::default());
+        Ok((Stage { keyed, plain_partitions, sites, watch, authority, commands, journal, outage, deletion }, loads))
+    }
+
+    /// The node with this `node.id`.
+    pub(crate) fn site(&self, id: i32) -> io::Result<&Site> {
+        self.sites.iter().find(|site| site.id == id).ok_or_else(|| io::Error::other(format!("there is no broker {id}")))
+    }
+
+    /// Draws a node.
+    pub(crate) fn any_site(&self, random: &mut StdRng) -> &Site {
+        &self.sites[random.random_range(0..self.sites.len())]
+    }
+
+    /// The load on one of the keyed topics.
+    pub(crate) fn keyed(&self, topic: &str) -> &KeyedLoad {
+        self.keyed.iter().find(|load| load.topic() == topic).expect("the topic is one of the keyed ones")
+    }
+
+    /// Draws one of the partitions for which `fits` holds, of any topic, internal ones too.
+    pub(crate) fn any_partition(
+        &self,
+        random: &mut StdRng,
+        fits: impl Fn(&str, &PartitionState) -> bool,
+    ) -> io::Result<Option<Drawn>> {
+        let mut all = eventually(PATIENCE, || self.watch.all_partitions())?;
+        all.retain(|(topic, state)| fits(topic, state));
+        all.sort_by(|(a, of_a), (b, of_b)| (a, of_a.partition).cmp(&(b, of_b.partition)));
+        Ok(all.choose(random).cloned().map(|(topic, state)| Drawn { topic, state }))
+    }
+
+    /// The present state of a partition.
+    pub(crate) fn partition(&self, topic: &str, partition: i32) -> io::Result<PartitionState> {
+        let state = self.watch.partitions(topic)?.into_iter().find(|state| state.partition == partition);
+        state.ok_or_else(|| io::Error::other(format!("there is no partition {topic}-{partition}")))
+    }
+
+    /// The replica of a partition on one broker.
+    pub(crate) fn replica<'a>(&self, topic: &'a str, state: &PartitionState, broker: i32) -> io::Result<Replica<'a>> {
+        let (address, leader) = (self.site(broker)?.address.clone(), self.site(state.leader)?.address.clone());
+        Ok(Replica { topic, partition: state.partition, address, leader })
+    }
+
+    /// The replica that leads a partition now.
+    pub(crate) fn leader<'a>(&self, topic: &'a str, partition: i32) -> io::Result<Replica<'a>> {
+        let state = self.partition(topic, partition)?;
+        self.replica(topic, &state, state.leader)
+    }
+}
+
+/// Repeats `attempt` until it succeeds. Past `patience`, returns its last error.
+pub(crate) fn eventually<T>(patience: Duration, mut attempt: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    let deadline = Instant::now() + patience;
+    loop {
+        match attempt() {
+            Err(_) if Instant::now() < deadline => thread::sleep(RETRY_INTERVAL),
+            outcome => return outcome,
+        }
+    }
+}
+
+/// An error with the text of `complaint`, unless `holds`.
+pub(crate) fn require(holds: bool, complaint: impl FnOnce() -> String) -> io::Result<()> {
+    if holds { Ok(()) } else { Err(io::Error::other(complaint())) }
+}

@@ -1,0 +1,60 @@
+//! The suites that drive real nodes, in one program: `suites NAME [ARGUMENT...]`.
+//!
+//! `tests/run` installs what a suite needs and starts it. `tests/README.md` tells what each suite proves.
+
+mod applications;
+mod chaos;
+mod clients;
+mod cluster;
+mod container;
+mod crossings;
+mod disks;
+mod drivers;
+mod elections;
+mod hostile;
+mod manual;
+mod network;
+mod powercut;
+mod serverless;
+mod upgrade;
+
+use std::env;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use weir_tests::load::AnyError;
+
+fn main() -> Result<ExitCode, AnyError> {
+    reset_interrupt()?;
+    let mut arguments = env::args();
+    match arguments.nth(1).unwrap_or_default().as_str() {
+        "applications" => applications::main(arguments),
+        "chaos" => chaos::main(arguments),
+        "clients" => clients::main(arguments),
+        "cluster" => cluster::main(arguments),
+        "container" => container::main(arguments),
+        "crossings" => crossings::main(arguments),
+        "disks" => disks::main(arguments),
+        "elections" => elections::main(),
+        "hostile" => hostile::main(arguments),
+        "manual" => manual::main(),
+        "network" => network::main(arguments),
+        "powercut" => powercut::main(arguments),
+        "serverless" => serverless::main(arguments),
+        "upgrade" => upgrade::main(arguments),
+        "compaction-driver" => drivers::compaction::main().map(|()| ExitCode::SUCCESS),
+        "librdkafka-driver" => drivers::librdkafka::main().map(|()| ExitCode::SUCCESS),
+        "wire-driver" => drivers::wire::main().map(|()| ExitCode::SUCCESS),
+        name => Err(format!("no suite is called `{name}`: tests/README.md lists them").into()),
+    }
+}
+
+/// Lets SIGINT end this program and its children, even if the shell that started it ignores the signal.
+///
+/// A child inherits an ignored signal, but gets the default action for a handled one. The `manual` suite ends
+/// commands with Ctrl-C.
+fn reset_interrupt() -> std::io::Result<()> {
+    let always = Arc::new(AtomicBool::new(true));
+    signal_hook::flag::register_conditional_default(signal_hook::consts::SIGINT, always).map(drop)
+}
