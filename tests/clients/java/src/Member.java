@@ -10,6 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
+import java.util.function.BooleanSupplier;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -18,7 +19,12 @@ import org.apache.kafka.clients.consumer.SubscriptionPattern;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.RebalanceInProgressException;
 
-/** An application in a group: it polls in a thread of its own, and commits before it gives a partition up. */
+/**
+ * An application in a group: it polls in a thread of its own, and commits before it gives a partition up.
+ *
+ * Let a member settle before the next one joins its group. Until the Java client knows the names of its topics, it reports that it owns nothing, and
+ * then takes the partitions that it was first given. Meanwhile a coordinator, Kafka's too, may give them to a newer member: both own them for a moment.
+ */
 final class Member implements ConsumerRebalanceListener, AutoCloseable {
     private final String name;
     private final Ledger ledger;
@@ -117,14 +123,26 @@ final class Member implements ConsumerRebalanceListener, AutoCloseable {
 
     /** Waits until each of the members owns `count` partitions. */
     static void settle(int count, Member... members) throws Exception {
-        Outcome.until(count + " partitions for each of " + members.length, () -> Arrays.stream(members).allMatch(member -> member.owned().size() == count), () -> {
-            for (Member member : members) {
-                if (member.end.isDone()) {
-                    throw new IllegalStateException(member.name + " ended: " + member.end());
+        await(count + " partitions for each of " + members.length, () -> Arrays.stream(members).allMatch(member -> member.owned().size() == count), members);
+    }
+
+    /** Waits until the condition holds. If it never does, or a member's thread ends, the error tells the state of each member. */
+    static void await(String what, BooleanSupplier condition, Member... members) throws Exception {
+        try {
+            Outcome.until(what, condition, () -> {
+                if (Arrays.stream(members).anyMatch(member -> member.end.isDone())) {
+                    throw new IllegalStateException("a member ended before: " + what);
                 }
-            }
-            Thread.sleep(10);
-        });
+                Thread.sleep(10);
+            });
+        } catch (IllegalStateException failure) {
+            throw new IllegalStateException(failure.getMessage() + "; " + Arrays.toString(members) + "; faults " + members[0].ledger.faults());
+        }
+    }
+
+    @Override
+    public String toString() {
+        return name + " owns " + Outcome.sorted(owned()) + " and " + (end.isDone() ? "has ended: " + end.join() : "runs");
     }
 
     @Override

@@ -86,10 +86,12 @@ final class MemberCases {
         }
         // The range assignor sorts static members by their instance ids, and gives a member the same partitions of each topic.
         Ledger ranges = new Ledger();
-        try (Member first = new Member(ranges, "kip848-range", "a", ASSIGNOR, "range", INSTANCE, "a").reading(topics);
-             Member second = new Member(ranges, "kip848-range", "b", ASSIGNOR, "range", INSTANCE, "b").reading(topics)) {
-            Outcome.until("ranges", () -> first.owned().size() == 4 && second.owned().size() == 2, () -> Thread.sleep(10));
-            Outcome.line("assignors.range", ConsumerProtocol.stable("kip848-range", 2).partitionAssignor() + " " + Outcome.sorted(first.owned()) + " " + Outcome.sorted(second.owned()));
+        try (Member first = new Member(ranges, "kip848-range", "a", ASSIGNOR, "range", INSTANCE, "a").reading(topics)) {
+            Member.settle(6, first);
+            try (Member second = new Member(ranges, "kip848-range", "b", ASSIGNOR, "range", INSTANCE, "b").reading(topics)) {
+                Member.await("ranges", () -> first.owned().size() == 4 && second.owned().size() == 2, first, second);
+                Outcome.line("assignors.range", ConsumerProtocol.stable("kip848-range", 2).partitionAssignor() + " " + Outcome.sorted(first.owned()) + " " + Outcome.sorted(second.owned()));
+            }
         }
         Ledger shares = new Ledger();
         try (Member first = new Member(shares, "kip848-uniform", "a", ASSIGNOR, "uniform").reading(topics)) {
@@ -116,6 +118,7 @@ final class MemberCases {
         ConsumerProtocol.createWithLongSession(name, name, 4);
         Ledger ledger = new Ledger();
         try (Member stays = new Member(ledger, name, "a", INSTANCE, "a").reading(name)) {
+            Member.settle(4, stays);
             Set<TopicPartition> before;
             ConsumerGroupDescription settled;
             try (Member restarts = new Member(ledger, name, "b", INSTANCE, "b").reading(name)) {
