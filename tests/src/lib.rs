@@ -18,6 +18,7 @@ pub mod hold_points;
 pub mod keyed_load;
 pub mod ledger;
 pub mod load;
+pub mod member;
 pub mod network;
 pub mod paths;
 pub mod ports;

@@ -126,17 +126,37 @@ pub struct Weir {
 impl Weir {
     /// Starts it and waits for its first answer.
     pub fn start(options: WeirOptions) -> io::Result<Weir> {
-        let mut weir = Weir::spawn(options)?;
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, weir.options.port));
-        weir.ready_after = readiness::wait_until_answers(address, &mut weir.process, START_PATIENCE)?;
-        Ok(weir)
+        Weir::spawn(options)?.until_ready()
+    }
+
+    /// Starts it under a tool that runs the rest of its command line, such as valgrind, and waits for its first answer.
+    pub fn start_under(mut tool: Command, options: WeirOptions) -> io::Result<Weir> {
+        let command = options.command();
+        tool.arg(command.get_program()).args(command.get_args());
+        for (name, value) in command.get_envs() {
+            match value {
+                Some(value) => tool.env(name, value),
+                None => tool.env_remove(name),
+            };
+        }
+        Weir::spawn_command(tool, options)?.until_ready()
     }
 
     /// Starts it without waiting for an answer.
     pub fn spawn(options: WeirOptions) -> io::Result<Weir> {
+        Weir::spawn_command(options.command(), options)
+    }
+
+    fn spawn_command(mut command: Command, options: WeirOptions) -> io::Result<Weir> {
         std::fs::create_dir_all(&options.dir)?;
-        let process = Process::start(&mut options.command(), &options.dir.join("weir.log"))?;
+        let process = Process::start(&mut command, &options.dir.join("weir.log"))?;
         Ok(Weir { options, process, ready_after: Duration::ZERO })
+    }
+
+    fn until_ready(mut self) -> io::Result<Weir> {
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, self.options.port));
+        self.ready_after = readiness::wait_until_answers(address, &mut self.process, START_PATIENCE)?;
+        Ok(self)
     }
 
     /// `host:port` of the plaintext listener.

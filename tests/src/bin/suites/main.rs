@@ -12,6 +12,7 @@ mod disks;
 mod drivers;
 mod elections;
 mod hostile;
+mod instructions;
 mod manual;
 mod network;
 mod powercut;
@@ -38,6 +39,7 @@ fn main() -> Result<ExitCode, AnyError> {
         "disks" => disks::main(arguments),
         "elections" => elections::main(),
         "hostile" => hostile::main(arguments),
+        "instructions" => instructions::main(arguments),
         "manual" => manual::main(),
         "network" => network::main(arguments),
         "powercut" => powercut::main(arguments),

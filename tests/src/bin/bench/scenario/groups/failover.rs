@@ -4,9 +4,9 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use weir_protocol::error_code::ErrorCode;
+use weir_tests::member::{self, HEARTBEAT, Member, TOPIC, until_served};
 use weir_tests::wire::Wire;
 
-use super::member::{self, HEARTBEAT, Member, TOPIC, until_served};
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
 use crate::scenario::cluster::{create, start};

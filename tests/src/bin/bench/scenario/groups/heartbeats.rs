@@ -9,9 +9,9 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, GroupId, HeartbeatRequest, JoinGroupRequest, SyncGroupRequest,
 };
 use weir_protocol::error_code::ErrorCode;
+use weir_tests::member::{self, Member, TOPIC, text, until_served};
 use weir_tests::wire::{self, Wire};
 
-use super::member::{self, Member, TOPIC, text, until_served};
 use crate::loops::{self, Loop};
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;

@@ -9,9 +9,9 @@ use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartiti
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafka_protocol::messages::{GroupId, OffsetCommitRequest, OffsetFetchRequest, TopicName};
 use weir_protocol::error_code::ErrorCode;
+use weir_tests::member::{self, TOPIC, text, until_served};
 use weir_tests::wire::Wire;
 
-use super::member::{self, TOPIC, text, until_served};
 use crate::report::{Measured, Sheet};
 use crate::scenario::idle::ms;
 use crate::scenario::{Bench, cluster};

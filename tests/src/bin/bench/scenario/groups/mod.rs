@@ -3,5 +3,4 @@
 pub(super) mod failover;
 pub(super) mod heartbeats;
 pub(super) mod many_offsets;
-mod member;
 pub(super) mod rebalance;

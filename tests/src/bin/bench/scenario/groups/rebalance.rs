@@ -7,9 +7,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use uuid::Uuid;
+use weir_tests::member::{self, Member, TOPIC};
 use weir_tests::wire::Wire;
 
-use super::member::{self, Member, TOPIC};
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
 use crate::subject::Subject;

@@ -10,21 +10,25 @@ use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, FindCoordinatorReq
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
-use weir_tests::wire::Wire;
 
-pub(super) const TOPIC: &str = "consumed";
-pub(super) const HEARTBEAT: i16 = 1;
+use crate::wire::Wire;
+
+/// The topic that members subscribe to.
+pub const TOPIC: &str = "consumed";
+/// The version of ConsumerGroupHeartbeat that members send.
+pub const HEARTBEAT: i16 = 1;
 const FIND_COORDINATOR: i16 = 3;
 /// How long a coordinator may take to appear and to load, and how often it is asked for.
 const PATIENCE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(2);
 
-pub(super) fn text(text: impl Into<String>) -> StrBytes {
+/// A string as messages hold it.
+pub fn text(text: impl Into<String>) -> StrBytes {
     StrBytes::from_string(text.into())
 }
 
 /// Repeats `ask` while it returns a code that clients retry. Any other error is final.
-pub(super) fn until_served<T>(mut ask: impl FnMut() -> io::Result<(i16, T)>) -> io::Result<T> {
+pub fn until_served<T>(mut ask: impl FnMut() -> io::Result<(i16, T)>) -> io::Result<T> {
     let deadline = Instant::now() + PATIENCE;
     loop {
         match ask()? {
@@ -38,29 +42,33 @@ pub(super) fn until_served<T>(mut ask: impl FnMut() -> io::Result<(i16, T)>) -> 
 }
 
 /// The id and the address of a group's coordinator. The first question creates `__consumer_offsets`.
-pub(super) fn coordinator(wire: &mut Wire, group: &str) -> io::Result<(i32, String)> {
+pub fn coordinator(wire: &mut Wire, group: &str) -> io::Result<(i32, String)> {
     let request = FindCoordinatorRequest::default().with_key(text(group));
     let found = until_served(|| wire.call(&request, FIND_COORDINATOR).map(|found| (found.error_code, found)))?;
     Ok((found.node_id.0, format!("{}:{}", found.host.as_str(), found.port)))
 }
 
+/// A member, and what its coordinator has told it.
 #[derive(Debug)]
-pub(super) struct Member {
+pub struct Member {
     /// A heartbeat that tells nothing new.
-    pub(super) brief: ConsumerGroupHeartbeatRequest,
-    pub(super) owned: BTreeSet<(Uuid, i32)>,
-    pub(super) interval: Duration,
+    pub brief: ConsumerGroupHeartbeatRequest,
+    /// The topic id and the index of each of its partitions.
+    pub owned: BTreeSet<(Uuid, i32)>,
+    /// The time between heartbeats that the coordinator asks for.
+    pub interval: Duration,
 }
 
 impl Member {
-    pub(super) fn new(group: &str) -> Self {
+    /// A member that joins `group` with its first heartbeat.
+    pub fn new(group: &str) -> Self {
         let id = text(&Uuid::new_v4().simple().to_string()[..22]);
         let brief = ConsumerGroupHeartbeatRequest::default().with_group_id(GroupId(text(group))).with_member_id(id);
         Self { brief, owned: BTreeSet::new(), interval: Duration::ZERO }
     }
 
     /// Sends a heartbeat, and reports a new assignment at once, as clients do.
-    pub(super) fn beat(&mut self, wire: &mut Wire) -> io::Result<()> {
+    pub fn beat(&mut self, wire: &mut Wire) -> io::Result<()> {
         let mut request = match self.brief.member_epoch {
             0 => self
                 .report()
@@ -79,7 +87,8 @@ impl Member {
         }
     }
 
-    pub(super) fn leave(self, wire: &mut Wire) -> io::Result<()> {
+    /// Leaves the group.
+    pub fn leave(self, wire: &mut Wire) -> io::Result<()> {
         let request = self.brief.with_member_epoch(-1);
         until_served(|| wire.call(&request, HEARTBEAT).map(|response| (response.error_code, ())))
     }
