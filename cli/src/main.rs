@@ -1,144 +1,42 @@
 //! Weir: a Kafka-compatible message broker, and every command to run it.
 //!
-//! Owns the list of commands and the exit codes: 0 success, 1 failure, 2 wrong usage. Each command is a module of its
-//! own that uses no other command; what several commands need has modules beside them. All but `serve` and
-//! `recover-quorum` speak the Kafka protocol and nothing else, so they work against any Kafka cluster.
+//! Reads the command line and runs the command. The exit codes are 0 for success, 1 for failure and 2 for wrong usage.
+//!
+//! Each folder imports only from the folders below it:
+//!
+//! | folder | holds |
+//! |---|---|
+//! | [`kafka_tools`] | Kafka's scripts, such as `kafka-topics.sh` |
+//! | [`commands`] | one module for each command of `weir` |
+//! | [`admin`] | what several commands ask of a cluster or do to it |
+//! | [`connection`] | which cluster a command talks to, and how |
+//! | [`node`] | what commands need that run on a node itself |
+//! | [`process`] | the async runtime, signals and children |
+//! | [`input`] | what users write: shared options and prompts |
+//! | [`output`] | what users see: tables and JSON |
+//! | [`error`] | why a command failed, and what to do next |
+//! | [`terminal`] | colours, progress bars and hidden secrets |
+//! | [`text`] | values as text, and back |
 
-mod acl;
-mod acl_words;
-mod base64;
-mod bench;
-mod checked;
-mod cluster;
-mod cluster_options;
-mod command_error;
-mod completions;
-mod config;
-mod confirm;
+mod admin;
+mod commands;
 mod connection;
-mod consume;
-mod context;
-mod data_owner;
-mod deletions;
-mod delivery_options;
-mod ends;
-mod finding;
-mod group;
-mod health;
-mod help;
-mod intended;
-mod interrupted;
+mod error;
+mod input;
 mod kafka_tools;
-mod log_position;
-mod man;
-mod moving;
-mod name_pattern;
-mod name_value;
-mod nearest;
-mod node_options;
-mod orphans;
+mod node;
 mod output;
-mod partition;
-mod password;
-mod patience;
-mod produce;
-mod progress;
-mod quantity;
-mod quorum;
-mod quota;
-mod recover_quorum;
-mod refusal;
-mod secrets;
-mod security;
-mod serve;
-mod setting;
-mod survey;
-mod taken_port;
+mod process;
 mod terminal;
-mod timestamp;
-mod topic;
-mod topic_lookup;
-mod transaction;
-mod user;
-mod welcome;
-mod zone_risk;
+mod text;
 
 use std::process::ExitCode;
 
-use clap::{ColorChoice, CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, Parser};
 
-use command_error::CommandError;
-use help::examples;
-
-/// A Kafka-compatible message broker in one binary, and every command to run it.
-#[derive(Debug, Parser)]
-#[command(name = "weir", version, propagate_version = true)]
-#[command(after_help = examples![
-    "weir serve",
-    "weir topic create greetings",
-    "echo hello | weir produce greetings",
-    "weir consume greetings --from earliest",
-])]
-struct Arguments {
-    /// Colours: on a terminal (unless NO_COLOR is set), everywhere or nowhere.
-    #[arg(long, global = true, value_enum, default_value_t = ColorChoice::Auto, value_name = "WHEN", display_order = 1001)]
-    color: ColorChoice,
-    #[command(subcommand)]
-    command: Option<Command>,
-}
-
-/// The commands, in the order in which a new user needs them.
-#[derive(Debug, Subcommand)]
-enum Command {
-    /// Run a broker.
-    Serve(serve::Arguments),
-    /// Create, list, describe, alter, trim and delete topics.
-    #[command(alias = "topics")]
-    Topic(topic::Arguments),
-    /// Write records to a topic.
-    Produce(produce::Arguments),
-    /// Read records of topics, alone or in a consumer group.
-    Consume(consume::Arguments),
-    /// Show consumer groups and their lag, and change their offsets.
-    #[command(alias = "groups")]
-    Group(group::Arguments),
-    /// Show the transactions that keep readers waiting, and abort them.
-    #[command(alias = "transactions")]
-    Transaction(transaction::Arguments),
-    /// Show and change the settings of topics, brokers and groups.
-    #[command(alias = "configs")]
-    Config(config::Arguments),
-    /// Make the files of a secured cluster, and say what is open in a running one.
-    Security(security::Arguments),
-    /// Create, list and delete users, and change their passwords and access keys.
-    #[command(alias = "users")]
-    User(user::Arguments),
-    /// Say who may do what with topics, groups and the cluster.
-    #[command(alias = "acls")]
-    Acl(acl::Arguments),
-    /// Limit the bytes, time, topic changes and connections of clients.
-    #[command(alias = "quotas")]
-    Quota(quota::Arguments),
-    /// Say whether all is well with the cluster, and what to do if not.
-    Health(health::Arguments),
-    /// Show the cluster, its brokers and its quorum, and change its members.
-    #[command(aliases = ["broker", "brokers"])]
-    Cluster(cluster::Arguments),
-    /// Move partitions between brokers and elect their leaders.
-    #[command(alias = "partitions")]
-    Partition(partition::Arguments),
-    /// Measure how fast the cluster takes and gives records.
-    Bench(bench::Arguments),
-    /// Restart a metadata quorum whose majority is lost for good.
-    RecoverQuorum(recover_quorum::Arguments),
-    /// Name clusters, and choose the one that commands talk to.
-    #[command(alias = "contexts")]
-    Context(context::Arguments),
-    /// Print the script that completes commands and names in a shell.
-    Completions(completions::Arguments),
-    /// Print the manual page, or write those of all commands.
-    Man(man::Arguments),
-}
+use commands::{Arguments, carry_out, completions, welcome};
+use input::intended;
+use terminal::secrets;
 
 fn main() -> ExitCode {
     if let Some(status) = kafka_tools::run_by_name() {
@@ -158,46 +56,13 @@ fn main() -> ExitCode {
     });
     let (outcome, done) = match arguments.command {
         // A script whose variable is empty must not take this for success.
-        None => (welcome::run(), ExitCode::from(command_error::USAGE)),
+        None => (welcome::run(), ExitCode::from(error::USAGE)),
         Some(command) => (carry_out(command), ExitCode::SUCCESS),
     };
     match outcome {
         Ok(()) => done,
         Err(error) => error.report(),
     }
-}
-
-fn carry_out(command: Command) -> Result<(), CommandError> {
-    match command {
-        Command::Serve(arguments) => serve::run(&arguments).map_err(CommandError::Serve),
-        Command::Topic(arguments) => run(topic::run(arguments)),
-        Command::Produce(arguments) => run(produce::run(arguments)),
-        Command::Consume(arguments) => run(consume::run(arguments)),
-        Command::Group(arguments) => run(group::run(arguments)),
-        Command::Transaction(arguments) => run(transaction::run(arguments)),
-        Command::Config(arguments) => run(config::run(arguments)),
-        Command::Security(arguments) => run(security::run(arguments)),
-        Command::User(arguments) => run(user::run(arguments)),
-        Command::Acl(arguments) => run(acl::run(arguments)),
-        Command::Quota(arguments) => run(quota::run(arguments)),
-        Command::Health(arguments) => run(health::run(arguments)),
-        Command::Cluster(arguments) => run(cluster::run(arguments)),
-        Command::Partition(arguments) => run(partition::run(arguments)),
-        Command::Bench(arguments) => run(bench::run(arguments)),
-        Command::RecoverQuorum(arguments) => recover_quorum::run(&arguments),
-        Command::Context(arguments) => context::run(arguments),
-        Command::Completions(arguments) => completions::run(&arguments),
-        Command::Man(arguments) => man::run(&arguments, Arguments::command()),
-    }
-}
-
-fn run(command: impl Future<Output = Result<(), CommandError>>) -> Result<(), CommandError> {
-    interrupted::obey_signals();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CommandError::Runtime)?;
-    let outcome = runtime.block_on(command);
-    // The lookup of a host's name may still block a thread.
-    runtime.shutdown_background();
-    outcome
 }
 
 #[cfg(test)]

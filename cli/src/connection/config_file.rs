@@ -23,8 +23,8 @@ use serde::Deserialize;
 use toml_edit::{DocumentMut, Item, Table};
 
 use super::Connection;
-use crate::command_error::Failure;
-use crate::nearest::{did_you_mean, nearest};
+use crate::error::Failure;
+use crate::text::nearest::{did_you_mean, nearest};
 
 /// The variable that names another file.
 const FILE_VARIABLE: &str = "WEIR_CONTEXTS_FILE";

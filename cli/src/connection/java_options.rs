@@ -6,7 +6,7 @@ use weir_protocol::client::utf16;
 use weir_protocol::sasl::Mechanism;
 use weir_protocol::sasl::jaas::{self, LoginModule};
 
-use crate::cluster_options::variable;
+use super::variable;
 
 /// The section of a JAAS file for clients.
 const SECTION: &str = "KafkaClient";

@@ -12,10 +12,10 @@ use weir_protocol::client::{ClientConfig, ClientError, Login};
 use weir_protocol::sasl::jaas::{self, JaasError};
 use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret};
 
+use super::variable;
 use super::{HELP_HEADING, Properties, java_options};
-use crate::cluster_options::variable;
-use crate::command_error::{CommandError, Failure};
-use crate::password;
+use crate::error::{CommandError, Failure};
+use crate::input::password;
 
 /// The variable that names a user, as `--user` does.
 const USER_VARIABLE: &str = "WEIR_USER";

@@ -1,14 +1,17 @@
 //! How to reach a cluster: the options of the command line, and the settings of a named context or of a
 //! Kafka client.
 
+pub(crate) mod candidates;
 mod config_file;
 mod java_options;
 mod login;
+mod options;
 mod properties;
 mod tls;
 
 pub(crate) use config_file::ConfigFile;
 pub(crate) use login::LoginOptions;
+pub(crate) use options::{BOOTSTRAP_VARIABLE, CONTEXT_VARIABLE, ClusterOptions, ConnectionOptions};
 pub(crate) use properties::Properties;
 
 use std::fmt;
@@ -20,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use toml_edit::Value;
 use weir_protocol::client::{Address, Client, ClientConfig};
 
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 
 /// The broker that is asked if nothing names another.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
@@ -170,7 +173,7 @@ pub(crate) fn client_config(bootstrap: Bootstrap, properties: &Properties) -> Re
 
 /// Connects to the cluster.
 pub(crate) async fn connect(config: ClientConfig) -> Result<Client, CommandError> {
-    crate::refusal::remember(&config);
+    crate::error::refusal::remember(&config);
     let error = match Client::connect(config.clone()).await {
         Ok(client) => return Ok(client),
         Err(error) => error,
@@ -180,6 +183,11 @@ pub(crate) async fn connect(config: ClientConfig) -> Result<Client, CommandError
 
 fn read(path: &Path) -> Result<Vec<u8>, CommandError> {
     std::fs::read(path).map_err(|source| CommandError::File { path: path.to_owned(), source })
+}
+
+/// The value of an environment variable that is set to something.
+pub(crate) fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 #[cfg(test)]

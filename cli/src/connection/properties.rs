@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use weir_broker::config::properties;
 
-use crate::command_error::{CommandError, Failure};
+use crate::error::{CommandError, Failure};
 use crate::output::remark;
 
 /// Keys whose values decide who connects, and how.

@@ -7,7 +7,7 @@ use weir_protocol::client::{Identity, Offer, SslKeys, Store, TlsConfig, TlsConfi
 
 use super::java_options::system_property;
 use super::{Connection, Properties, read};
-use crate::command_error::{CommandError, Failure};
+use crate::error::{CommandError, Failure};
 
 impl Failure for TlsConfigError {
     fn hint(&self) -> Option<String> {

@@ -8,8 +8,9 @@ use weir_protocol::messages::{ApiKey, ApiVersionsResponse};
 
 use super::connection::Connection;
 use super::{Words, parse};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
+use crate::process;
 
 /// Show the versions of each API that the brokers speak.
 #[derive(Debug, Parser)]
@@ -21,7 +22,7 @@ struct Arguments {
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir cluster describe");
-    crate::run(run(&arguments.connection))
+    process::run(run(&arguments.connection))
 }
 
 async fn run(connection: &Connection) -> Result<(), CommandError> {

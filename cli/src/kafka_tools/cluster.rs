@@ -7,8 +7,9 @@ use weir_protocol::messages::DescribeClusterResponse;
 
 use super::connection::Connection;
 use super::{Words, broker_api_versions, parse};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
+use crate::process;
 
 /// Show the cluster's id or its brokers, or forget a broker.
 #[derive(Debug, Parser)]
@@ -52,7 +53,7 @@ fn with_other_names(command_config: Arg) -> Arg {
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir cluster");
-    crate::run(run(arguments.action))
+    process::run(run(arguments.action))
 }
 
 async fn run(action: Action) -> Result<(), CommandError> {

@@ -12,10 +12,10 @@ use weir_broker::config::properties::{self, Property};
 use weir_protocol::client::{Client, ClientConfig, ClientError};
 
 use super::ToolError;
-use crate::command_error::CommandError;
 use crate::connection::{self, Properties};
+use crate::error::CommandError;
+use crate::input::patience::Patience;
 use crate::output;
-use crate::patience::Patience;
 
 /// `default.api.timeout.ms`: a script that runs beside a starting broker relies on this patience.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -16,11 +16,12 @@ use weir_protocol::messages::ApiKey;
 use super::connection::{Connection, remark_on};
 use super::topic_pattern::TopicPattern;
 use super::{ToolError, Words, iso_duration, parse};
-use crate::command_error::CommandError;
+use crate::commands::consume::{self, GroupOptions, Plan, RecordText, Selection, TopicChoice};
 use crate::connection::Properties;
-use crate::consume::{self, GroupOptions, Plan, RecordText, Selection, TopicChoice};
-use crate::log_position::LogPosition;
+use crate::error::CommandError;
+use crate::input::log_position::LogPosition;
 use crate::output;
+use crate::process;
 
 /// Least time between two commits, whatever `auto.commit.interval.ms` says.
 const MIN_COMMIT_INTERVAL: Duration = Duration::from_millis(100);
@@ -108,7 +109,7 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let (plan, text) = (arguments.plan(&properties)?, arguments.text()?);
     remark_on(&properties, &["interceptor.classes"]);
     let printed = text.printed();
-    let outcome = crate::run(arguments.read(&properties, plan, text));
+    let outcome = process::run(arguments.read(&properties, plan, text));
     output::remark(&format!("Processed a total of {} messages", printed.load(Ordering::Relaxed)));
     if arguments.enable_systest_events {
         output::print("shutdown_complete")?;
@@ -270,7 +271,7 @@ impl Arguments {
             let error = topic.map(|topic| topic.error);
             if let Some(code @ (ErrorCode::InvalidTopicException | ErrorCode::TopicAuthorizationFailed)) = error {
                 let error = CommandError::from(ToolError(format!("{name}: {} ({})", code.message(), code.name())));
-                return Err(error.with_hint(crate::refusal::hint(code, ApiKey::Metadata, name)));
+                return Err(error.with_hint(crate::error::refusal::hint(code, ApiKey::Metadata, name)));
             }
             if topic.is_some_and(|topic| !topic.partitions.is_empty()) {
                 return Ok(true);

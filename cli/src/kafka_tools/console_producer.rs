@@ -10,9 +10,10 @@ use weir_protocol::compression::Codec;
 
 use super::connection::{Connection, remark_on};
 use super::{ToolError, Words, parse};
-use crate::command_error::CommandError;
+use crate::commands::produce::{self, ConsoleLine, HeaderSeparators};
 use crate::connection::Properties;
-use crate::produce::{self, ConsoleLine, HeaderSeparators};
+use crate::error::CommandError;
+use crate::process;
 
 /// Properties that change where or how Kafka's producer writes.
 const WITHOUT_EFFECT: [&str; 4] =
@@ -98,7 +99,7 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let config = arguments.producer_config(&properties)?;
     let produce = arguments.lines()?;
     remark_on(&properties, &WITHOUT_EFFECT);
-    crate::run(async {
+    process::run(async {
         let client = arguments.connection.connect_for_records(&properties, "console-producer", "max.block.ms").await?;
         produce::write(client, config, &produce).await
     })

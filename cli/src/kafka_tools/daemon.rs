@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
 
 const LOG_FILE: &str = "kafkaServer.out";

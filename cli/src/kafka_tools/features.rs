@@ -11,8 +11,9 @@ use weir_protocol::ids::BrokerId;
 
 use super::connection::Connection;
 use super::{ToolError, Words, in_words_of_kafka, metadata_version, parse};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
+use crate::process;
 
 /// The features that a release stands for, as far as Weir has them: the name, the level, and the first level of
 /// `metadata.version` that has it.
@@ -86,7 +87,7 @@ pub(super) fn name_and_level(text: &str) -> Result<(String, i16), &'static str> 
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir cluster");
-    crate::run(run(&arguments))
+    process::run(run(&arguments))
 }
 
 async fn run(arguments: &Arguments) -> Result<(), CommandError> {

@@ -9,8 +9,9 @@ use weir_protocol::ids::TopicPartition;
 use super::connection::Connection;
 use super::topic_pattern::TopicPattern;
 use super::{ToolError, Words, parse};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
+use crate::process;
 
 /// Show the offsets of partitions.
 #[derive(Debug, Parser)]
@@ -114,7 +115,7 @@ impl Arguments {
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir topic offsets");
-    crate::run(run(&arguments))
+    process::run(run(&arguments))
 }
 
 async fn run(arguments: &Arguments) -> Result<(), CommandError> {

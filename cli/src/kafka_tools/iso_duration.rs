@@ -1,7 +1,7 @@
 //! Durations of ISO 8601, such as `PT2H` or `P7D`, as Java's `Duration.parse` reads them.
 
-use crate::log_position::LogPosition;
-use crate::{quantity, timestamp};
+use crate::input::log_position::LogPosition;
+use crate::text::{quantity, timestamp};
 
 /// The place in a log of so long ago.
 pub(super) fn ago(text: &str) -> Option<LogPosition> {

@@ -7,8 +7,10 @@ use weir_storage::identity::format_uuid;
 
 use super::connection::Connection;
 use super::{ToolError, Words, parse, tab_table};
-use crate::command_error::CommandError;
-use crate::{output, timestamp};
+use crate::error::CommandError;
+use crate::output;
+use crate::process;
+use crate::text::timestamp;
 
 /// Show the state of the metadata quorum.
 #[derive(Debug, Parser)]
@@ -38,7 +40,7 @@ enum Action {
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir cluster quorum");
-    crate::run(run(&arguments))
+    process::run(run(&arguments))
 }
 
 async fn run(arguments: &Arguments) -> Result<(), CommandError> {

@@ -36,7 +36,7 @@ use std::process::ExitCode;
 
 use weir_protocol::client::ClientError;
 
-use crate::command_error::{CommandError, Failure};
+use crate::error::{CommandError, Failure};
 use crate::output;
 use options::parse;
 
@@ -112,7 +112,9 @@ fn in_words_of_kafka(error: &CommandError) -> String {
 
 /// Prints an error to standard output after `start`, as some of Kafka's tools do: scripts look for it there.
 fn also_on_output(start: &str, error: CommandError) -> CommandError {
-    output::print(&format!("{start}{}", crate::secrets::hidden(&in_words_of_kafka(&error)))).err().unwrap_or(error)
+    output::print(&format!("{start}{}", crate::terminal::secrets::hidden(&in_words_of_kafka(&error))))
+        .err()
+        .unwrap_or(error)
 }
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ pub(super) fn parse<T: Parser>(words: Words, instead: &str) -> T {
     let typed: Vec<_> = words.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
     try_parse(words).unwrap_or_else(|error| {
         // A closed output is no failure.
-        let _ = crate::secrets::print_usage(&error);
+        let _ = crate::terminal::secrets::print_usage(&error);
         if !error.use_stderr() {
             std::process::exit(0);
         }

@@ -10,8 +10,9 @@ use weir_protocol::client::Admin;
 
 use super::connection::Connection;
 use super::{ToolError, Words, parse};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
+use crate::process;
 
 const PAUSE: Duration = Duration::from_millis(250);
 
@@ -54,7 +55,7 @@ struct KafkaReady {
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir cluster describe");
     match arguments.action {
-        Action::KafkaReady(wanted) => crate::run(kafka_ready(wanted)),
+        Action::KafkaReady(wanted) => process::run(kafka_ready(wanted)),
         Action::ZkReady { .. } => {
             output::remark("there is no ZooKeeper to wait for");
             Ok(())

@@ -5,7 +5,7 @@ use super::{
     Tool, ToolError, Words, acls, broker_api_versions, cluster, configs, console_consumer, console_producer,
     consumer_groups, features, get_offsets, metadata_quorum, server_start, storage, topics, transactions,
 };
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
 
 /// Classes by their names without the package, which has changed from release to release.

@@ -7,9 +7,9 @@ use clap::Parser;
 use weir_broker::config::BrokerConfig;
 
 use super::{Words, daemon, parse};
-use crate::command_error::CommandError;
-use crate::node_options::NodeOptions;
-use crate::serve;
+use crate::commands::serve;
+use crate::error::CommandError;
+use crate::node::NodeOptions;
 
 /// Run a broker with this configuration.
 #[derive(Debug, Parser)]

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::ToolError;
-use crate::name_pattern::NamePattern;
+use crate::input::name_pattern::NamePattern;
 
 /// A regular expression for whole names; a comma separates alternatives, except in a count such as `{1,3}`.
 #[derive(Debug)]

@@ -11,8 +11,9 @@ use weir_protocol::client::Admin;
 
 use super::connection::Connection;
 use super::{ToolError, Words, also_on_output, parse};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
+use crate::process;
 use selection::{Comparison, OF_RULES, Resources, Rule, Rules, Selection, principal};
 use text::{constant, lines};
 
@@ -51,7 +52,7 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
     if arguments.add {
         check_additions(&rules)?;
     }
-    crate::run(run(&arguments, &rules)).map_err(|error| also_on_output("Error while executing ACL command: ", error))
+    process::run(run(&arguments, &rules)).map_err(|error| also_on_output("Error while executing ACL command: ", error))
 }
 
 fn check_additions(rules: &Rules) -> Result<(), ToolError> {

@@ -10,7 +10,7 @@ use clap::Args;
 
 use super::super::{ToolError, connection};
 use super::credentials;
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 
 /// Parts of the names of settings whose values are secret.
 const SECRETS: [&str; 6] = ["passw", "secret", "jaas", "scram-", "keystore.key", "credentials"];

@@ -7,7 +7,7 @@ use weir_protocol::sasl::{ScramMechanism, Secret};
 use super::super::ToolError;
 use super::changes::Changes;
 use super::entities::Name;
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
 
 /// The checked changes of one user's credentials.

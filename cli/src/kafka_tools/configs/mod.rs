@@ -13,8 +13,9 @@ use weir_protocol::client::Admin;
 
 use super::connection::Connection;
 use super::{ToolError, Words, parse};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
+use crate::process;
 use changes::{ChangeOptions, Changes};
 use entities::{Entity, EntityOptions, Kind, Name};
 
@@ -47,9 +48,9 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir config");
     let entities = arguments.entities.entities()?;
     if arguments.describe {
-        return crate::run(describe(&arguments, &entities));
+        return process::run(describe(&arguments, &entities));
     }
-    crate::run(alter(&arguments, &entities, &arguments.changes.changes()?))?;
+    process::run(alter(&arguments, &entities, &arguments.changes.changes()?))?;
     let Entity { kind, name } = &entities[0];
     output::print(&match name {
         Name::One(name) => format!("Completed updating config for {} {name}.", kind.to_string().trim_end_matches('s')),

@@ -8,7 +8,7 @@ use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 use super::super::ToolError;
 use super::changes::Changes;
 use super::entities::{Entity, Kind, Name};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
 
 /// The entity types in the order in which they are printed, with their words.

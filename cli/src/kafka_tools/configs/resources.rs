@@ -11,7 +11,7 @@ use weir_protocol::messages::describe_configs_response::{DescribeConfigsResource
 use super::super::ToolError;
 use super::changes::Changes;
 use super::entities::{Entity, Kind, Name};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
 
 /// The resource that an entity names; `None` for every one of its kind.

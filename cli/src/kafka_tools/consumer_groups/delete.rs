@@ -5,9 +5,11 @@ use weir_protocol::ids::TopicPartition;
 
 use super::table::table;
 use super::{print_error, quoted};
-use crate::command_error::{CommandError, reason};
-use crate::group::TopicPartitions;
-use crate::{output, terminal, topic_lookup};
+use crate::admin::topic_lookup;
+use crate::commands::group::TopicPartitions;
+use crate::error::{CommandError, reason};
+use crate::output;
+use crate::terminal;
 
 pub(super) async fn groups(admin: &Admin, names: &[&str]) -> Result<(), CommandError> {
     let (mut deleted, mut left) = (Vec::new(), Vec::new());

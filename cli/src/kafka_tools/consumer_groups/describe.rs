@@ -9,9 +9,9 @@ use weir_protocol::ids::{LeaderEpoch, TopicPartition};
 
 use super::table::table;
 use super::{print_error, quoted};
-use crate::command_error::CommandError;
-use crate::ends::ends;
-use crate::group::TopicPartitions;
+use crate::admin::ends::ends;
+use crate::commands::group::TopicPartitions;
+use crate::error::CommandError;
 use crate::output;
 
 /// The value of a cell without one.

@@ -17,8 +17,11 @@ use weir_protocol::client::{Admin, GroupListing};
 
 use super::connection::Connection;
 use super::{Words, parse};
-use crate::command_error::CommandError;
-use crate::{group, output, secrets, terminal};
+use crate::commands::group;
+use crate::error::CommandError;
+use crate::output;
+use crate::process;
+use crate::terminal::{self, secrets};
 use table::table;
 
 /// List, describe and delete consumer groups, and change their offsets.
@@ -96,7 +99,7 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let (None, Some(connection)) = (&arguments.validate_regex, &arguments.connection) else {
         return output::print(&verdict_on(arguments.validate_regex.as_deref().unwrap_or_default()));
     };
-    match crate::run(run(connection, &arguments)) {
+    match process::run(run(connection, &arguments)) {
         Err(error) if !matches!(error, CommandError::Output(_)) => {
             print_error(&format!("Executing consumer group command failed due to {error}"))?;
             // With the way out, for a person. The exit status is Kafka's.

@@ -10,12 +10,13 @@ use weir_protocol::ids::TopicPartition;
 
 use super::table::{Column, table};
 use super::{print_error, quoted};
-use crate::command_error::CommandError;
-use crate::group::offsets_file::{self, OffsetsFile};
-use crate::group::{self, Target, TopicPartitions};
+use crate::commands::group::offsets_file::{self, OffsetsFile};
+use crate::commands::group::{self, Target, TopicPartitions};
+use crate::error::CommandError;
+use crate::input::log_position::LogPosition;
 use crate::kafka_tools::iso_duration;
-use crate::log_position::LogPosition;
-use crate::{output, timestamp};
+use crate::output;
+use crate::text::timestamp;
 
 const COLUMNS: [Column; 4] = [("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)];
 

@@ -15,8 +15,9 @@ use weir_storage::identity::{Owner, inspect};
 
 use super::super::{ToolError, features, metadata_version};
 use super::node_config;
-use crate::command_error::CommandError;
-use crate::{data_owner, output};
+use crate::error::CommandError;
+use crate::node::data_owner;
+use crate::output;
 
 /// The options of `format`.
 #[derive(Debug, Args)]

@@ -4,7 +4,7 @@ use weir_broker::config::BrokerConfig;
 use weir_broker::start::Formatted;
 use weir_storage::identity::{MetaProperties, Owner, inspect};
 
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
 
 pub(super) fn run(config: &BrokerConfig) -> Result<(), CommandError> {

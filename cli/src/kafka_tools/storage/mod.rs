@@ -11,8 +11,8 @@ use weir_broker::config::BrokerConfig;
 use weir_storage::identity::{format_uuid, random_uuid};
 
 use super::{ToolError, Words, options, parse};
-use crate::command_error::CommandError;
-use crate::node_options::NodeOptions;
+use crate::error::CommandError;
+use crate::node::NodeOptions;
 use crate::output;
 
 /// Make a cluster id, name the first users, and show whose a node's directories are.

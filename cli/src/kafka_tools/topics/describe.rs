@@ -8,7 +8,7 @@ use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use weir_storage::identity::format_uuid;
 
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
 
 /// `config_source` of a default (Kafka: `DEFAULT_CONFIG`).

@@ -11,8 +11,9 @@ use weir_storage::identity::{format_uuid, parse_uuid};
 use super::connection::Connection;
 use super::topic_pattern::TopicPattern;
 use super::{ToolError, Words, also_on_output, parse};
-use crate::command_error::CommandError;
+use crate::error::CommandError;
 use crate::output;
+use crate::process;
 
 const MAY_COLLIDE: &str = "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could \
                            collide. To avoid issues it is best to use either, but not both.";
@@ -91,7 +92,7 @@ impl Arguments {
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir topic");
-    crate::run(run(&arguments)).map_err(|error| also_on_output("Error while executing topic command : ", error))
+    process::run(run(&arguments)).map_err(|error| also_on_output("Error while executing topic command : ", error))
 }
 
 fn topic_id(text: &str) -> Result<TopicId, &'static str> {

@@ -12,9 +12,11 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::connection::Connection;
 use super::{ToolError, Words, parse, tab_table};
-use crate::command_error::CommandError;
-use crate::name_pattern::NamePattern;
-use crate::{output, timestamp};
+use crate::error::CommandError;
+use crate::input::name_pattern::NamePattern;
+use crate::output;
+use crate::process;
+use crate::text::timestamp;
 
 /// Show transactions and producers, and end a transaction.
 #[derive(Debug, Parser)]
@@ -68,7 +70,7 @@ fn whole_names(pattern: &str) -> Result<NamePattern, String> {
 
 pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let arguments: Arguments = parse(words, "weir transaction");
-    crate::run(run(&arguments))
+    process::run(run(&arguments))
 }
 
 async fn run(arguments: &Arguments) -> Result<(), CommandError> {

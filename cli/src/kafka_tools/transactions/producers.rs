@@ -9,8 +9,9 @@ use weir_protocol::messages::describe_producers_response::ProducerState;
 
 use super::super::tab_table;
 use super::or_none;
-use crate::command_error::CommandError;
-use crate::{output, timestamp};
+use crate::error::CommandError;
+use crate::output;
+use crate::text::timestamp;
 
 const MINUTE_MS: i64 = 60_000;
 /// Most partitions in one DescribeProducers.

@@ -1,0 +1,32 @@
+//! The ends of partitions, from which lags are counted.
+
+use std::collections::{BTreeSet, HashMap};
+
+use weir_protocol::client::{Admin, Isolation, OffsetSpec};
+use weir_protocol::ids::TopicPartition;
+
+use crate::error::CommandError;
+
+/// The end of each partition, except for those that are deleted or have no leader to ask.
+pub(crate) async fn ends(
+    admin: &Admin,
+    partitions: &BTreeSet<&TopicPartition>,
+) -> Result<HashMap<TopicPartition, i64>, CommandError> {
+    let failed = |error| CommandError::client("ask for the ends of the partitions", error);
+    let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
+    let topics: Vec<&str> = topics.into_iter().collect();
+    let metadata = admin.client().refresh(Some(&topics), false).await.map_err(failed)?;
+    let is_led = |partition: &TopicPartition| {
+        let found = metadata.partition(&partition.topic, partition.partition);
+        found.is_some_and(|found| found.leader.is_some())
+    };
+    let led = partitions.iter().filter(|partition| is_led(partition));
+    let wanted: Vec<_> = led.map(|partition| (TopicPartition::clone(partition), OffsetSpec::Latest)).collect();
+    let listed = admin.client().list_offsets(&wanted, Isolation::ReadUncommitted).await.map_err(failed)?;
+    Ok(listed.into_iter().filter_map(|(partition, listed)| Some((partition, listed.offset?))).collect())
+}
+
+/// The number of records from `committed` to the end. It is 0 for a topic that was created anew and is still shorter.
+pub(crate) fn lag(committed: i64, end: i64) -> i64 {
+    (end - committed).max(0)
+}

@@ -1,0 +1,9 @@
+//! What several commands ask of a cluster or do to it, over the Kafka protocol.
+
+pub(crate) mod ends;
+pub(crate) mod moving;
+pub(crate) mod quorum;
+pub(crate) mod setting;
+pub(crate) mod survey;
+pub(crate) mod topic_lookup;
+pub(crate) mod zone_risk;

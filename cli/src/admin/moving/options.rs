@@ -1,0 +1,25 @@
+//! The options of commands that move replicas.
+
+use clap::Args;
+
+use crate::text::quantity;
+
+/// How replicas are moved.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct MoveOptions {
+    /// Partitions that move at a time.
+    #[arg(long, default_value_t = 10, value_name = "PARTITIONS", value_parser = clap::value_parser!(u16).range(1..=1000))]
+    pub(crate) at_a_time: u16,
+    /// The bytes per second that every broker may send, and may fetch, for the moves, such as 50MiB (KIP-73); no limit by
+    /// default.
+    #[arg(long, value_name = "BYTES", value_parser = throttle_bytes)]
+    pub(crate) throttle: Option<u64>,
+}
+
+/// A size that is not zero, which would stop the moves.
+pub(crate) fn throttle_bytes(text: &str) -> Result<u64, String> {
+    match quantity::size_bytes(text)? {
+        0 => Err("nothing would move".to_owned()),
+        bytes => Ok(bytes),
+    }
+}

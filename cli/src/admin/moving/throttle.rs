@@ -1,0 +1,60 @@
+//! Sets, finds and removes throttles of moves over the Kafka protocol.
+
+use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottleChange, ThrottledResource};
+use weir_protocol::client::{Admin, ConfigChange, ConfigResource};
+use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+
+use crate::error::CommandError;
+
+/// `config_source` of a config that is set on its broker at run time (Kafka: `DYNAMIC_BROKER_CONFIG`).
+const BROKER_CONFIG_SOURCE: i8 = 2;
+
+/// Finds the throttles that are set now, such as one that an interrupted command has left.
+pub(crate) async fn find_set(admin: &Admin) -> Result<Throttle, CommandError> {
+    let failed = |error| CommandError::client("look for throttles", error);
+    let topics = admin.list_topics().await.map_err(failed)?;
+    let names: Vec<&str> = topics.keys().map(|name| &**name).collect();
+    let set = admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await.map_err(failed)?;
+    let throttled = set.into_iter().filter(|(_, configs)| !configs.is_empty());
+    let mut resources: Vec<_> = throttled.map(|(topic, _)| ThrottledResource::Topic(topic.into())).collect();
+    let brokers = admin.client().metadata().brokers.keys().copied().map(ConfigResource::Broker).collect::<Vec<_>>();
+    for (resource, configs) in admin.describe_configs(&brokers).await.map_err(failed)? {
+        let is_rate = |config: &DescribeConfigsResourceResult| {
+            config.config_source == BROKER_CONFIG_SOURCE && RATE_CONFIGS.contains(&&*config.name)
+        };
+        if let (ConfigResource::Broker(id), true) = (resource, configs.map_err(failed)?.iter().any(is_rate)) {
+            resources.push(ThrottledResource::Broker(id));
+        }
+    }
+    Ok(resources.into_iter().collect())
+}
+
+/// Sets a throttle, up to the first failure.
+pub(super) async fn set(admin: &Admin, changes: &[ThrottleChange]) -> Result<(), CommandError> {
+    for change in changes {
+        alter(admin, change, "throttle").await?;
+    }
+    Ok(())
+}
+
+/// Removes a throttle wherever that is possible.
+pub(crate) async fn remove(admin: &Admin, throttle: &Throttle) -> Result<(), CommandError> {
+    let mut failures = Vec::new();
+    for change in throttle.remove() {
+        failures.extend(alter(admin, &change, "free").await.err());
+    }
+    CommandError::all(failures)
+}
+
+async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<(), CommandError> {
+    let resource = match &change.resource {
+        // A broker that is not in service sends nothing, and cannot be asked.
+        ThrottledResource::Broker(id) if !admin.client().metadata().brokers.contains_key(id) => return Ok(()),
+        ThrottledResource::Broker(id) => ConfigResource::Broker(*id),
+        ThrottledResource::Topic(name) => ConfigResource::Topic(name.to_string()),
+    };
+    let value = |value: &Option<String>| value.clone().map_or(ConfigChange::Delete, ConfigChange::Set);
+    let changes = change.configs.each_ref().map(|(key, new)| ((*key).to_owned(), value(new)));
+    let done = admin.alter_configs(&resource, &changes, false).await;
+    done.map_err(|error| CommandError::client(format!("{doing} the replicas of {resource}"), error))
+}

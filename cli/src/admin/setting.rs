@@ -1,0 +1,213 @@
+//! A setting of a topic, a broker or a group as DescribeConfigs tells it (KIP-226): its value, and the layers in which
+//! it is set.
+//!
+//! A secret value never gets into a [`Setting`], even if a broker tells it.
+
+use std::{fmt, slice};
+
+use serde::Serialize;
+use weir_protocol::client::{Admin, ConfigResource};
+use weir_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
+
+use crate::error::CommandError;
+use crate::text::nearest::nearest;
+use crate::text::quantity::readable_value_of_setting;
+
+/// A setting with its effective value.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(crate) struct Setting {
+    pub(crate) name: String,
+    /// Null if it is secret, or has none.
+    pub(crate) value: Option<String>,
+    /// The layer that the value comes from.
+    pub(crate) source: Source,
+    /// Whether a broker reads it only when it starts.
+    pub(crate) read_only: bool,
+    pub(crate) sensitive: bool,
+    /// The value in each layer that sets it, the effective one first.
+    pub(crate) synonyms: Vec<Synonym>,
+}
+
+/// A value in one layer. A broker's setting for topics has another name than the topic's, and may have another unit.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(crate) struct Synonym {
+    pub(crate) name: String,
+    /// Null if it is secret.
+    pub(crate) value: Option<String>,
+    pub(crate) source: Source,
+}
+
+/// Where a value was set (Kafka: `ConfigEntry.ConfigSource`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Source {
+    /// On the topic.
+    Topic,
+    /// On the group.
+    Group,
+    /// On one broker, while it ran.
+    Broker,
+    /// On all brokers, while they ran.
+    Cluster,
+    /// In a broker's file, environment or command line.
+    File,
+    /// Nowhere.
+    Default,
+    Unknown,
+}
+
+impl Source {
+    fn from_code(code: i8) -> Self {
+        match code {
+            1 => Self::Topic,
+            2 => Self::Broker,
+            3 => Self::Cluster,
+            4 => Self::File,
+            5 => Self::Default,
+            8 => Self::Group,
+            _ => Self::Unknown,
+        }
+    }
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Topic => "topic",
+            Self::Group => "group",
+            Self::Broker => "broker",
+            Self::Cluster => "cluster",
+            Self::File => "file",
+            Self::Default => "default",
+            Self::Unknown => "unknown",
+        })
+    }
+}
+
+impl From<&DescribeConfigsResourceResult> for Setting {
+    fn from(config: &DescribeConfigsResourceResult) -> Self {
+        let sensitive = config.is_sensitive;
+        let synonym = |synonym: &DescribeConfigsSynonym| Synonym {
+            name: synonym.name.to_string(),
+            value: synonym.value.as_ref().filter(|_| !sensitive).map(ToString::to_string),
+            source: Source::from_code(synonym.source),
+        };
+        Self {
+            name: config.name.to_string(),
+            value: config.value.as_ref().filter(|_| !sensitive).map(ToString::to_string),
+            source: Source::from_code(config.config_source),
+            read_only: config.read_only,
+            sensitive,
+            synonyms: config.synonyms.iter().map(synonym).collect(),
+        }
+    }
+}
+
+/// The settings of a resource.
+pub(crate) async fn settings(admin: &Admin, resource: &ConfigResource) -> Result<Vec<Setting>, CommandError> {
+    let failed = |error| CommandError::client(format!("ask for the settings of {resource}"), error);
+    let described = admin.describe_configs(slice::from_ref(resource)).await.map_err(failed)?;
+    let configs = described.into_iter().next().map(|(_, configs)| configs.map_err(failed)).transpose()?;
+    Ok(configs.unwrap_or_default().iter().map(Setting::from).collect())
+}
+
+/// Suggests the known names that may have been meant by unknown ones; `None` if there is nothing to suggest.
+pub(crate) fn meant<'a>(names: impl IntoIterator<Item = &'a str>, known: &[&str]) -> Option<String> {
+    let suggest = |name: &str| {
+        // A setting of one listener is known only where it is set (KIP-103).
+        let is_unknown = !known.contains(&name) && !name.starts_with("listener.name.");
+        let nearest = if is_unknown { nearest(name, known.iter().copied()) } else { Vec::new() };
+        (!nearest.is_empty()).then(|| format!("did you mean {} instead of {name}?", nearest.join(" or ")))
+    };
+    let suggestions: Vec<_> = names.into_iter().filter_map(suggest).collect();
+    (!suggestions.is_empty()).then(|| suggestions.join("\n  "))
+}
+
+impl Setting {
+    /// The effective value for people.
+    pub(crate) fn shown(&self) -> String {
+        self.shown_as(&self.name, self.value.as_deref())
+    }
+
+    /// The value as programs read it.
+    pub(crate) fn plain(&self) -> String {
+        match &self.value {
+            _ if self.sensitive => "(secret)".to_owned(),
+            value => value.clone().unwrap_or_else(|| "-".to_owned()),
+        }
+    }
+
+    /// A value in one layer for people: `default: log.retention.hours=168 (7d)`.
+    pub(crate) fn shown_synonym(&self, synonym: &Synonym) -> String {
+        let value = self.shown_as(&synonym.name, synonym.value.as_deref());
+        match synonym.name == self.name {
+            true => format!("{}: {value}", synonym.source),
+            false => format!("{}: {}={value}", synonym.source, synonym.name),
+        }
+    }
+
+    /// A value of this setting under the name that it is set by.
+    pub(crate) fn shown_as(&self, name: &str, value: Option<&str>) -> String {
+        match value {
+            _ if self.sensitive => "(secret)".to_owned(),
+            Some(value) => readable_value_of_setting(name, value),
+            None => "-".to_owned(),
+        }
+    }
+
+    /// The layer that the value comes from, with the name that sets it there if that is another.
+    pub(crate) fn set_by(&self) -> String {
+        match self.synonyms.first() {
+            Some(first) if first.name != self.name && self.source != Source::Default => {
+                format!("{} ({})", self.source, first.name)
+            }
+            _ => self.source.to_string(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use weir_protocol::messages::StrBytes;
+
+    fn config(sensitive: bool) -> DescribeConfigsResourceResult {
+        let text = StrBytes::from_static_str;
+        let synonym = |name, value, source| {
+            DescribeConfigsSynonym::default().with_name(text(name)).with_value(Some(text(value))).with_source(source)
+        };
+        DescribeConfigsResourceResult::default()
+            .with_name(text("retention.ms"))
+            .with_value(Some(text("86400000")))
+            .with_config_source(4)
+            .with_is_sensitive(sensitive)
+            .with_synonyms(vec![synonym("log.retention.hours", "24", 4), synonym("log.retention.hours", "168", 5)])
+    }
+
+    #[test]
+    fn a_setting_tells_where_its_value_comes_from_and_what_that_overrides() {
+        let setting = Setting::from(&config(false));
+        assert_eq!(setting.shown(), "86400000 (1d)");
+        assert_eq!(setting.set_by(), "file (log.retention.hours)");
+        assert_eq!(setting.shown_synonym(&setting.synonyms[1]), "default: log.retention.hours=168 (7d)");
+    }
+
+    #[test]
+    fn a_secret_is_dropped_even_if_the_broker_tells_it() {
+        let setting = Setting::from(&config(true));
+        assert_eq!((&setting.value, &setting.synonyms[0].value), (&None, &None));
+        assert_eq!(setting.shown(), "(secret)");
+        assert!(!serde_json::to_string(&setting).unwrap().contains("24"));
+    }
+
+    #[test]
+    fn an_unknown_name_is_answered_with_known_ones() {
+        let known = ["retention.ms", "retention.bytes", "ssl.keystore.location"];
+        let meant = |names: &[&str]| meant(names.iter().copied(), &known);
+        assert_eq!(
+            meant(&["retention.mss"]).unwrap(),
+            "did you mean retention.ms or retention.bytes instead of retention.mss?"
+        );
+        assert_eq!(meant(&["retention.ms", "foo", "listener.name.x.ssl.keystore.location"]), None);
+    }
+}

@@ -1,0 +1,100 @@
+//! Asks brokers what they carry, over the Kafka protocol, so that any cluster can answer.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use weir_controller::balance::{BrokerCapacity, ClusterLoad, PartitionLoad, PartitionSizes};
+use weir_protocol::client::{Admin, ConfigResource, LogDir};
+use weir_protocol::ids::{BrokerId, TopicPartition};
+
+use crate::error::CommandError;
+
+/// The config that lists the directories of a broker that take no new replicas (KIP-1066).
+pub(crate) const CORDONED: &str = "cordoned.log.dirs";
+/// The value of [`CORDONED`] that stands for all of a broker's directories.
+pub(crate) const ALL_DIRECTORIES: &str = "*";
+
+/// The load of the cluster. The write rate of a partition is what it grows by during `sample`; 0 if that is zero.
+pub(crate) async fn survey(admin: &Admin, sample: Duration) -> Result<ClusterLoad, CommandError> {
+    // The broker that answers this answers the next three questions too: another one may lag behind it.
+    let found = admin.client().refresh(Some(&[]), false).await;
+    found.map_err(|error| CommandError::client("ask for the brokers", error))?;
+    // Asked before the topics and after them: a partition that moved at either time may be listed with its old and its
+    // new replicas together, which no plan may take for the final ones.
+    let mut removing = removing(admin).await?;
+    let topics = admin.list_topics().await.map_err(|error| CommandError::client("list the topics", error))?;
+    removing.extend(self::removing(admin).await?);
+    let metadata = admin.client().metadata();
+    let ids: Vec<BrokerId> = metadata.brokers.keys().copied().collect();
+    let dirs = log_dirs(admin, &ids).await?;
+    let sizes = sizes(&dirs);
+    let later = match sample.is_zero() {
+        true => PartitionSizes::default(),
+        false => {
+            tokio::time::sleep(sample).await;
+            self::sizes(&log_dirs(admin, &ids).await?)
+        }
+    };
+    let mut load = ClusterLoad::default();
+    for (id, broker) in &metadata.brokers {
+        let cordoned = cordoned_dirs(admin, *id).await?;
+        let usable = dirs.get(id).into_iter().flatten().filter(|dir| dir.is_online && !is_cordoned(dir, &cordoned));
+        let free_bytes = usable.map(|dir| dir.space.map(|(_, free)| free));
+        load.brokers.insert(*id, BrokerCapacity::new(broker.rack.as_deref().map(Into::into), free_bytes));
+    }
+    for (name, topic) in &topics {
+        for (index, it) in &topic.partitions {
+            let partition = TopicPartition::new(name.clone(), *index);
+            load.partitions.push(PartitionLoad {
+                size_bytes: sizes.of(&partition),
+                write_bytes_per_s: later.growth_per_s(&sizes, sample, &partition),
+                ..PartitionLoad::new(partition.clone(), &it.replicas, removing.get(&partition).map(Vec::as_slice))
+            });
+        }
+    }
+    Ok(load)
+}
+
+/// The partitions that move, each with the brokers that lose their replica when the move ends.
+async fn removing(admin: &Admin) -> Result<BTreeMap<TopicPartition, Vec<BrokerId>>, CommandError> {
+    let moves = admin.list_reassignments().await.map_err(|error| CommandError::client("list the moves", error))?;
+    Ok(moves.into_iter().map(|it| (it.partition, it.removing)).collect())
+}
+
+/// The directories of each broker, including those that failed.
+pub(crate) async fn log_dirs(
+    admin: &Admin,
+    brokers: &[BrokerId],
+) -> Result<BTreeMap<BrokerId, Vec<LogDir>>, CommandError> {
+    let mut found = BTreeMap::new();
+    for broker in brokers {
+        let dirs = admin.describe_log_dirs(*broker).await;
+        let failed = |error| CommandError::client(format!("ask broker {broker} for its logs"), error);
+        found.insert(*broker, dirs.map_err(failed)?);
+    }
+    Ok(found)
+}
+
+/// The size of each partition.
+pub(crate) async fn partition_sizes(admin: &Admin) -> Result<PartitionSizes, CommandError> {
+    let brokers: Vec<BrokerId> = admin.client().metadata().brokers.keys().copied().collect();
+    Ok(sizes(&log_dirs(admin, &brokers).await?))
+}
+
+fn sizes(dirs: &BTreeMap<BrokerId, Vec<LogDir>>) -> PartitionSizes {
+    let replicas = dirs.values().flatten().flat_map(|dir| &dir.replicas).filter(|replica| !replica.is_future);
+    replicas.map(|replica| (replica.partition.clone(), replica.size_bytes)).collect()
+}
+
+/// The value of [`CORDONED`] on a broker.
+async fn cordoned_dirs(admin: &Admin, broker: BrokerId) -> Result<String, CommandError> {
+    let failed = |error| CommandError::client(format!("describe broker {broker}"), error);
+    let described = admin.describe_configs(&[ConfigResource::Broker(broker)]).await.map_err(failed)?;
+    let configs = described.into_iter().next().map(|(_, configs)| configs.map_err(failed)).transpose()?;
+    let cordoned = configs.into_iter().flatten().find(|config| *config.name == *CORDONED);
+    Ok(cordoned.and_then(|config| config.value).map_or_else(String::new, |value| value.to_string()))
+}
+
+fn is_cordoned(dir: &LogDir, cordoned: &str) -> bool {
+    cordoned.split(',').map(str::trim).any(|path| path == ALL_DIRECTORIES || path == dir.path)
+}

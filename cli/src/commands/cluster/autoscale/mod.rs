@@ -1,0 +1,134 @@
+//! `weir cluster autoscale`: the number of brokers that a serverless cluster wants, why, and what would change it.
+
+mod simulate;
+mod trace;
+
+use clap::{Args, Subcommand};
+use weir_controller::autoscale::{BrokerStatus, Decision, Status, Use};
+use weir_controller::balance::Resource;
+use weir_controller::decide::ApiError;
+use weir_protocol::client::{Client, ClientError, PrivateApiError};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::messages::ApiKey;
+use weir_protocol::private_api::PrivateApi;
+
+use crate::connection::ClusterOptions;
+use crate::error::{CommandError, Failure};
+use crate::input::help::examples;
+use crate::output::{self, Format, numbers, or_dash, words};
+use crate::text::timestamp;
+
+/// Show how many brokers a serverless cluster wants, why, and what would change that.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir cluster autoscale", "weir cluster autoscale simulate day.csv"])]
+pub(super) struct Arguments {
+    #[command(subcommand)]
+    action: Option<Action>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Replay a recorded load, without a cluster, beside an oracle that knows the future.
+    Simulate(simulate::Arguments),
+}
+
+/// Why the cluster does not explain its size.
+#[derive(Debug, thiserror::Error)]
+enum Unexplained {
+    #[error("cannot ask how the cluster scales: {0}")]
+    Unanswered(String),
+    #[error("the cluster does not scale by itself: {0}")]
+    NotServerless(String),
+}
+
+impl Failure for Unexplained {
+    fn hint(&self) -> Option<String> {
+        Some(match self {
+            Self::Unanswered(_) => {
+                "`weir health` looks at the quorum; each of its nodes needs --mode serverless".to_owned()
+            }
+            Self::NotServerless(_) => "`weir serve --mode serverless` starts one that does".to_owned(),
+        })
+    }
+}
+
+pub(super) async fn run(cluster: &ClusterOptions, arguments: &Arguments) -> Result<(), CommandError> {
+    if let Some(Action::Simulate(arguments)) = &arguments.action {
+        return simulate::run(arguments, cluster.output);
+    }
+    let status = ask(&cluster.connect().await?).await?;
+    match cluster.output {
+        Format::Json => output::print_json(&status),
+        Format::Table => output::print(&text(&status)),
+    }
+}
+
+async fn ask(client: &Client) -> Result<Status, CommandError> {
+    const DOING: &str = "ask how the cluster scales";
+    let ask = || client.ask_private(PrivateApi::Autoscale, 0, &[]);
+    let answer = match ask().await {
+        // A broker that is being removed closes the connection too.
+        Err(PrivateApiError::Closed) => ask().await,
+        answer => answer,
+    };
+    let (address, answer) = answer.map_err(|error| match error {
+        PrivateApiError::Client(error) => CommandError::client(DOING, error),
+        PrivateApiError::Closed => Unexplained::NotServerless("its brokers do not know the question".to_owned()).into(),
+        PrivateApiError::Unanswered(reason) => Unexplained::Unanswered(reason).into(),
+    })?;
+    let answer: Result<Status, ApiError> =
+        serde_json::from_slice(&answer).map_err(|error| Unexplained::Unanswered(error.to_string()))?;
+    answer.map_err(|ApiError { code, message }| match code {
+        ErrorCode::UnsupportedVersion => Unexplained::NotServerless(message.unwrap_or_default()).into(),
+        ErrorCode::NotController => Unexplained::Unanswered(message.unwrap_or_default()).into(),
+        code => {
+            // This API of Kafka's needs the same right.
+            let (api, subject) = (ApiKey::DescribeLogDirs, "the cluster".to_owned());
+            CommandError::client(DOING, ClientError::Refused { address, api, subject, code, message })
+        }
+    })
+}
+
+fn text(status: &Status) -> String {
+    let Status { target, reason, floor, ceiling, moving_partitions, .. } = status;
+    let noun = if *target == 1 { "broker" } else { "brokers" };
+    let mut lines = vec![format!("target   {target} {noun}: {reason}"), format!("bounds   {floor} to {ceiling}")];
+    lines.extend(status.outlook.iter().map(|outlook| format!("next     {outlook}")));
+    lines.extend((*moving_partitions > 0).then(|| format!("moving   {moving_partitions} partitions")));
+    lines.extend(status.problems.iter().map(|problem| format!("problem  {problem}")));
+    let tables = [lines.join("\n"), load(&status.load), brokers(&status.brokers)];
+    let decisions = (!status.decisions.is_empty()).then(|| decisions(&status.decisions, timestamp::format));
+    tables.into_iter().chain(decisions).collect::<Vec<_>>().join("\n\n")
+}
+
+fn load(load: &[Use]) -> String {
+    let row = |Use { measure, amount, capacity }: &Use| {
+        let figure = |amount: &u64| measure.figure(*amount as f64).to_string();
+        [measure.to_string(), figure(amount), figure(capacity), format!("{:.2}", *amount as f64 / *capacity as f64)]
+    };
+    let columns = [words("LOAD"), numbers("CLUSTER"), numbers("A BROKER CARRIES"), numbers("IN BROKERS")];
+    output::table(columns, load.iter().map(row))
+}
+
+fn brokers(brokers: &[BrokerStatus]) -> String {
+    let row = |it: &BrokerStatus| {
+        let is_away = !it.in_service && it.stage != "starting";
+        [
+            it.broker.to_string(),
+            or_dash(it.zone.as_ref()),
+            format!("{}{}", it.stage, if is_away { ", away" } else { "" }),
+            it.replicas.to_string(),
+            or_dash(it.load_percent.map(|percent| format!("{percent} %"))),
+            or_dash(it.connections),
+            or_dash(it.stored_bytes.map(|bytes| Resource::DiskBytes.figure(bytes as f64))),
+        ]
+    };
+    let [broker, replicas, load, connections, disk] =
+        ["BROKER", "REPLICAS", "LOAD", "CONNECTIONS", "DISK"].map(numbers);
+    output::table([broker, words("ZONE"), words("STAGE"), replicas, load, connections, disk], brokers.iter().map(row))
+}
+
+fn decisions(decisions: &[Decision], time: impl Fn(i64) -> String) -> String {
+    let row = |it: &Decision| [time(it.time_ms), it.change.clone(), it.reason.clone()];
+    output::table([words("TIME"), words("DECISION"), words("BECAUSE")], decisions.iter().map(row))
+}

@@ -1,0 +1,94 @@
+//! `weir cluster autoscale simulate`: replays a recorded load through the decisions of serverless mode.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use weir_broker::config::{Settings, SettingsWarning, serverless};
+use weir_controller::autoscale::{Policy, Replay, ReplayedCluster, replay};
+
+use super::trace;
+use crate::error::CommandError;
+use crate::input::help::examples;
+use crate::input::name_value::NameValue;
+use crate::output::{self, Format, numbers, words};
+use crate::text::{quantity, timestamp};
+
+/// Times below this count from the start of a trace, not from 1970: 2001.
+const LEAST_DATE_MS: i64 = 1_000_000_000_000;
+
+/// Replay a recorded load, without a cluster, beside an oracle that knows the future.
+#[derive(Debug, Args)]
+#[command(after_help = examples![
+    "weir cluster autoscale simulate day.csv",
+    "weir cluster autoscale simulate day.csv --set serverless.brokers.max=2",
+])]
+pub(super) struct Arguments {
+    /// A CSV file with a time, the bytes produced a second and the bytes consumed a second in each line. A time is a
+    /// number of seconds or a date; a load lasts until the next line.
+    trace: PathBuf,
+    /// Set a key of serverless mode; may be given many times.
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<NameValue>,
+    /// The partitions that share the load.
+    #[arg(long, default_value_t = 48, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    partitions: u32,
+    /// The replicas of each partition.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
+    replicas: u8,
+    /// Seconds from a decision until a new broker carries its share.
+    #[arg(long, default_value_t = 5, value_name = "SECONDS", value_parser = clap::value_parser!(u16).range(0..=3600))]
+    delay: u16,
+}
+
+pub(super) fn run(arguments: &Arguments, format: Format) -> Result<(), CommandError> {
+    let policy = policy(&arguments.set).map_err(CommandError::Usage)?;
+    let cluster = ReplayedCluster {
+        partitions: arguments.partitions as usize,
+        replication_factor: arguments.replicas.into(),
+        delay_s: arguments.delay.into(),
+    };
+    let replay = replay(&trace::read(&arguments.trace)?, &policy, cluster);
+    match format {
+        Format::Json => output::print_json(&replay),
+        Format::Table => output::print(&text(&replay)),
+    }
+}
+
+fn policy(set: &[NameValue]) -> Result<Policy, String> {
+    let pairs: Vec<_> = set.iter().map(|NameValue { name, value }| format!("{name}={value}")).collect();
+    let (settings, warnings) = Settings::load(None, std::iter::empty(), &pairs).map_err(|error| error.to_string())?;
+    for warning in warnings {
+        if let SettingsWarning::Unknown { key, nearest } = warning {
+            let meant = nearest.map_or(String::new(), |nearest| format!("; did you mean {nearest}?"));
+            return Err(format!("there is no key {key}{meant}"));
+        }
+    }
+    serverless::policy_at_start(&settings).map_err(|error| error.to_string())
+}
+
+fn text(replay: &Replay) -> String {
+    let duration = |seconds| quantity::rough_duration(Duration::from_secs(seconds));
+    let time = |time_ms: i64| match time_ms / 1000 {
+        _ if time_ms >= LEAST_DATE_MS => timestamp::format(time_ms),
+        seconds => format!("{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60),
+    };
+    let row = |name: &str, hours: f64, throttled| [name.to_owned(), format!("{hours:.1}"), duration(throttled)];
+    let rows = [
+        row("Weir", replay.broker_hours, replay.throttled_seconds),
+        row("oracle", replay.oracle_broker_hours, replay.oracle_throttled_seconds),
+    ];
+    let summary = format!(
+        "{} with up to {} brokers: {:.2} times the oracle's broker-hours, {:.2} % of the load above the capacity, {} replicas \
+         moved ({:.1} for each broker-hour)",
+        duration(replay.seconds),
+        replay.most_brokers,
+        replay.broker_hours / replay.oracle_broker_hours,
+        replay.throttled_percent,
+        replay.moves,
+        replay.moves as f64 / replay.broker_hours,
+    );
+    let decisions = (!replay.decisions.is_empty()).then(|| super::decisions(&replay.decisions, time));
+    let totals = output::table([words("SCALED BY"), numbers("BROKER-HOURS"), numbers("THROTTLED")], rows);
+    decisions.into_iter().chain([totals, summary]).collect::<Vec<_>>().join("\n\n")
+}

@@ -1,0 +1,280 @@
+//! `weir consume`: reads records and prints them, alone or as a member of a consumer group.
+//!
+//! ```text
+//! alone.rs or group.rs ── Consumer::poll ──► limits.rs ──► writer.rs ──► printer.rs
+//! ```
+//!
+//! Follows the topics by default; `--max` and `--exit-at-end` make it stop. The end of a partition is where it ended when
+//! the command began to read it, so the command stops even if the topic is written all the while. Without a group nothing
+//! is committed: each run begins where `--from` says.
+
+mod alone;
+mod coordinator_json;
+mod deserializer;
+mod group;
+mod limits;
+mod printer;
+mod record_format;
+mod record_text;
+mod topics;
+mod writer;
+
+pub(crate) use group::GroupOptions;
+pub(crate) use record_text::RecordText;
+pub(crate) use topics::{Selection, TopicChoice};
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::io::{self, IsTerminal};
+use std::time::Duration;
+
+use clap::Args;
+use weir_protocol::client::{Client, ClientError, Consumer, ConsumerConfig, Isolation, OffsetSpec, PolledRecords};
+use weir_protocol::ids::TopicPartition;
+
+use crate::connection::{ClusterOptions, candidates};
+use crate::error::CommandError;
+use crate::input::help::examples;
+use crate::input::log_position::{self, LogPosition};
+use crate::input::patience::Patience;
+use crate::output::{Format, remark};
+use crate::process::interrupted::interrupted;
+use crate::terminal;
+use crate::terminal::progress::LateBar;
+use limits::Limits;
+use printer::{Field, Layout, Printer};
+use record_format::RecordFormat;
+use writer::Writer;
+
+/// Longest wait of one poll.
+const POLL_WAIT: Duration = Duration::from_secs(1);
+/// Interval between checks for new topics and partitions.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// Most bytes that one fetch returns.
+const FETCH_BYTES: i32 = 16 << 20;
+
+/// Read records of topics, and follow new ones as they come.
+#[derive(Debug, Args)]
+#[command(after_help = examples![
+    "weir consume orders --from earliest",
+    "weir consume orders --from 1h --exit-at-end -o json",
+    "weir consume orders --group billing",
+])]
+pub(crate) struct Arguments {
+    /// The topics. What begins with ^ is a regular expression, such as '^metrics\.', and new topics that match join in.
+    #[arg(required = true, value_name = "TOPIC", add = candidates::topics())]
+    topics: Vec<TopicChoice>,
+    /// Where to begin: earliest, latest, an offset, -N for the last N of each partition, a time such as 2026-01-02T03:04:05Z
+    /// (UTC unless it says otherwise) or @MILLISECONDS, or how long ago, such as 15m. With --group, where the group has
+    /// committed no offset.
+    #[arg(long, default_value = "latest", value_name = "WHERE", allow_hyphen_values = true,
+          add = candidates::words(&["earliest", "latest"]))]
+    from: LogPosition,
+    /// Share the partitions with the other members of this consumer group, and go on where it stopped. What was printed is
+    /// committed every few seconds and at the end.
+    #[arg(long, short, value_name = "GROUP", conflicts_with = "partitions", add = candidates::groups(),
+          value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    group: Option<String>,
+    /// Stop after this many records.
+    #[arg(long, short = 'n', value_name = "N", alias = "max-messages",
+          value_parser = clap::value_parser!(u64).range(1..))]
+    max: Option<u64>,
+    /// Stop at the present end of each partition.
+    #[arg(long, short)]
+    exit_at_end: bool,
+    /// Read only this partition; may be given many times.
+    #[arg(long = "partition", short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    partitions: Vec<i32>,
+    /// Show records of transactions only once they have committed.
+    #[arg(long)]
+    read_committed: bool,
+    /// Print these fields before each value, with tabs between; JSON has them all.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    show: Vec<Field>,
+    /// Print each record like this, with kcat's tokens: %t topic, %p partition, %o offset, %T timestamp, %k key, %s value,
+    /// %h headers, %K and %S lengths, \n \t. For example '%t %p %o: %s\n'.
+    #[arg(long, conflicts_with = "show", allow_hyphen_values = true)]
+    format: Option<RecordFormat>,
+    #[command(flatten)]
+    patience: Patience,
+    #[command(flatten)]
+    cluster: ClusterOptions,
+}
+
+/// An offset for each partition.
+type Offsets = BTreeMap<TopicPartition, i64>;
+
+/// What to read, and where to stop.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    pub(crate) selection: Selection,
+    /// The place to begin, where no group has committed an offset.
+    pub(crate) from: LogPosition,
+    pub(crate) group: Option<GroupOptions>,
+    pub(crate) max_records: Option<u64>,
+    pub(crate) stops_at_end: bool,
+    /// Reading ends once no record has come for so long.
+    pub(crate) idle_limit: Option<Duration>,
+    pub(crate) consumer: ConsumerConfig,
+}
+
+/// The settings of a consumer unless something says otherwise.
+pub(crate) fn consumer_config() -> ConsumerConfig {
+    ConsumerConfig { max_bytes: FETCH_BYTES, ..ConsumerConfig::default() }
+}
+
+/// Options and connection of a run, alone or in a group.
+#[derive(Debug)]
+struct Reading {
+    client: Client,
+    selection: Selection,
+    from: LogPosition,
+    isolation: Isolation,
+    consumer: Consumer,
+    /// Longest wait of one poll.
+    poll_wait: Duration,
+    /// Time for which polls have waited since the last record.
+    idle: Duration,
+    /// Reading ends once it has been idle for so long.
+    idle_limit: Option<Duration>,
+    limits: Limits,
+    writer: Writer,
+    /// Tells how much is left, unless the records may be printed to the same terminal.
+    bar: Option<LateBar>,
+}
+
+pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
+    let layout = arguments.layout()?;
+    let client = arguments.cluster.connect_with(|config| arguments.patience.adapt(config)).await?;
+    let plan = arguments.plan();
+    let reading = Reading::begin(client, &plan, layout).await?;
+    if io::stderr().is_terminal() {
+        match &arguments.group {
+            Some(group) => remark(&format!("joining group {group}; Ctrl-C ends")),
+            None if arguments.from == LogPosition::Latest && !arguments.exit_at_end => {
+                remark("waiting for new records; --from earliest shows what is there, Ctrl-C ends");
+            }
+            None => {}
+        }
+    }
+    match plan.group {
+        Some(group) => group::read(reading, group).await,
+        None => alone::read(reading, pending()).await,
+    }
+}
+
+/// Prints records as `kafka-console-consumer` does. Ends with whole lines after Ctrl-C.
+pub(crate) async fn run_console(client: Client, plan: Plan, text: RecordText) -> Result<(), CommandError> {
+    let reading = Reading::begin(client, &plan, Layout::Console(text)).await?;
+    match plan.group {
+        Some(group) => group::read(reading, group).await,
+        None => alone::read(reading, interrupted()).await,
+    }
+}
+
+impl Arguments {
+    fn selection(&self) -> Selection {
+        Selection { topics: self.topics.clone(), partitions: self.partitions.clone(), matches_internal: false }
+    }
+
+    fn plan(&self) -> Plan {
+        let isolation = if self.read_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
+        Plan {
+            selection: self.selection(),
+            from: self.from,
+            group: self.group.as_deref().map(GroupOptions::new),
+            max_records: self.max,
+            stops_at_end: self.exit_at_end,
+            idle_limit: None,
+            consumer: ConsumerConfig { isolation, ..consumer_config() },
+        }
+    }
+
+    fn layout(&self) -> Result<Layout, CommandError> {
+        match (self.cluster.output, &self.format) {
+            (Format::Json, Some(_)) => {
+                Err(CommandError::Usage("--format and -o json cannot be used together".to_owned()))
+            }
+            (Format::Json, None) => Ok(Layout::Json),
+            (Format::Table, Some(format)) => Ok(Layout::Custom(format.clone())),
+            (Format::Table, None) => {
+                let mut fields = self.show.clone();
+                if self.selection().has_several_topics() && !fields.contains(&Field::Topic) {
+                    fields.insert(0, Field::Topic);
+                }
+                Ok(Layout::Line(fields))
+            }
+        }
+    }
+}
+
+impl Reading {
+    /// Finds the topics, and starts the thread that prints.
+    async fn begin(client: Client, plan: &Plan, layout: Layout) -> Result<Self, CommandError> {
+        plan.selection.check(&client).await?;
+        // A group whose offset was deleted goes on with the first record that is left, so that it misses none; a reader of
+        // its own is told.
+        let reset = plan.group.as_ref().filter(|group| !group.needs_offsets).map(|_| OffsetSpec::Earliest);
+        Ok(Self {
+            consumer: Consumer::new(&client, ConsumerConfig { reset, ..plan.consumer.clone() }),
+            client,
+            selection: plan.selection.clone(),
+            from: plan.from,
+            isolation: plan.consumer.isolation,
+            poll_wait: POLL_WAIT.min(plan.idle_limit.unwrap_or(POLL_WAIT)),
+            idle: Duration::ZERO,
+            idle_limit: plan.idle_limit,
+            limits: Limits { records: plan.max_records, ends: plan.stops_at_end.then(Offsets::new) },
+            // The standard library's own handle would look for line feeds and write in smaller pieces.
+            writer: Writer::start(Printer::new(terminal::standard_output().map_err(CommandError::Output)?, layout)),
+            bar: terminal::output_is_file().then(|| LateBar::new("reading")),
+        })
+    }
+
+    fn failed(&self, error: ClientError) -> CommandError {
+        CommandError::client(format!("read {}", self.selection.described()), error)
+    }
+
+    /// Notes the present end of these partitions, if reading stops there.
+    async fn note_ends(&mut self, partitions: &[TopicPartition]) -> Result<(), CommandError> {
+        let Some(ends) = &mut self.limits.ends else { return Ok(()) };
+        let new: Vec<_> = partitions.iter().filter(|partition| !ends.contains_key(partition)).cloned().collect();
+        let found = log_position::resolve(&self.client, &new, LogPosition::Latest, self.isolation).await?;
+        ends.extend(found);
+        Ok(())
+    }
+
+    /// Reads from these positions on, except where reading has already ended.
+    fn assign(&mut self, positions: Offsets) {
+        self.idle = Duration::ZERO;
+        let unfinished = positions.into_iter().filter(|(partition, at)| !self.limits.is_finished(partition, *at));
+        self.consumer.assign_offsets(unfinished);
+    }
+
+    /// Hands the records within the limits to the writer, and reads finished partitions no further.
+    fn take(&mut self, polled: Result<Vec<PolledRecords>, ClientError>) -> Result<(), CommandError> {
+        let mut polled = match polled {
+            // The next check for topics leaves out what was deleted.
+            Err(error) if error.is_unknown_topic() && self.selection.has_pattern() => return Ok(()),
+            polled => polled.map_err(|error| self.failed(error))?,
+        };
+        self.idle = if polled.is_empty() { self.idle.saturating_add(self.poll_wait) } else { Duration::ZERO };
+        self.limits.cut(&mut polled);
+        self.writer.print(polled);
+        let positions = self.consumer.positions();
+        if positions.iter().any(|(partition, at)| self.limits.is_finished(partition, *at)) {
+            self.assign(positions.clone());
+        }
+        if let (Some(bar), Some(left)) = (&mut self.bar, self.limits.left(self.consumer.positions())) {
+            bar.set_left(left);
+        }
+        Ok(())
+    }
+
+    /// Whether the limits allow no further record, or none has come for too long.
+    fn is_done(&self) -> bool {
+        self.limits.records == Some(0)
+            || self.limits.ends.is_some() && self.consumer.positions().is_empty()
+            || self.idle_limit.is_some_and(|limit| self.idle >= limit)
+    }
+}

@@ -1,0 +1,351 @@
+//! `weir group describe`: members, and how far the group is in each partition, in records and in time.
+//!
+//! The lag in time is the age of the first record that is not consumed, which is read for it. It is 0 at the end of a
+//! partition, and unknown if that record has no timestamp or may not be read.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+
+use clap::Args;
+use futures_util::future::join_all;
+use serde::Serialize;
+use weir_protocol::client::{Admin, CommittedOffsets, GroupDescription};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::TopicPartition;
+
+use super::lookup;
+use crate::admin::ends::{ends, lag};
+use crate::connection::candidates;
+use crate::error::CommandError;
+use crate::input::help::examples;
+use crate::output::{self, Format, numbers, words};
+use crate::text::quantity::rough_duration;
+use crate::text::timestamp;
+
+/// Show a group's members, and how far it is in each partition.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir group describe billing", "weir group describe --all"])]
+pub(super) struct Arguments {
+    /// Their names.
+    #[arg(required_unless_present = "all", add = candidates::groups())]
+    names: Vec<String>,
+    /// Describe every group.
+    #[arg(long, conflicts_with = "names")]
+    all: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct Described {
+    name: String,
+    state: String,
+    /// `classic` or `consumer`.
+    #[serde(rename = "type")]
+    group_type: &'static str,
+    /// The protocol of its members, such as `consumer`; null if it never had any.
+    protocol: Option<String>,
+    /// Null while the members have not agreed on one.
+    assignor: Option<String>,
+    /// The epoch of a consumer group, and the epoch of its assignment; null for a classic group.
+    epoch: Option<i32>,
+    assignment_epoch: Option<i32>,
+    /// The change that began the last rebalance; null if the broker does not know it.
+    last_rebalance: Option<String>,
+    /// Id and address of the broker that coordinates it.
+    coordinator: i32,
+    coordinator_address: Option<String>,
+    members: Vec<Member>,
+    /// Partitions that a member reads or that have a committed offset.
+    partitions: Vec<Partition>,
+}
+
+#[derive(Debug, Serialize)]
+struct Member {
+    id: String,
+    /// `group.instance.id` of a static member.
+    instance_id: Option<String>,
+    client_id: String,
+    host: String,
+    /// Number of partitions that it reads.
+    partitions: usize,
+    /// In a consumer group: its epoch, the number of partitions that it is to get, and the protocol that it speaks.
+    epoch: Option<i32>,
+    target_partitions: Option<usize>,
+    #[serde(rename = "type")]
+    member_type: Option<&'static str>,
+}
+
+#[derive(Debug, Serialize)]
+struct Partition {
+    topic: String,
+    partition: i32,
+    committed_offset: Option<i64>,
+    /// Null if the partition is deleted, or has no leader.
+    end_offset: Option<i64>,
+    /// Records from the committed offset to the end.
+    lag: Option<i64>,
+    /// Age of the first record that is not consumed; 0 at the end, null if it is not known.
+    lag_ms: Option<i64>,
+    member_id: Option<String>,
+}
+
+/// Facts about partitions that the group does not know.
+struct Logs {
+    ends: HashMap<TopicPartition, i64>,
+    /// The age of the record at each committed offset that is not at the end.
+    ages_ms: HashMap<(TopicPartition, i64), i64>,
+}
+
+pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
+    let names = match arguments.all {
+        true => {
+            let listed = admin.list_groups().await.map_err(|error| CommandError::client("list the groups", error))?;
+            listed.into_keys().collect()
+        }
+        false => arguments.names.clone(),
+    };
+    let names: BTreeSet<&str> = names.iter().map(String::as_str).collect();
+    let names: Vec<&str> = names.into_iter().collect();
+    let mut failures = Vec::new();
+    let mut groups = BTreeMap::new();
+    for (name, description) in admin.describe_groups(&names).await {
+        match description {
+            Ok(description) => {
+                groups.insert(name, description);
+            }
+            // Groups of other types are listed too, and some are deleted meanwhile.
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) && arguments.all => {}
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
+                failures.push(lookup::unknown(admin, &name).await);
+            }
+            Err(error) => failures.push(CommandError::client(format!("describe group {name}"), error)),
+        }
+    }
+    let found: Vec<&str> = groups.keys().map(String::as_str).collect();
+    let mut committed = BTreeMap::new();
+    for (name, offsets) in admin.committed_offsets(&found).await {
+        match offsets {
+            Ok(offsets) => {
+                committed.insert(name, offsets);
+            }
+            Err(error) => {
+                failures.push(CommandError::client(format!("ask for the offsets of group {name}"), error));
+            }
+        }
+    }
+    let logs = Logs::ask(admin, &groups, &committed, &mut failures).await;
+    let described = groups.into_iter().map(|(name, description)| {
+        let address = admin.client().metadata().brokers.get(&description.coordinator).map(|it| it.address.to_string());
+        let committed = committed.remove(&name).unwrap_or_default();
+        Described::new(name, description, address, &committed, &logs)
+    });
+    let described: Vec<_> = described.collect();
+    match format {
+        Format::Json => output::print_json(&described)?,
+        Format::Table if described.is_empty() => {}
+        Format::Table => {
+            let tables: Vec<_> = described.iter().map(Described::table).collect();
+            output::print(&tables.join("\n\n"))?;
+        }
+    }
+    CommandError::all(failures)
+}
+
+impl Logs {
+    async fn ask(
+        admin: &Admin,
+        groups: &BTreeMap<String, GroupDescription>,
+        committed: &BTreeMap<String, CommittedOffsets>,
+        failures: &mut Vec<CommandError>,
+    ) -> Self {
+        let assigned = groups.values().flat_map(|group| &group.members).flat_map(|member| &member.partitions);
+        let partitions = committed.values().flat_map(CommittedOffsets::keys).chain(assigned).collect();
+        let ends = ends(admin, &partitions).await.unwrap_or_else(|error| {
+            failures.push(error);
+            HashMap::new()
+        });
+        let now_ms = timestamp::now_ms();
+        let behind: BTreeSet<_> = committed.values().flatten().filter(|(it, at)| ends.get(it) > Some(at)).collect();
+        let times = behind.into_iter().map(async |(partition, offset)| {
+            ((partition.clone(), *offset), admin.client().record_time(partition, *offset).await)
+        });
+        let (mut ages_ms, mut failure) = (HashMap::new(), None);
+        for (next, time_ms) in join_all(times).await {
+            match time_ms {
+                Ok(Some(time_ms)) => {
+                    ages_ms.insert(next, now_ms.saturating_sub(time_ms).max(0));
+                }
+                Ok(None) => {}
+                // A user who may describe a topic may not always read it.
+                Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {}
+                Err(error) => failure = failure.or(Some(error)),
+            }
+        }
+        failures.extend(failure.map(|error| CommandError::client("read the times of the next records", error)));
+        Self { ends, ages_ms }
+    }
+}
+
+impl Described {
+    fn new(
+        name: String,
+        group: GroupDescription,
+        coordinator_address: Option<String>,
+        committed: &CommittedOffsets,
+        logs: &Logs,
+    ) -> Self {
+        let readers =
+            group.members.iter().flat_map(|it| it.partitions.iter().map(move |partition| (partition, &it.id)));
+        let readers: BTreeMap<&TopicPartition, &String> = readers.collect();
+        let known: BTreeSet<&TopicPartition> = readers.keys().copied().chain(committed.keys()).collect();
+        let partition = |it: &TopicPartition| {
+            let (committed, end) = (committed.get(it).copied(), logs.ends.get(it).copied());
+            let lag = committed.zip(end).map(|(committed, end)| lag(committed, end));
+            let age_ms = committed.and_then(|offset| logs.ages_ms.get(&(it.clone(), offset)).copied());
+            Partition {
+                topic: it.topic.to_string(),
+                partition: it.partition.get(),
+                committed_offset: committed,
+                end_offset: end,
+                lag,
+                lag_ms: if lag == Some(0) { Some(0) } else { age_ms },
+                member_id: readers.get(it).map(|id| (*id).clone()),
+            }
+        };
+        let partitions = known.into_iter().map(partition).collect();
+        let member = |it: weir_protocol::client::GroupMember| Member {
+            id: it.id,
+            instance_id: it.instance_id,
+            client_id: it.client_id,
+            host: it.host,
+            partitions: it.partitions.len(),
+            epoch: it.progress.as_ref().map(|progress| progress.epoch),
+            target_partitions: it.progress.as_ref().map(|progress| progress.target.len()),
+            member_type: it.progress.and_then(|it| it.is_classic).map(|it| if it { "classic" } else { "consumer" }),
+        };
+        let told = |value: String| Some(value).filter(|value| !value.is_empty());
+        Self {
+            name,
+            state: group.state,
+            group_type: group.group_type,
+            protocol: told(group.protocol_type),
+            assignor: told(group.assignor),
+            epoch: group.epoch,
+            assignment_epoch: group.assignment_epoch,
+            last_rebalance: group.rebalance_cause,
+            coordinator: group.coordinator.get(),
+            coordinator_address,
+            members: group.members.into_iter().map(member).collect(),
+            partitions,
+        }
+    }
+
+    fn table(&self) -> String {
+        let assignor = self.assignor.as_ref().map_or_else(String::new, |name| format!(", assignor {name}"));
+        let at = self.coordinator_address.as_ref().map_or_else(String::new, |address| format!(" at {address}"));
+        let partitions = match self.partitions.is_empty() {
+            true => "it has committed no offsets".to_owned(),
+            false => self.partitions_table(),
+        };
+        let members = match self.members.is_empty() {
+            true => "it has no members".to_owned(),
+            false => self.members_table(),
+        };
+        let Self { name, state, group_type, coordinator, .. } = self;
+        let epochs = match self.epoch.zip(self.assignment_epoch) {
+            Some((epoch, assigned)) if assigned != epoch => format!(", epoch {epoch} (assigned for {assigned})"),
+            Some((epoch, _)) => format!(", epoch {epoch}"),
+            None => String::new(),
+        };
+        let head = format!("group {name}\n{state}, type {group_type}{assignor}{epochs}, coordinator {coordinator}{at}");
+        let cause = self
+            .last_rebalance
+            .as_deref()
+            .map_or_else(String::new, |it| format!("\nlast rebalance: {}", it.escape_debug()));
+        format!("{head}{cause}\n\n{partitions}\n\n{members}")
+    }
+
+    fn partitions_table(&self) -> String {
+        let columns = [
+            words("TOPIC"),
+            numbers("PARTITION"),
+            numbers("COMMITTED"),
+            numbers("END"),
+            numbers("LAG"),
+            numbers("BEHIND"),
+            words("MEMBER"),
+        ];
+        let row = |it: &Partition| {
+            let behind = it.lag_ms.map(|ms| rough_duration(Duration::from_millis(ms.unsigned_abs())));
+            let [committed, end, lag] = [it.committed_offset, it.end_offset, it.lag].map(output::or_dash);
+            let member = output::or_dash(it.member_id.as_ref());
+            [it.topic.clone(), it.partition.to_string(), committed, end, lag, output::or_dash(behind), member]
+        };
+        output::table(columns, self.partitions.iter().map(row))
+    }
+
+    fn members_table(&self) -> String {
+        let columns = [words("MEMBER"), words("INSTANCE"), words("CLIENT"), words("HOST"), numbers("PARTITIONS")];
+        let row = |it: &Member| {
+            let instance = output::or_dash(it.instance_id.as_ref());
+            [it.id.clone(), instance, it.client_id.clone(), it.host.clone(), it.partitions.to_string()]
+        };
+        if self.epoch.is_none() {
+            return output::table(columns, self.members.iter().map(row));
+        }
+        let [member, instance, client, host, partitions] = columns;
+        let columns = [member, instance, client, host, partitions, numbers("TARGET"), numbers("EPOCH"), words("TYPE")];
+        let row = |it: &Member| {
+            let [member, instance, client, host, partitions] = row(it);
+            let (target, epoch) = (output::or_dash(it.target_partitions), output::or_dash(it.epoch));
+            [member, instance, client, host, partitions, target, epoch, output::or_dash(it.member_type)]
+        };
+        output::table(columns, self.members.iter().map(row))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use weir_protocol::client::GroupMember;
+    use weir_protocol::ids::BrokerId;
+
+    #[test]
+    fn a_partition_that_is_read_or_committed_is_a_row_and_what_is_unknown_a_dash() {
+        let partition = |index| TopicPartition::new("t", index);
+        let member = GroupMember {
+            id: "app-1".to_owned(),
+            instance_id: None,
+            client_id: "app".to_owned(),
+            host: "10.0.0.1".to_owned(),
+            partitions: vec![partition(0), partition(3)],
+            progress: None,
+        };
+        let group = GroupDescription {
+            group_type: "classic",
+            protocol_type: "consumer".to_owned(),
+            state: "Stable".to_owned(),
+            assignor: "range".to_owned(),
+            coordinator: BrokerId(1),
+            members: vec![member],
+            epoch: None,
+            assignment_epoch: None,
+            rebalance_cause: None,
+        };
+        let committed = CommittedOffsets::from([(partition(0), 4), (partition(1), 9), (partition(2), 5)]);
+        let logs = Logs {
+            ends: HashMap::from([(partition(0), 10), (partition(1), 9), (partition(3), 7)]),
+            ages_ms: HashMap::from([((partition(0), 4), 7_384_000)]),
+        };
+        let described =
+            Described::new("my group".to_owned(), group, Some("10.0.0.9:9092".to_owned()), &committed, &logs);
+        let expected = "group my group\nStable, type classic, assignor range, coordinator 1 at 10.0.0.9:9092\n\n\
+                        TOPIC  PARTITION  COMMITTED  END  LAG  BEHIND  MEMBER\n\
+                        t              0          4   10    6   2h 3m  app-1\n\
+                        t              1          9    9    0      0s  -\n\
+                        t              2          5    -    -       -  -\n\
+                        t              3          -    7    -       -  app-1\n\n\
+                        MEMBER  INSTANCE  CLIENT  HOST      PARTITIONS\n\
+                        app-1   -         app     10.0.0.1           2";
+        assert_eq!(described.table(), expected);
+    }
+}

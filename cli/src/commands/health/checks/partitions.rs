@@ -1,0 +1,260 @@
+//! Partitions that cannot be read or written, or have fewer copies than they should.
+
+use std::collections::BTreeSet;
+
+use weir_protocol::client::PartitionMetadata;
+use weir_protocol::ids::{BrokerId, TopicPartition};
+
+use super::brokers::start_again;
+use crate::admin::moving::assignment;
+use crate::commands::health::survey::Survey;
+use crate::output::finding::{Finding, Outcome, Severity, counted, named};
+
+/// Every partition has a leader in service.
+pub(super) fn leaders(survey: &Survey) -> Outcome {
+    let stopped: Vec<_> = survey.partitions().filter(|(_, it)| !survey.is_led(it)).collect();
+    let Some((first, it)) = stopped.first() else { return Outcome::Well };
+    let away = brokers(&stopped, |_, _, broker| !survey.is_in_service(broker));
+    let added = brokers(&stopped, |_, _, broker| survey.added.contains(&broker));
+    let restart = || start_again(survey, &away);
+    let give_up =
+        || format!("If the replicas are lost for good, do without their records: {}", last_resort(survey, first, it));
+    // The data of an added broker lie in a place that its operator never chose, and are seldom lost.
+    let next = match (away.is_empty(), added.is_empty()) {
+        (true, true) => format!(
+            "if a disk of {} is not mounted, stop the broker, mount the disk and start the broker. {}",
+            named(&brokers(&stopped, |_, _, _| true)),
+            give_up()
+        ),
+        (true, false) => format!(
+            "if the folder or volume of added {} was moved, put it back: see \"Missing data\" in docs/serverless.md",
+            named(&added)
+        ),
+        (false, true) => format!(
+            "{}, where their replicas are; `weir topic describe {}` shows which may lead. {}",
+            restart(),
+            first.topic,
+            give_up()
+        ),
+        (false, false) => restart(),
+    };
+    Outcome::Found(Finding {
+        severity: Severity::Problem,
+        what: format!("{} without a leader", counted(stopped.len(), "partition")),
+        objects: names(&stopped),
+        effect: "Clients can neither read nor write.".to_owned(),
+        next,
+    })
+}
+
+/// The commands that let a partition go on with whichever log is left, or with an empty one. Only a broker in service
+/// that has a disk for the partition can be elected.
+fn last_resort(survey: &Survey, partition: &TopicPartition, it: &PartitionMetadata) -> String {
+    let elect = format!("`weir partition elect --unclean {partition}`");
+    let can_lead = |broker: &BrokerId| survey.is_in_service(*broker) && survey.has_log(partition, *broker);
+    let others = survey.metadata.brokers.keys().filter(|id| survey.is_in_service(**id) && !it.replicas.contains(id));
+    let others: Vec<_> = others.copied().take(it.replicas.len()).collect();
+    match it.replicas.iter().any(can_lead) || others.is_empty() {
+        true => elect,
+        false => format!("`weir partition move {}`, then {elect}", assignment(partition, &others)),
+    }
+}
+
+/// Every partition has as many replicas in sync as writes with acks=all need.
+pub(super) fn min_insync_replicas(survey: &Survey) -> Outcome {
+    let required = match &survey.min_insync_replicas {
+        Ok(required) => required,
+        Err(error) => return Outcome::Unanswered(error.reason().to_owned()),
+    };
+    let is_short = |(partition, it): &(TopicPartition, &PartitionMetadata)| {
+        // Those that a move adds do not count yet. It may have begun after the metadata were read.
+        let replicas = it.replicas.len().saturating_sub(survey.adding(partition).len());
+        let required = required.get(&*partition.topic).map_or(0, |required| required.of(replicas));
+        survey.is_led(it) && it.isr.len() < required
+    };
+    let short: Vec<_> = survey.partitions().filter(is_short).collect();
+    let Some((first, _)) = short.first() else { return Outcome::Well };
+    let missing = brokers(&short, |_, it, broker| !it.isr.contains(&broker));
+    let away: BTreeSet<_> = missing.iter().copied().filter(|broker| !survey.is_in_service(*broker)).collect();
+    let of_topic = short.iter().filter(|(partition, _)| partition.topic == first.topic);
+    let in_sync = of_topic.map(|(_, it)| it.isr.len()).min().unwrap_or(0).max(1);
+    let alter = format!("`weir topic alter {} --set min.insync.replicas={in_sync}`", first.topic);
+    let meanwhile = format!("if writes cannot wait, {alter} takes them with fewer copies until it is set back");
+    let next = match away.is_empty() {
+        true => format!("wait for {} to catch up; {meanwhile}", named(&missing)),
+        false => format!("{}; {meanwhile}", start_again(survey, &away)),
+    };
+    Outcome::Found(Finding {
+        severity: Severity::Problem,
+        what: format!("{} with too few replicas in sync", counted(short.len(), "partition")),
+        objects: names(&short),
+        effect: "Writes with acks=all are refused; reads go on.".to_owned(),
+        next,
+    })
+}
+
+/// Every replica on a broker in service is in sync, except where a move is making it.
+pub(super) fn replicas_in_sync(survey: &Survey) -> Outcome {
+    // Other checks tell of brokers that are away and of failed disks.
+    let failed: BTreeSet<_> = survey.log_dirs().filter(|(_, dir)| !dir.is_online).map(|(broker, _)| broker).collect();
+    let is_behind = |partition: &TopicPartition, it: &PartitionMetadata, broker: BrokerId| {
+        let is_explained = !survey.is_in_service(broker) || failed.contains(&broker);
+        !it.isr.contains(&broker) && !is_explained && !survey.adding(partition).contains(&broker)
+    };
+    let has_one = |(partition, it): &(TopicPartition, &PartitionMetadata)| {
+        survey.is_led(it) && it.replicas.iter().any(|broker| is_behind(partition, it, *broker))
+    };
+    let behind: Vec<_> = survey.partitions().filter(has_one).collect();
+    let Some((first, it)) = behind.first() else { return Outcome::Well };
+    let brokers = named(&brokers(&behind, is_behind));
+    let has_lost = |broker: &BrokerId| is_behind(first, it, *broker) && !survey.has_log(first, *broker);
+    let kept: Vec<_> = it.replicas.iter().copied().filter(|broker| !has_lost(broker)).collect();
+    let next = match kept.len() == it.replicas.len() {
+        true => format!(
+            "wait: after a restart it catches up by itself; if that takes minutes, the log of {brokers} says why, and \
+             `weir topic describe {}` shows the replicas",
+            first.topic
+        ),
+        false => format!(
+            "if a disk of {brokers} is not mounted, stop the broker, mount the disk and start the broker. If it was \
+             replaced, take the replica away and give it back: `weir partition move {}`, and once \
+             `weir partition moves` shows no move, `weir partition move {}`",
+            assignment(first, &kept),
+            assignment(first, &it.replicas)
+        ),
+    };
+    Outcome::Found(Finding {
+        severity: Severity::Problem,
+        what: format!("{} with a replica out of sync on {brokers}", counted(behind.len(), "partition")),
+        objects: names(&behind),
+        effect: "Reads and writes go on, with fewer copies of new records.".to_owned(),
+        next,
+    })
+}
+
+fn names(partitions: &[(TopicPartition, &PartitionMetadata)]) -> Vec<String> {
+    partitions.iter().map(|(partition, _)| partition.to_string()).collect()
+}
+
+/// The brokers with a replica of which `is_meant` is true.
+fn brokers(
+    partitions: &[(TopicPartition, &PartitionMetadata)],
+    is_meant: impl Fn(&TopicPartition, &PartitionMetadata, BrokerId) -> bool,
+) -> BTreeSet<BrokerId> {
+    let of = |(partition, it): &(TopicPartition, &PartitionMetadata)| {
+        it.replicas.iter().copied().filter(|broker| is_meant(partition, it, *broker)).collect::<Vec<_>>()
+    };
+    partitions.iter().flat_map(of).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::health::survey::Contact;
+    use crate::commands::health::survey::samples::{directory, ids, partition};
+    use crate::output::finding::found;
+    use weir_protocol::client::Reassignment;
+
+    #[test]
+    fn a_partition_without_a_leader_names_the_brokers_that_have_it() {
+        let mut survey = Survey::well();
+        assert_eq!(leaders(&survey), Outcome::Well);
+        survey.set("orders", vec![partition(-1, &[3], &[3]), partition(1, &[1, 3], &[1])]);
+        survey.fence(3);
+        let finding = found(leaders(&survey));
+        assert_eq!(finding.headline(), "1 partition without a leader: orders-0");
+        assert!(finding.next.starts_with("start broker 3 again,"), "{finding:?}");
+        let anew = "`weir partition move orders-0=1`, then `weir partition elect --unclean orders-0`";
+        assert!(finding.next.ends_with(anew), "{finding:?}");
+        assert_eq!(replicas_in_sync(&survey), Outcome::Well, "the broker that is away explains it");
+
+        survey.set("orders", vec![partition(-1, &[2, 3], &[3])]);
+        let finding = found(leaders(&survey));
+        assert!(finding.next.ends_with(" records: `weir partition elect --unclean orders-0`"), "{finding:?}");
+    }
+
+    #[test]
+    fn a_partition_whose_leader_is_out_of_service_has_none() {
+        let mut survey = Survey::well();
+        survey.set("orders", vec![partition(3, &[3], &[3]), partition(3, &[3, 1], &[3])]);
+        survey.fence(3);
+        assert_eq!(found(leaders(&survey)).headline(), "2 partitions without a leader: orders-0, orders-1");
+        assert_eq!([min_insync_replicas(&survey), replicas_in_sync(&survey)], [Outcome::Well, Outcome::Well]);
+    }
+
+    #[test]
+    fn the_records_of_an_added_broker_are_never_to_be_given_up() {
+        let mut survey = Survey::well();
+        survey.added.insert(BrokerId(3));
+        survey.set("orders", vec![partition(-1, &[3], &[3])]);
+        let next = found(leaders(&survey)).next;
+        assert!(next.contains("folder or volume of added broker 3") && !next.contains("--unclean"), "{next}");
+        survey.fence(3);
+        let next = found(leaders(&survey)).next;
+        assert!(next.contains("--mode serverless") && !next.contains("--unclean"), "{next}");
+    }
+
+    #[test]
+    fn a_partition_whose_disk_is_not_there_comes_with_the_way_to_do_without_it() {
+        let mut survey = Survey::well();
+        survey.set("orders", vec![partition(-1, &[2], &[2]), partition(1, &[1, 2, 3], &[1, 3])]);
+        survey.contacts.insert(BrokerId(2), Contact::Reached(Ok(vec![directory("/data", Some((1 << 40, 1 << 39)))])));
+        let finding = found(leaders(&survey));
+        assert!(finding.next.starts_with("if a disk of broker 2 is not mounted, stop the broker,"), "{finding:?}");
+        let anew = "`weir partition move orders-0=1`, then `weir partition elect --unclean orders-0`";
+        assert!(finding.next.ends_with(anew), "{finding:?}");
+
+        let finding = found(replicas_in_sync(&survey));
+        let away_and_back = ["`weir partition move orders-1=1,3`", "`weir partition move orders-1=1,2,3`"];
+        assert!(away_and_back.iter().all(|it| finding.next.contains(it)), "{finding:?}");
+    }
+
+    #[test]
+    fn too_few_replicas_in_sync_stop_writes() {
+        let mut survey = Survey::well();
+        assert_eq!(min_insync_replicas(&survey), Outcome::Well);
+        survey.set("orders", vec![partition(1, &[1, 2, 3], &[1]), partition(1, &[1, 2, 3], &[1, 2])]);
+        let finding = found(min_insync_replicas(&survey));
+        assert_eq!(finding.headline(), "1 partition with too few replicas in sync: orders-0");
+        let alter = "`weir topic alter orders --set min.insync.replicas=1`";
+        assert!(finding.next.starts_with("wait for brokers 2, 3 to catch up; if writes cannot wait, "), "{finding:?}");
+        assert!(finding.next.contains(alter), "{finding:?}");
+        survey.fence(3);
+        assert!(found(min_insync_replicas(&survey)).next.starts_with("start broker 3 again; "));
+    }
+
+    #[test]
+    fn a_partition_with_fewer_replicas_than_asked_for_takes_writes_with_all_of_them() {
+        let mut survey = Survey::well();
+        survey.set("orders", vec![partition(1, &[1], &[1])]);
+        assert_eq!(min_insync_replicas(&survey), Outcome::Well);
+        survey.set("orders", vec![partition(1, &[1, 2], &[1])]);
+        assert_eq!(found(min_insync_replicas(&survey)).objects, ["orders-0"]);
+
+        let moved = TopicPartition::new("orders", 0);
+        let (replicas, adding, removing) = (ids(&[1, 2]), ids(&[2]), Vec::new());
+        let reassignment = Reassignment { partition: moved.clone(), replicas, adding, removing };
+        survey.moves = Ok([(moved, reassignment)].into());
+        assert_eq!(min_insync_replicas(&survey), Outcome::Well, "the second is still being made");
+    }
+
+    #[test]
+    fn a_replica_that_lags_is_told_unless_something_explains_it() {
+        let mut survey = Survey::well();
+        assert_eq!(replicas_in_sync(&survey), Outcome::Well);
+        survey.set("orders", vec![partition(1, &[1, 2, 3], &[1, 2])]);
+        let finding = found(replicas_in_sync(&survey));
+        assert_eq!(finding.headline(), "1 partition with a replica out of sync on broker 3: orders-0");
+        assert!(finding.next.starts_with("wait: "), "{finding:?}");
+
+        let moved = TopicPartition::new("orders", 0);
+        let (adding, removing) = (ids(&[3]), Vec::new());
+        let reassignment = Reassignment { partition: moved.clone(), replicas: ids(&[1, 2, 3]), adding, removing };
+        survey.moves = Ok([(moved, reassignment)].into());
+        assert_eq!(replicas_in_sync(&survey), Outcome::Well, "a move is making it");
+
+        survey.moves = Ok([].into());
+        survey.contacts.insert(BrokerId(3), Contact::Reached(Ok(vec![directory("/data", None)])));
+        assert_eq!(replicas_in_sync(&survey), Outcome::Well, "its disk has failed");
+    }
+}

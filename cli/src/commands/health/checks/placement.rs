@@ -1,0 +1,131 @@
+//! Where replicas and leaders are: nothing here stops reads or writes now.
+
+use weir_protocol::ids::{BrokerId, TopicPartition};
+
+use crate::admin::moving::assignment;
+use crate::admin::zone_risk::zone_risk;
+use crate::commands::health::survey::Survey;
+use crate::output::finding::{Finding, Outcome, Severity, counted};
+
+/// Replicas of a new topic on a cluster with enough brokers.
+const USUAL_REPLICAS: usize = 3;
+
+/// Every topic survives the loss of any one zone.
+pub(super) fn zones(survey: &Survey) -> Outcome {
+    let required = match &survey.min_insync_replicas {
+        Ok(required) => required,
+        Err(error) => return Outcome::Unanswered(error.reason().to_owned()),
+    };
+    let at_risk = survey.metadata.topics.iter().filter_map(|(name, topic)| {
+        let risk = zone_risk(&survey.metadata, topic, *required.get(&**name)?)?;
+        Some((name.to_string(), risk))
+    });
+    let at_risk: Vec<_> = at_risk.collect();
+    let Some((topic, worst)) = at_risk.iter().max_by(|left, right| left.1.cmp(&right.1)) else { return Outcome::Well };
+    Outcome::Found(Finding {
+        severity: Severity::Note,
+        what: format!("{} would not survive the loss of every zone", counted(at_risk.len(), "topic")),
+        objects: at_risk.iter().map(|(name, _)| name.clone()).collect(),
+        effect: format!("For {topic}, {worst}."),
+        next: match more_replicas(survey, topic) {
+            Some(partition) => format!(
+                "`weir partition move {partition}` gives that partition replicas in more zones; `weir cluster balance` \
+                 spreads those that there are"
+            ),
+            None => "`weir cluster balance` spreads replicas over zones".to_owned(),
+        },
+    })
+}
+
+/// The first partition of the topic with replicas in more zones than now, up to the usual number of replicas.
+fn more_replicas(survey: &Survey, topic: &str) -> Option<String> {
+    let (index, partition) = survey.metadata.topics.get(topic)?.partitions.first_key_value()?;
+    let zone = |broker: &BrokerId| survey.metadata.brokers.get(broker).map(|found| found.rack.as_deref());
+    let mut replicas = partition.replicas.clone();
+    for broker in survey.metadata.brokers.keys().filter(|broker| survey.is_in_service(**broker)) {
+        if replicas.len() < USUAL_REPLICAS && replicas.iter().all(|it| zone(it) != zone(broker)) {
+            replicas.push(*broker);
+        }
+    }
+    let is_more = replicas.len() > partition.replicas.len();
+    is_more.then(|| assignment(&TopicPartition::new(topic, *index), &replicas))
+}
+
+/// Every partition is led by its first replica, if that is in sync.
+pub(super) fn preferred_leaders(survey: &Survey) -> Outcome {
+    let elsewhere = survey.partitions().filter(|(_, it)| {
+        let preferred = it.replicas.first();
+        it.leader.is_some() && it.leader.as_ref() != preferred && preferred.is_some_and(|it_is| it.isr.contains(it_is))
+    });
+    let elsewhere: Vec<_> = elsewhere.map(|(partition, _)| partition.to_string()).collect();
+    if elsewhere.is_empty() {
+        return Outcome::Well;
+    }
+    Outcome::Found(Finding {
+        severity: Severity::Note,
+        what: format!("{} not led by the preferred replica", counted(elsewhere.len(), "partition")),
+        objects: elsewhere,
+        effect: "The load may be uneven.".to_owned(),
+        next: "the cluster moves leaders back by itself after a while; `weir partition elect` does it now".to_owned(),
+    })
+}
+
+/// The moves that are under way.
+pub(super) fn moves(survey: &Survey) -> Outcome {
+    let moves = match &survey.moves {
+        Ok(moves) if moves.is_empty() => return Outcome::Well,
+        Ok(moves) => moves,
+        Err(error) => return Outcome::Unanswered(error.reason().to_owned()),
+    };
+    Outcome::Found(Finding {
+        severity: Severity::Note,
+        what: format!("{} on the move to other brokers", counted(moves.len(), "partition")),
+        objects: moves.keys().map(ToString::to_string).collect(),
+        effect: "Reads and writes go on.".to_owned(),
+        next: "`weir partition moves` shows how far they are".to_owned(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::health::survey::samples::{ids, partition};
+    use crate::output::finding::found;
+    use weir_protocol::client::Reassignment;
+
+    fn note(outcome: Outcome) -> Finding {
+        let finding = found(outcome);
+        assert_eq!(finding.severity, Severity::Note);
+        finding
+    }
+
+    #[test]
+    fn a_topic_in_one_zone_is_at_risk() {
+        let mut survey = Survey::well();
+        assert_eq!(zones(&survey), Outcome::Well);
+        survey.set("orders", vec![partition(2, &[2], &[2])]);
+        let finding = note(zones(&survey));
+        assert_eq!(finding.headline(), "1 topic would not survive the loss of every zone: orders");
+        assert_eq!(finding.effect, "For orders, the loss of zone zone-2 would leave no replica.");
+        assert!(finding.next.starts_with("`weir partition move orders-0=2,1,3` "), "{finding:?}");
+    }
+
+    #[test]
+    fn a_leader_is_out_of_place_only_if_the_preferred_replica_could_lead() {
+        let mut survey = Survey::well();
+        assert_eq!(preferred_leaders(&survey), Outcome::Well);
+        survey.set("orders", vec![partition(2, &[1, 2, 3], &[2, 3]), partition(2, &[1, 2, 3], &[1, 2, 3])]);
+        assert_eq!(note(preferred_leaders(&survey)).objects, ["orders-1"]);
+    }
+
+    #[test]
+    fn a_move_is_no_problem() {
+        let mut survey = Survey::well();
+        assert_eq!(moves(&survey), Outcome::Well);
+        let moved = TopicPartition::new("orders", 1);
+        let (replicas, adding, removing) = (ids(&[1, 2, 3]), ids(&[3]), ids(&[1]));
+        let reassignment = Reassignment { partition: moved.clone(), replicas, adding, removing };
+        survey.moves = Ok([(moved, reassignment)].into());
+        assert_eq!(note(moves(&survey)).objects, ["orders-1"]);
+    }
+}

@@ -1,0 +1,128 @@
+//! The metadata quorum: without a majority nothing of the cluster can be changed.
+
+use crate::admin::quorum::{Member, Quorum};
+use crate::commands::health::survey::{NoAnswer, Survey};
+use crate::output::finding::{Finding, Outcome, Severity, counted};
+
+/// Records that a voter may be behind. Every voter is a few behind the leader all the time.
+const MAX_LAG: i64 = 1_000;
+
+/// The effect of a missing active controller.
+const NO_CHANGES: &str =
+    "no topic or other metadata can be changed, and no partition gets a new leader when a broker fails";
+
+/// The quorum has a leader, and every voter follows it.
+pub(super) fn quorum(survey: &Survey) -> Outcome {
+    let quorum = match &survey.quorum {
+        Ok(quorum) => quorum,
+        Err(NoAnswer::NotOffered(reason)) => return Outcome::Unanswered(reason.clone()),
+        Err(NoAnswer::Failed(reason)) => return without_leader(format!("The controllers do not answer: {reason}.")),
+    };
+    let majority = quorum.voters / 2 + 1;
+    if quorum.leader.is_none() {
+        return without_leader(format!("{majority} of the {} voters must run and reach each other.", quorum.voters));
+    }
+    let voters = || quorum.members.iter().take(quorum.voters);
+    let away: Vec<_> = voters().filter(|voter| voter.is_away()).collect();
+    if !away.is_empty() {
+        return incomplete(quorum, majority, &away);
+    }
+    let lagging: Vec<_> = voters().filter(|voter| voter.lag.is_some_and(|lag| lag > MAX_LAG)).collect();
+    match lagging.is_empty() {
+        true => Outcome::Well,
+        false => Outcome::Found(Finding {
+            severity: Severity::Problem,
+            what: format!("{} of the metadata quorum far behind", counted(lagging.len(), "voter")),
+            objects: nodes(&lagging),
+            effect: "Reads and writes go on. Until it has caught up, it cannot take over from the active controller."
+                .to_owned(),
+            next: "see whether its disk and network keep up; `weir cluster quorum` shows how far it is".to_owned(),
+        }),
+    }
+}
+
+fn without_leader(reason: String) -> Outcome {
+    Outcome::Found(Finding {
+        severity: Severity::Problem,
+        what: "no active controller".to_owned(),
+        objects: Vec::new(),
+        effect: format!(
+            "Reads go on where leaders run, and writes where enough replicas do, but {NO_CHANGES}. {reason}"
+        ),
+        next: "start the controllers that are down; `weir cluster quorum` tells when each was last heard. If most of \
+               them are lost for good, `weir recover-quorum --help` tells how one that is left begins anew"
+            .to_owned(),
+    })
+}
+
+fn incomplete(quorum: &Quorum, majority: usize, away: &[&Member]) -> Outcome {
+    let spare = (quorum.voters - away.len()).saturating_sub(majority);
+    let effect = match spare {
+        0 => format!("Nothing has stopped yet. If one more is lost, {NO_CHANGES}."),
+        _ => format!("Nothing has stopped: {spare} more can be lost."),
+    };
+    let (first, again) = (away[0].node, if away.len() == 1 { "it" } else { "them" });
+    Outcome::Found(Finding {
+        severity: Severity::Problem,
+        what: format!("{} of {} voters of the metadata quorum away", away.len(), quorum.voters),
+        objects: nodes(away),
+        effect,
+        next: format!(
+            "start {again} again, with an empty directory if the disk is lost; to do without node {first}, \
+             `weir cluster remove-voter {first}` takes its vote"
+        ),
+    })
+}
+
+fn nodes(members: &[&Member]) -> Vec<String> {
+    members.iter().map(|member| format!("node {}", member.node)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::health::survey::samples::voter;
+    use crate::output::finding::found;
+
+    fn check(change: impl FnOnce(&mut Survey)) -> Finding {
+        let mut survey = Survey::well();
+        change(&mut survey);
+        found(quorum(&survey))
+    }
+
+    #[test]
+    fn a_voter_that_is_away_tells_how_many_more_may_be_lost() {
+        let finding = check(|survey| survey.quorum.as_mut().unwrap().members[2] = voter(3, 0, 60_000));
+        assert_eq!(finding.headline(), "1 of 3 voters of the metadata quorum away: node 3");
+        assert!(finding.effect.contains("If one more is lost"), "{finding:?}");
+        assert!(finding.next.contains("`weir cluster remove-voter 3`"), "{finding:?}");
+    }
+
+    #[test]
+    fn a_lost_majority_and_silent_controllers_are_problems() {
+        let finding = check(|survey| survey.quorum.as_mut().unwrap().leader = None);
+        assert!(finding.effect.ends_with("2 of the 3 voters must run and reach each other."), "{finding:?}");
+        let finding = check(|survey| survey.quorum = Err(NoAnswer::Failed("no answer within 5s".into())));
+        assert!(finding.effect.ends_with("The controllers do not answer: no answer within 5s."), "{finding:?}");
+    }
+
+    #[test]
+    fn a_voter_is_far_behind_only_beyond_what_is_usual() {
+        let lag = |lag| {
+            quorum(&{
+                let mut survey = Survey::well();
+                survey.quorum.as_mut().unwrap().members[1] = voter(2, lag, 0);
+                survey
+            })
+        };
+        assert_eq!(lag(MAX_LAG), Outcome::Well);
+        assert!(matches!(lag(MAX_LAG + 1), Outcome::Found(_)));
+    }
+
+    #[test]
+    fn a_cluster_without_such_a_quorum_is_not_blamed_for_it() {
+        let mut survey = Survey::well();
+        survey.quorum = Err(NoAnswer::NotOffered("it has none".into()));
+        assert_eq!(quorum(&survey), Outcome::Unanswered("it has none".into()));
+    }
+}

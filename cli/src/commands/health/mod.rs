@@ -1,0 +1,73 @@
+//! `weir health`: whether all is well with a cluster, and what to do if not.
+//!
+//! ```text
+//! questions ──► Survey ──► checks ──► findings ──► screen, or JSON
+//! ```
+//!
+//! Only `questions` talks to the cluster, all brokers at once and for a bounded time. The checks are pure.
+
+mod checks;
+mod questions;
+mod report;
+mod survey;
+
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::connection::ClusterOptions;
+use crate::error::CommandError;
+use crate::input::help::examples;
+use crate::output::{self, Format};
+use crate::text::quantity;
+use report::Report;
+
+/// Most attempts at a question.
+const ATTEMPTS: u32 = 3;
+/// Shortest time for which groups are watched. Consumers commit every 5 s by default (`auto.commit.interval.ms`).
+const SHORTEST_WATCH: Duration = Duration::from_secs(6);
+
+/// Say whether all is well with the cluster, and what to do if not: exit status 0 if it is, 1 if not.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir health", "weir health --verbose", "weir health --watch-groups 1m"])]
+pub(crate) struct Arguments {
+    /// List every check, also those that found nothing and those that the cluster cannot answer.
+    #[arg(long, short)]
+    verbose: bool,
+    /// How long to wait for answers. A broker that gives none in time counts as unreachable.
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = quantity::duration)]
+    timeout: Duration,
+    /// Watch consumer groups for this long too, and name members that commit nothing although records wait. Most commit
+    /// every 5s, those of Kafka Streams every 30s, and those of Kafka Connect every 60s.
+    #[arg(long, value_name = "DURATION", value_parser = watch_duration)]
+    watch_groups: Option<Duration>,
+    #[command(flatten)]
+    cluster: ClusterOptions,
+}
+
+/// Refuses a time that is too short to tell a member that reads from one that does not.
+fn watch_duration(text: &str) -> Result<Duration, String> {
+    let duration = quantity::duration(text)?;
+    match duration < SHORTEST_WATCH {
+        true => Err("consumers commit every 5s by default: watch them for longer".to_owned()),
+        false => Ok(duration),
+    }
+}
+
+pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
+    let within = arguments.timeout;
+    let client = arguments.cluster.connect_with(|mut config| {
+        config.connect_timeout = config.connect_timeout.min(within);
+        config.request_timeout = config.request_timeout.min(within);
+        // Failures are reported, not waited away.
+        config.max_attempts = ATTEMPTS;
+        config
+    });
+    let survey = questions::ask(client.await?, within, arguments.watch_groups).await?;
+    let report = Report::new(&survey);
+    match arguments.cluster.output {
+        Format::Json => output::print_json(&report)?,
+        Format::Table => output::print(&report.screen(arguments.verbose))?,
+    }
+    if report.healthy { Ok(()) } else { Err(CommandError::Told) }
+}

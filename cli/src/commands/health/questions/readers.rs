@@ -1,0 +1,129 @@
+//! Asks which members of consumer groups have records to read, and whether they do.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::io::{self, IsTerminal};
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use weir_protocol::client::{Admin, ClientError, CommittedOffsets, GroupResults, Isolation, OffsetSpec};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::TopicPartition;
+
+use super::Limit;
+use crate::admin::ends::{ends, lag};
+use crate::commands::health::survey::{Answer, Reader};
+use crate::error::CommandError;
+use crate::output::remark;
+
+/// The name of a group, and the id that it gave to a member.
+type MemberKey = (String, String);
+
+#[derive(Debug, PartialEq, Eq)]
+struct Member {
+    /// Its `client.id` and its address, in words.
+    name: String,
+    /// The committed offsets of the partitions that it reads.
+    committed: CommittedOffsets,
+}
+
+/// The members for which records wait, after they were watched for as long as `watch` says.
+pub(super) async fn ask(admin: &Admin, limit: Limit, watch: Option<Duration>) -> Answer<Vec<Reader>> {
+    let asked = async {
+        let members = members(admin).await?;
+        let readers = readers(admin, &members).await?;
+        Ok::<_, CommandError>((members, readers))
+    };
+    let (before, readers) = limit.keep(asked).await?;
+    let Some(watch) = watch.filter(|_| !readers.is_empty()) else { return Ok(readers.into_values().collect()) };
+    if io::stderr().is_terminal() {
+        remark(&format!("watching consumer groups for {}", humantime::format_duration(watch)));
+    }
+    tokio::time::sleep(watch).await;
+    let after = Limit::new(limit.within).keep(members(admin)).await?;
+    let mark = |(key, reader): (MemberKey, Reader)| {
+        // A member that has got or lost partitions meanwhile is not at a standstill.
+        let stood_still = after.get(&key) == before.get(&key);
+        Reader { idle: if stood_still { watch } else { Duration::ZERO }, ..reader }
+    };
+    Ok(readers.into_iter().map(mark).collect())
+}
+
+/// The members of every group.
+async fn members(admin: &Admin) -> Result<BTreeMap<MemberKey, Member>, CommandError> {
+    let listed = admin.list_groups().await.map_err(|error| CommandError::client("list the groups", error))?;
+    let with_members = listed.iter().filter(|(_, group)| group.state.as_deref() != Some("Empty"));
+    let names: Vec<&str> = with_members.map(|(name, _)| name.as_str()).collect();
+    let (described, committed) = tokio::join!(admin.describe_groups(&names), admin.committed_offsets(&names));
+    let (described, mut committed) = (existing(described)?, existing(committed)?);
+    let mut members = BTreeMap::new();
+    for (group, description) in described {
+        let offsets = committed.remove(&group).unwrap_or_default();
+        for it in description.members {
+            let name = format!("{} at {}", it.client_id, it.host);
+            let committed = it.partitions.into_iter().filter_map(|partition| {
+                let offset = *offsets.get(&partition)?;
+                Some((partition, offset))
+            });
+            let committed = committed.collect();
+            members.insert((group.clone(), it.id), Member { name, committed });
+        }
+    }
+    Ok(members)
+}
+
+/// The answers about groups of consumers that exist. Groups of other types are listed too, and some are deleted since.
+fn existing<T>(answers: GroupResults<T>) -> Result<BTreeMap<String, T>, CommandError> {
+    let mut found = BTreeMap::new();
+    for (name, answer) in answers {
+        match answer {
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
+            answer => {
+                let answer = answer.map_err(|error| CommandError::client(format!("ask for group {name}"), error))?;
+                found.insert(name, answer);
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// The members for which records wait.
+async fn readers(
+    admin: &Admin,
+    members: &BTreeMap<MemberKey, Member>,
+) -> Result<BTreeMap<MemberKey, Reader>, CommandError> {
+    let partitions: BTreeSet<&TopicPartition> = members.values().flat_map(|member| member.committed.keys()).collect();
+    let ends = ends(admin, &partitions).await?;
+    let readers = members.iter().map(|((group, _), member)| reader(admin, group, member, &ends));
+    let readers = try_join_all(readers).await;
+    let readers = readers.map_err(|error| CommandError::client("look at the records that wait", error))?;
+    Ok(members.keys().cloned().zip(readers).filter_map(|(key, reader)| Some((key, reader?))).collect())
+}
+
+/// The member, if records wait for it.
+async fn reader(
+    admin: &Admin,
+    group: &str,
+    member: &Member,
+    ends: &HashMap<TopicPartition, i64>,
+) -> Result<Option<Reader>, ClientError> {
+    let lags = member.committed.iter().filter_map(|(it, offset)| Some((lag(*offset, *ends.get(it)?), it, *offset)));
+    let lags: Vec<_> = lags.filter(|(lag, ..)| *lag > 0).collect();
+    let Some(&(_, partition, next)) = lags.iter().max() else { return Ok(None) };
+    let next_ms = match admin.client().record_time(partition, next).await {
+        // A user who may describe a topic may not always read it.
+        Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => None,
+        time => time?,
+    };
+    // Only marks of transactions may be left, which no member commits.
+    let Some(next_ms) = next_ms else { return Ok(None) };
+    let newest = [(partition.clone(), OffsetSpec::MaxTimestamp)];
+    let newest = admin.client().list_offsets(&newest, Isolation::ReadUncommitted).await?;
+    let newest_ms = newest.values().find_map(|newest| newest.timestamp).unwrap_or(next_ms);
+    Ok(Some(Reader {
+        group: group.to_owned(),
+        member: member.name.clone(),
+        lag: lags.iter().map(|(lag, ..)| lag).sum(),
+        behind: Duration::from_millis(newest_ms.saturating_sub(next_ms).max(0).unsigned_abs()),
+        idle: Duration::ZERO,
+    }))
+}

@@ -1,0 +1,116 @@
+//! The outcomes of all checks, as a screen for people and as JSON for programs.
+
+use serde::Serialize;
+
+use super::checks::{CHECKS, troubles};
+use super::survey::Survey;
+use crate::output::checked::Checked;
+use crate::output::finding::counted;
+
+/// The output of `-o json`.
+#[derive(Debug, Serialize)]
+pub(super) struct Report {
+    /// Whether there is no problem.
+    pub(super) healthy: bool,
+    cluster_id: Option<String>,
+    /// Number of brokers in service.
+    brokers: usize,
+    /// Number of topics and of their partitions, without the brokers' own, as in `weir topic list`.
+    topics: usize,
+    partitions: usize,
+    checks: Vec<Checked>,
+}
+
+impl Report {
+    /// Runs every check.
+    pub(super) fn new(survey: &Survey) -> Self {
+        // A broker's own report names a cause, so it comes before the checks that see the consequences.
+        let reported = troubles::reported(survey).into_iter().map(|outcome| Checked::new("broker-reports", outcome));
+        let checks: Vec<_> =
+            reported.chain(CHECKS.iter().map(|(name, check)| Checked::new(name, check(survey)))).collect();
+        let topics: Vec<_> = survey.metadata.topics.values().filter(|topic| !topic.is_internal).collect();
+        Self {
+            healthy: checks.iter().all(|it| it.verdict != "problem"),
+            cluster_id: survey.metadata.cluster_id.clone(),
+            brokers: survey.metadata.brokers.keys().filter(|broker| survey.is_in_service(**broker)).count(),
+            topics: topics.len(),
+            partitions: topics.iter().map(|topic| topic.partitions.len()).sum(),
+            checks,
+        }
+    }
+
+    /// The verdict, and a paragraph for each finding. With `verbose` a row for each check too.
+    pub(super) fn screen(&self, verbose: bool) -> String {
+        let count = |verdict| self.checks.iter().filter(|it| it.verdict == verdict).count();
+        let verdict = match count("problem") {
+            0 => "all is well".to_owned(),
+            problems => counted(problems, "problem"),
+        };
+        let (brokers, topics) = (counted(self.brokers, "broker"), counted(self.topics, "topic"));
+        let unanswered = match count("unanswered") {
+            0 => String::new(),
+            _ if verbose => String::new(),
+            count => format!(" ({} without an answer: --verbose tells)", counted(count, "check")),
+        };
+        let partitions = counted(self.partitions, "partition");
+        let mut text = format!("{verdict}: {brokers} in service, {topics}, {partitions}{unanswered}");
+        text.extend(self.checks.iter().filter_map(|it| it.block(self.healthy)));
+        if verbose {
+            text.push_str(&format!("\n\n{}", Checked::table(&self.checks)));
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    use crate::commands::health::survey::{NoAnswer, Reader};
+
+    #[test]
+    fn a_cluster_that_is_well_takes_one_line() {
+        let report = Report::new(&Survey::well());
+        assert_eq!(report.screen(false), "all is well: 3 brokers in service, 1 topic, 2 partitions");
+        assert!(report.healthy);
+        assert_eq!(report.screen(true).lines().count(), 4 + CHECKS.len());
+    }
+
+    #[test]
+    fn each_finding_says_what_it_means_and_what_to_do() {
+        let mut survey = Survey::well();
+        survey.fence(3);
+        let report = Report::new(&survey);
+        let screen = report.screen(false);
+        assert!(
+            screen.starts_with("1 problem: 2 brokers in service, 1 topic, 2 partitions\n\n1 broker out of"),
+            "{screen}"
+        );
+        assert!(!report.healthy);
+        assert_eq!(screen.lines().filter(|line| line.starts_with("  Next: ")).count(), 1, "{screen}");
+    }
+
+    #[test]
+    fn a_name_with_several_lines_stays_in_one() {
+        let mut survey = Survey::well();
+        let (behind, idle) = (Duration::from_secs(3600), Duration::ZERO);
+        let (group, member) = ("a\n1 problem: b".to_owned(), "app".to_owned());
+        survey.readers = Ok(vec![Reader { group, member, lag: 1, behind, idle }]);
+        let screen = Report::new(&survey).screen(false);
+        assert!(screen.lines().count() == 5 && screen.contains(r"far behind: a\n1 problem: b (1h)"), "{screen}");
+    }
+
+    #[test]
+    fn checks_without_an_answer_are_counted_and_named_on_request() {
+        let mut survey = Survey::well();
+        survey.quorum = Err(NoAnswer::NotOffered("it has none".into()));
+        let report = Report::new(&survey);
+        assert!(report.healthy && report.screen(false).ends_with("(1 check without an answer: --verbose tells)"));
+        assert!(
+            report.screen(true).contains("quorum               unanswered  it has none"),
+            "{}",
+            report.screen(true)
+        );
+    }
+}

@@ -1,0 +1,126 @@
+//! The list of commands, and a module for each.
+//!
+//! No command uses another: what several of them need is in the folders beside this one. Commands that talk to a
+//! cluster speak the Kafka protocol and nothing else, so they work against any Kafka cluster.
+
+mod acl;
+mod bench;
+mod cluster;
+pub(crate) mod completions;
+mod config;
+pub(crate) mod consume;
+mod context;
+pub(crate) mod group;
+mod health;
+mod man;
+mod partition;
+pub(crate) mod produce;
+mod quota;
+mod recover_quorum;
+mod security;
+pub(crate) mod serve;
+mod topic;
+mod transaction;
+mod user;
+pub(crate) mod welcome;
+
+use clap::{ColorChoice, CommandFactory, Parser, Subcommand};
+
+use crate::error::CommandError;
+use crate::input::help::examples;
+use crate::process::run;
+
+/// A Kafka-compatible message broker in one binary, and every command to run it.
+#[derive(Debug, Parser)]
+#[command(name = "weir", version, propagate_version = true)]
+#[command(after_help = examples![
+    "weir serve",
+    "weir topic create greetings",
+    "echo hello | weir produce greetings",
+    "weir consume greetings --from earliest",
+])]
+pub(crate) struct Arguments {
+    /// Colours: on a terminal (unless NO_COLOR is set), everywhere or nowhere.
+    #[arg(long, global = true, value_enum, default_value_t = ColorChoice::Auto, value_name = "WHEN", display_order = 1001)]
+    color: ColorChoice,
+    #[command(subcommand)]
+    pub(crate) command: Option<Command>,
+}
+
+/// The commands, in the order in which a new user needs them.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Run a broker.
+    Serve(serve::Arguments),
+    /// Create, list, describe, alter, trim and delete topics.
+    #[command(alias = "topics")]
+    Topic(topic::Arguments),
+    /// Write records to a topic.
+    Produce(produce::Arguments),
+    /// Read records of topics, alone or in a consumer group.
+    Consume(consume::Arguments),
+    /// Show consumer groups and their lag, and change their offsets.
+    #[command(alias = "groups")]
+    Group(group::Arguments),
+    /// Show the transactions that keep readers waiting, and abort them.
+    #[command(alias = "transactions")]
+    Transaction(transaction::Arguments),
+    /// Show and change the settings of topics, brokers and groups.
+    #[command(alias = "configs")]
+    Config(config::Arguments),
+    /// Make the files of a secured cluster, and say what is open in a running one.
+    Security(security::Arguments),
+    /// Create, list and delete users, and change their passwords and access keys.
+    #[command(alias = "users")]
+    User(user::Arguments),
+    /// Say who may do what with topics, groups and the cluster.
+    #[command(alias = "acls")]
+    Acl(acl::Arguments),
+    /// Limit the bytes, time, topic changes and connections of clients.
+    #[command(alias = "quotas")]
+    Quota(quota::Arguments),
+    /// Say whether all is well with the cluster, and what to do if not.
+    Health(health::Arguments),
+    /// Show the cluster, its brokers and its quorum, and change its members.
+    #[command(aliases = ["broker", "brokers"])]
+    Cluster(cluster::Arguments),
+    /// Move partitions between brokers and elect their leaders.
+    #[command(alias = "partitions")]
+    Partition(partition::Arguments),
+    /// Measure how fast the cluster takes and gives records.
+    Bench(bench::Arguments),
+    /// Restart a metadata quorum whose majority is lost for good.
+    RecoverQuorum(recover_quorum::Arguments),
+    /// Name clusters, and choose the one that commands talk to.
+    #[command(alias = "contexts")]
+    Context(context::Arguments),
+    /// Print the script that completes commands and names in a shell.
+    Completions(completions::Arguments),
+    /// Print the manual page, or write those of all commands.
+    Man(man::Arguments),
+}
+
+/// Runs a command to its end.
+pub(crate) fn carry_out(command: Command) -> Result<(), CommandError> {
+    match command {
+        Command::Serve(arguments) => serve::run(&arguments).map_err(CommandError::Serve),
+        Command::Topic(arguments) => run(topic::run(arguments)),
+        Command::Produce(arguments) => run(produce::run(arguments)),
+        Command::Consume(arguments) => run(consume::run(arguments)),
+        Command::Group(arguments) => run(group::run(arguments)),
+        Command::Transaction(arguments) => run(transaction::run(arguments)),
+        Command::Config(arguments) => run(config::run(arguments)),
+        Command::Security(arguments) => run(security::run(arguments)),
+        Command::User(arguments) => run(user::run(arguments)),
+        Command::Acl(arguments) => run(acl::run(arguments)),
+        Command::Quota(arguments) => run(quota::run(arguments)),
+        Command::Health(arguments) => run(health::run(arguments)),
+        Command::Cluster(arguments) => run(cluster::run(arguments)),
+        Command::Partition(arguments) => run(partition::run(arguments)),
+        Command::Bench(arguments) => run(bench::run(arguments)),
+        Command::RecoverQuorum(arguments) => recover_quorum::run(&arguments),
+        Command::Context(arguments) => context::run(arguments),
+        Command::Completions(arguments) => completions::run(&arguments),
+        Command::Man(arguments) => man::run(&arguments, Arguments::command()),
+    }
+}

@@ -1,0 +1,235 @@
+//! `weir quota`: the limits of users, client ids and addresses (KIP-546). Replaces `kafka-configs.sh` with the entity
+//! types `users`, `clients` and `ips`.
+
+use std::collections::BTreeMap;
+
+use clap::{Args, Subcommand};
+use serde::Serialize;
+use weir_controller::balance::Resource;
+use weir_protocol::client::Admin;
+use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
+
+use crate::connection::ClusterOptions;
+use crate::error::{CommandError, Failure};
+use crate::input::help::examples;
+use crate::output::{self, Format, numbers, words};
+use crate::text::quantity;
+
+/// The name that stands for the default of an entity type.
+const DEFAULT: &str = "*";
+
+/// Limit the bytes, time, topic changes and connections of clients.
+#[derive(Debug, Args)]
+#[command(after_help = examples![
+    "weir quota set --for-user alice producer_byte_rate=10MiB",
+    "weir quota list",
+    "weir quota delete --for-user alice",
+])]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    cluster: ClusterOptions,
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// List quotas: all, or those with the given user, client id or address.
+    #[command(alias = "ls", after_help = examples!["weir quota list", "weir quota list --for-user alice -o json"])]
+    List {
+        #[command(flatten)]
+        owner: Owner,
+    },
+    /// Set quotas of a user, a client id, both together, or an address.
+    #[command(after_help = examples![
+        "weir quota set --for-user alice producer_byte_rate=10MiB",
+        "weir quota set --for-client-id '*' request_percentage=50",
+        "weir quota set --for-ip 192.0.2.7 connection_creation_rate=20",
+    ])]
+    Set {
+        #[command(flatten)]
+        owner: Owner,
+        /// producer_byte_rate and consumer_byte_rate (a size per second), request_percentage (of one thread),
+        /// controller_mutation_rate (partitions per second); for an address, connection_creation_rate (per second).
+        /// In serverless mode, for a user in the whole cluster: cluster_producer_byte_rate, cluster_consumer_byte_rate,
+        /// cluster_request_rate and cluster_connections.
+        #[arg(required = true, value_name = "NAME=VALUE", value_parser = assignment)]
+        quotas: Vec<(QuotaKey, f64)>,
+    },
+    /// Remove quotas, so that the less specific ones apply again.
+    #[command(after_help = examples![
+        "weir quota delete --for-user alice",
+        "weir quota delete --for-client-id '*' request_percentage",
+    ])]
+    Delete {
+        #[command(flatten)]
+        owner: Owner,
+        /// The quotas to remove; all of the owner's if none is named.
+        #[arg(value_name = "NAME", value_parser = key)]
+        quotas: Vec<QuotaKey>,
+    },
+}
+
+// `--user` is the name with which a command logs in.
+#[derive(Debug, Args)]
+struct Owner {
+    /// The user; '*' for the default, which applies to each user.
+    #[arg(long, value_name = "NAME")]
+    for_user: Option<String>,
+    /// The client id; '*' for the default, which applies to each client id.
+    #[arg(long, value_name = "ID")]
+    for_client_id: Option<String>,
+    /// The clients' address; '*' for the default, which applies to each address.
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["for_user", "for_client_id"])]
+    for_ip: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Listed {
+    /// Names by entity type; null for the default.
+    entity: QuotaEntity,
+    quotas: BTreeMap<String, f64>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{owner} has no {quota}")]
+struct NotSet {
+    owner: String,
+    quota: &'static str,
+}
+
+impl Failure for NotSet {
+    fn hint(&self) -> Option<String> {
+        Some("`weir quota list` shows the quotas".to_owned())
+    }
+}
+
+pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
+    let format = arguments.cluster.output;
+    let connect = async || arguments.cluster.connect().await.map(Admin::new);
+    match &arguments.action {
+        Action::List { owner } => list(&connect().await?, &owner.entity(), format).await,
+        Action::Set { owner, quotas } => {
+            let entity = owner.owning(quotas.iter().map(|(key, _)| *key))?;
+            let changes: BTreeMap<_, _> = quotas.iter().map(|(key, value)| (key.name(), Some(*value))).collect();
+            change(&connect().await?, &entity, changes, "set", format).await
+        }
+        Action::Delete { owner, quotas } => {
+            let entity = owner.owning(quotas.iter().copied())?;
+            delete(&connect().await?, &entity, quotas, format).await
+        }
+    }
+}
+
+async fn describe(admin: &Admin) -> Result<BTreeMap<QuotaEntity, BTreeMap<String, f64>>, CommandError> {
+    admin.describe_quotas().await.map_err(|error| CommandError::client("list the quotas", error))
+}
+
+async fn list(admin: &Admin, wanted: &QuotaEntity, format: Format) -> Result<(), CommandError> {
+    let all = describe(admin).await?.into_iter().map(|(entity, quotas)| Listed { entity, quotas });
+    let is_wanted =
+        |it: &Listed| wanted.parts().all(|(entity_type, name)| it.entity.name_of(entity_type) == Some(name));
+    let listed: Vec<_> = all.filter(is_wanted).collect();
+    match format {
+        Format::Json => output::print_json(&listed),
+        Format::Table => output::print(&table(&listed)),
+    }
+}
+
+async fn delete(admin: &Admin, entity: &QuotaEntity, named: &[QuotaKey], format: Format) -> Result<(), CommandError> {
+    let existing = describe(admin).await?.remove(entity).unwrap_or_default();
+    let missing = named.iter().map(|key| key.name()).find(|name| !existing.contains_key(*name));
+    if let Some(quota) = missing.or(existing.is_empty().then_some("quota")) {
+        return Err(NotSet { owner: in_words(entity), quota }.into());
+    }
+    let is_meant = |name: &&String| named.is_empty() || named.iter().any(|key| key.name() == *name);
+    let changes = existing.keys().filter(is_meant).map(|name| (name.as_str(), None)).collect();
+    change(admin, entity, changes, "deleted", format).await
+}
+
+async fn change(
+    admin: &Admin,
+    entity: &QuotaEntity,
+    changes: BTreeMap<&str, Option<f64>>,
+    done: &str,
+    format: Format,
+) -> Result<(), CommandError> {
+    let (owner, names) = (in_words(entity), changes.keys().copied().collect::<Vec<_>>().join(", "));
+    let altered = admin.alter_quotas(entity, &changes.into_iter().collect::<Vec<_>>()).await;
+    altered.map_err(|error| CommandError::client(format!("change the quotas of {owner}"), error))?;
+    output::done(format, &format!("{done} {names} of {owner}"))
+}
+
+impl Owner {
+    fn entity(&self) -> QuotaEntity {
+        let parts = [(USER, &self.for_user), (CLIENT_ID, &self.for_client_id), (IP, &self.for_ip)].into_iter();
+        let given = parts.filter_map(|(entity_type, name)| Some((entity_type, name.as_deref()?)));
+        given.map(|(entity_type, name)| (entity_type, (name != DEFAULT).then_some(name))).collect()
+    }
+
+    /// The entity, if one is given that can have these quotas.
+    fn owning(&self, mut keys: impl Iterator<Item = QuotaKey>) -> Result<QuotaEntity, CommandError> {
+        let entity = self.entity();
+        let is_misplaced = |key: &QuotaKey| {
+            (*key == QuotaKey::ConnectionCreationRate) != self.for_ip.is_some()
+                || (key.is_of_tenant() && self.for_client_id.is_some())
+        };
+        let problem = match keys.find(is_misplaced) {
+            _ if entity == QuotaEntity::default() => {
+                "name an owner: --for-user, --for-client-id or --for-ip".to_owned()
+            }
+            Some(key @ QuotaKey::ConnectionCreationRate) => format!("{} needs --for-ip", key.name()),
+            Some(key) if key.is_of_tenant() => format!("{} needs --for-user alone", key.name()),
+            Some(key) => format!("{} needs --for-user or --for-client-id", key.name()),
+            None => return Ok(entity),
+        };
+        Err(CommandError::Usage(problem))
+    }
+}
+
+fn key(name: &str) -> Result<QuotaKey, String> {
+    QuotaKey::from_name(name).ok_or_else(|| format!("the quotas are {}", QuotaKey::ALL.map(QuotaKey::name).join(", ")))
+}
+
+fn assignment(text: &str) -> Result<(QuotaKey, f64), String> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE, such as producer_byte_rate=10MiB")?;
+    let key = key(name)?;
+    let value = match is_bytes(key) {
+        true => Some(quantity::size_bytes(value.strip_suffix("/s").unwrap_or(value))? as f64),
+        false => value.parse().ok(),
+    };
+    let value = value.filter(|value: &f64| value.is_finite() && *value > 0.0);
+    Ok((key, value.ok_or("write a number above 0")?))
+}
+
+fn is_bytes(key: QuotaKey) -> bool {
+    matches!(
+        key,
+        QuotaKey::ProducerByteRate
+            | QuotaKey::ConsumerByteRate
+            | QuotaKey::ClusterProducerByteRate
+            | QuotaKey::ClusterConsumerByteRate
+    )
+}
+
+fn in_words(entity: &QuotaEntity) -> String {
+    let part = |(entity_type, words): (&str, &str)| {
+        Some(entity.name_of(entity_type)?.map_or(format!("the default {words}"), |name| format!("{words} {name}")))
+    };
+    let parts = [(USER, "user"), (CLIENT_ID, "client id"), (IP, "address")];
+    parts.into_iter().filter_map(part).collect::<Vec<_>>().join(" with ")
+}
+
+fn table(listed: &[Listed]) -> String {
+    let rows = listed.iter().flat_map(|Listed { entity, quotas }| {
+        let cell = |entity_type| output::or_dash(entity.name_of(entity_type).map(|name| name.unwrap_or(DEFAULT)));
+        quotas.iter().map(move |(name, value)| {
+            let value = match QuotaKey::from_name(name).is_some_and(is_bytes) {
+                true => format!("{}/s", Resource::DiskBytes.figure(*value)),
+                false => value.to_string(),
+            };
+            [cell(USER), cell(CLIENT_ID), cell(IP), name.clone(), value]
+        })
+    });
+    output::table([words("USER"), words("CLIENT ID"), words("IP"), words("QUOTA"), numbers("VALUE")], rows)
+}

@@ -1,0 +1,122 @@
+//! The nodes of a running plaintext cluster: from their files, or from the settings that its brokers tell.
+
+use std::path::PathBuf;
+
+use weir_broker::config::effective::Source;
+use weir_broker::config::{BrokerConfig, ListenerConfig};
+use weir_broker::net::SecurityProtocol;
+use weir_controller::quorum::ConfiguredVoters;
+use weir_protocol::client::{Admin, ConfigResource};
+
+use super::SetupError;
+use super::design::address;
+use super::node_file::NodeFile;
+use crate::error::CommandError;
+
+/// A node as it runs now.
+pub(super) struct PresentNode {
+    pub(super) file: NodeFile,
+    pub(super) config: BrokerConfig,
+    /// The host at which the cluster lists this broker, if the cluster was asked.
+    listed_host: Option<String>,
+}
+
+impl PresentNode {
+    pub(super) fn new(mut file: NodeFile, listed_host: Option<String>) -> Result<Self, String> {
+        let config = file.config()?;
+        // These keys have had no effect, and would mix with the new ones.
+        file.remove(is_of_tls_or_sasl);
+        let node = Self { file, config, listed_host };
+        let dialled = node.config.quorum.iter().map(|quorum| (&quorum.listener_name, quorum.protocol));
+        let mut all = node.listeners().map(|it| (&it.name, it.protocol)).chain(dialled);
+        if let Some((name, protocol)) = all.find(|(_, protocol)| *protocol != SecurityProtocol::Plaintext) {
+            return Err(format!(
+                "the listener {name} uses {} already; these steps begin in plaintext",
+                protocol.name()
+            ));
+        }
+        drop(all);
+        Ok(node)
+    }
+
+    pub(super) fn id(&self) -> i32 {
+        self.config.node_id.0
+    }
+
+    /// Its listeners for clients and brokers, and then those for controllers.
+    pub(super) fn listeners(&self) -> impl Iterator<Item = &ListenerConfig> {
+        self.config.all_listeners()
+    }
+
+    /// The host of its own entry in `controller.quorum.voters`.
+    pub(super) fn voter_host(&self) -> Option<String> {
+        match &self.config.quorum.as_ref()?.voters {
+            ConfiguredVoters::Named(voters) => Some(voters.get(&self.config.node_id)?.first()?.host.clone()),
+            ConfiguredVoters::Bootstrap(_) => None,
+        }
+    }
+
+    /// The host at which `listener` is reached. If the settings name none, another of the node's hosts.
+    pub(super) fn host_of(&self, listener: &ListenerConfig) -> Result<String, SetupError> {
+        let named = [listener].into_iter().chain(self.listeners()).map(|it| address(it).host).find(|it| !it.is_empty());
+        named.or_else(|| self.voter_host()).or_else(|| self.listed_host.clone()).ok_or_else(|| {
+            SetupError::new(format!("node {} has no host name for its certificate", self.id()))
+                .hinting(format!("add advertised.listeners={}://HOST:{} to its file", listener.name, listener.port))
+        })
+    }
+}
+
+fn is_of_tls_or_sasl(key: &str) -> bool {
+    key.split('.').any(|part| part == "ssl" || part == "sasl")
+}
+
+pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<PresentNode>, SetupError> {
+    let node =
+        |path: &PathBuf| {
+            let wrong = |reason| SetupError::new(format!("{}: {reason}", path.display()));
+            match NodeFile::read(path)? {
+                file if file.is_empty() => Err(wrong("it has no settings".to_owned())
+                    .hinting("--from-cluster asks a node that runs without a file")),
+                file => PresentNode::new(file, None).map_err(wrong),
+            }
+        };
+    paths.iter().map(node).collect()
+}
+
+/// Asks each broker for the settings that it was started with.
+pub(super) async fn ask(admin: &Admin) -> Result<Vec<PresentNode>, CommandError> {
+    const WITH_FILES: &str = "--from takes the nodes' files instead";
+    let mut nodes = Vec::new();
+    for (id, broker) in &admin.client().metadata().brokers {
+        let failed = |error| CommandError::client(format!("read the settings of broker {id}"), error);
+        let answer = admin.describe_configs(&[ConfigResource::Broker(*id)]).await.map_err(failed)?;
+        let mut file = NodeFile::default();
+        for setting in
+            answer.into_iter().map(|(_, settings)| settings).next().transpose().map_err(failed)?.unwrap_or_default()
+        {
+            let mut layers = setting.synonyms.iter();
+            let started_with = layers.find(|it| it.source == Source::StaticBroker as i8 && it.name == setting.name);
+            match started_with.map(|it| &it.value) {
+                Some(Some(value)) => file.set(&setting.name, value),
+                Some(None) if !is_of_tls_or_sasl(&setting.name) => {
+                    let reason = format!("broker {id} does not tell the value of {}", setting.name);
+                    return Err(SetupError::new(reason).hinting(WITH_FILES).into());
+                }
+                _ => {}
+            }
+        }
+        let node = PresentNode::new(file, Some(broker.address.host.clone()));
+        nodes.push(node.map_err(|reason| SetupError::new(format!("broker {id}: {reason}")))?);
+    }
+    // Nodes that are only controllers, and brokers that are away, are members of the quorum too.
+    if nodes.iter().any(|node| node.config.quorum.is_some()) {
+        let quorum =
+            admin.describe_quorum().await.map_err(|error| CommandError::client("describe the quorum", error))?;
+        let mut members = quorum.current_voters.iter().chain(&quorum.observers).map(|member| member.replica_id.0);
+        if let Some(id) = members.find(|id| nodes.iter().all(|node| node.id() != *id)) {
+            let reason = format!("node {id} does not tell its settings: it is away, or only a controller");
+            return Err(SetupError::new(reason).hinting(WITH_FILES).into());
+        }
+    }
+    Ok(nodes)
+}

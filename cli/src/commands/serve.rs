@@ -1,0 +1,185 @@
+//! `weir serve`: runs a broker until it is told to stop.
+
+use std::io::Write;
+use std::sync::Arc;
+
+use clap::{Args, ValueEnum};
+use tokio::runtime::Runtime;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::{Notify, oneshot};
+use weir_broker::config::kafka_images::DEFAULTS_VARIABLE;
+use weir_broker::config::{BrokerConfig, serverless};
+use weir_broker::logging::{self, LogFormat};
+use weir_broker::server::Node;
+use weir_broker::start::{StartError, StartInterrupt};
+use weir_protocol::ids::BrokerId;
+
+use crate::input::help::examples;
+use crate::node::{NodeOptions, data_owner, taken_port};
+use crate::process::orphans;
+use crate::terminal;
+
+/// The source of this module's lines in the log. Operators filter by it, so it does not follow the module's path.
+const LOG_TARGET: &str = "weir::serve";
+
+/// Run a broker: with no file a working single node, on loopback, in plaintext, with its data in ./weir-data.
+#[derive(Debug, Args)]
+#[command(after_help = examples![
+    "weir serve",
+    "weir serve --config server.properties",
+    "weir serve --mode serverless",
+    "weir serve -o listeners=PLAINTEXT://:9092 -o log.dirs=/data",
+])]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    node: NodeOptions,
+    /// How log lines look; WEIR_LOG filters them.
+    #[arg(long, value_enum, default_value = "text")]
+    log_format: Format,
+    /// Whether the cluster keeps its size, or adds and removes brokers by itself.
+    #[arg(long, value_enum)]
+    mode: Option<Mode>,
+    /// Where serverless mode gets its brokers; by default they are processes of this machine.
+    #[arg(long, value_parser = ["process", "docker", "kubernetes", "webhook"])]
+    provisioner: Option<String>,
+    /// Stop when the standard input ends: the process that started this one has gone.
+    #[arg(long, hide = true)]
+    until_input_ends: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Mode {
+    Fixed,
+    Serverless,
+}
+
+impl Arguments {
+    /// The settings that the options stand for.
+    fn overrides(&self) -> Vec<String> {
+        let mode = self.mode.map(|mode| format!("{}={}", serverless::ENABLE, mode == Mode::Serverless));
+        mode.into_iter().chain(self.provisioner.iter().map(|name| format!("serverless.provisioner={name}"))).collect()
+    }
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Format {
+    Text,
+    Json,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
+    let format = match arguments.log_format {
+        Format::Text => LogFormat::Text,
+        Format::Json => LogFormat::Json,
+    };
+    logging::init(format, terminal::shows_styles(&std::io::stderr()));
+    let (settings, warnings) = arguments.node.settings_with(&arguments.overrides())?;
+    if arguments.provisioner.is_some() && !settings.flag(serverless::ENABLE) {
+        return Err("--provisioner needs --mode serverless".to_owned());
+    }
+    let config = BrokerConfig::new(settings);
+    // The process that is started again tells the warnings.
+    if let Err(error) = config.as_ref().map_or(Ok(()), data_owner::become_owner) {
+        tracing::warn!(target: LOG_TARGET, %error, 
+"the broker runs as root, because it cannot become the owner of its data");
+    }
+    for warning in warnings {
+        tracing::warn!(target: LOG_TARGET, "{warning}");
+    }
+    let config = config.map_err(|error| error.to_string())?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
+    let runtime = runtime.map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let _entered = runtime.enter();
+    runtime.spawn(orphans::collect());
+    // Signals are watched before the start, so that one that comes during it is not lost.
+    let watch = |kind| signal(kind).map_err(|error| format!("cannot wait for signals: {error}"));
+    let (mut interrupt, mut terminate) = (watch(SignalKind::interrupt())?, watch(SignalKind::terminate())?);
+    let input_ended = Arc::new(Notify::new());
+    if arguments.until_input_ends {
+        let input_ended = input_ended.clone();
+        std::thread::spawn(move || {
+            // An input that cannot be read has ended too.
+            let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+            input_ended.notify_one();
+        });
+    }
+    let mut told_to_stop = async || {
+        tokio::select! {
+            _ = interrupt.recv() => "SIGINT",
+            _ = terminate.recv() => "SIGTERM",
+            () = input_ended.notified() => "the end of the input",
+        }
+    };
+    let (data, node_id) = (config.data_dirs(), config.node_id);
+    let Some(server) = start(config, &runtime, &mut told_to_stop)? else { return Ok(()) };
+    for (listener, address) in server.addresses() {
+        let advertised = server.advertised(listener).filter(|advertised| *advertised != address.to_string());
+        tracing::info!(target: LOG_TARGET, %listener, %address, advertised, "listening");
+    }
+    if let Some(address) = server.http_address() {
+        tracing::info!(target: LOG_TARGET, %address, "metrics and health are served");
+    }
+    tracing::info!(target: LOG_TARGET, cluster_id = %server.cluster_id(), data, "weir is up");
+    if std::env::var_os(DEFAULTS_VARIABLE).is_some() {
+        say_ready_as_kafka(node_id, arguments.log_format);
+    }
+    let name = runtime.block_on(told_to_stop());
+    tracing::info!(target: LOG_TARGET, signal = name, "stopping");
+    server.shutdown();
+    tracing::info!(target: LOG_TARGET, "stopped");
+    Ok(())
+}
+
+/// Writes the words of Kafka's log for which Testcontainers and start scripts wait. They look on the standard output, and
+/// must find them whatever the log's filter is.
+fn say_ready_as_kafka(node_id: BrokerId, format: Format) {
+    let words = format!(
+        "ready, or in Kafka's words: Transitioning from RECOVERY to RUNNING; [KafkaServer id={node_id}] started \
+         (kafka.server.KafkaServer); Kafka Server started"
+    );
+    let line = match format {
+        Format::Text => words,
+        Format::Json => serde_json::json!({ "level": "INFO", "message": words }).to_string(),
+    };
+    // A closed output is no reason to stop a broker.
+    let _ = writeln!(std::io::stdout(), "{line}");
+}
+
+/// Starts the broker on a thread of its own. A start may wait long for its quorum, and a signal must be able to end
+/// that wait.
+fn start(
+    config: BrokerConfig,
+    runtime: &Runtime,
+    told_to_stop: &mut impl AsyncFnMut() -> &'static str,
+) -> Result<Option<Node>, String> {
+    let start_interrupt = StartInterrupt::default();
+    let settings = config.settings.clone();
+    let (started, start) = oneshot::channel();
+    let starting = {
+        let start_interrupt = start_interrupt.clone();
+        // The receiver waits until this has sent.
+        std::thread::spawn(move || drop(started.send(Node::start(config, &start_interrupt))))
+    };
+    let outcome = runtime.block_on(async {
+        tokio::pin!(start);
+        tokio::select! {
+            outcome = &mut start => outcome,
+            signal = told_to_stop() => {
+                tracing::info!(target: LOG_TARGET, signal, "stopping before the broker is up");
+                start_interrupt.interrupt();
+                start.await
+            }
+        }
+    });
+    // If the thread panicked, the message has already been printed.
+    let _ = starting.join();
+    match outcome.map_err(|_| "the start panicked".to_owned())? {
+        Ok(server) if start_interrupt.is_interrupted() => {
+            server.shutdown();
+            Ok(None)
+        }
+        Ok(server) => Ok(Some(server)),
+        Err(StartError::Interrupted) => Ok(None),
+        Err(error) => Err(format!("{error}{}", taken_port::remedy(&error, &settings))),
+    }
+}

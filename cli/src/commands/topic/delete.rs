@@ -1,0 +1,47 @@
+//! `weir topic delete`.
+
+use clap::Args;
+use weir_protocol::client::{Admin, TopicSelector};
+use weir_protocol::error_code::ErrorCode;
+
+use crate::admin::topic_lookup::unknown;
+use crate::connection::candidates;
+use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
+use crate::input::help::examples;
+use crate::output::Format;
+use crate::output::deletions::Deletions;
+
+/// Delete topics and everything in them.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir topic delete orders", "weir topic delete orders payments --if-exists --yes"])]
+pub(super) struct Arguments {
+    /// Their names.
+    #[arg(required = true, add = candidates::topics())]
+    names: Vec<String>,
+    /// Succeed if a topic does not exist.
+    #[arg(long)]
+    if_exists: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+/// Deletes every topic that can be deleted, and reports the failures at the end.
+pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
+    arguments.confirmation.ask(&format!("delete {} and all records in it?", arguments.names.join(", ")))?;
+    let targets: Vec<_> = arguments.names.iter().cloned().map(TopicSelector::Name).collect();
+    let doing = || format!("delete {}", arguments.names.join(", "));
+    let answers = admin.delete_topics(&targets).await.map_err(|error| CommandError::client(doing(), error))?;
+    let mut deletions = Deletions::of("topic");
+    for (name, answer) in answers {
+        match answer {
+            Ok(()) => deletions.deleted(name),
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => match arguments.if_exists {
+                true => deletions.absent(name),
+                false => deletions.failed(unknown(admin, &name).await),
+            },
+            Err(error) => deletions.failed(CommandError::client(format!("delete topic {name}"), error)),
+        }
+    }
+    deletions.report(format)
+}

@@ -1,0 +1,74 @@
+//! `weir topic`, with one file for each action.
+
+mod alter;
+mod clean;
+mod compaction;
+mod create;
+mod delete;
+mod describe;
+mod list;
+mod offsets;
+mod trim;
+
+use clap::{Args, Subcommand};
+use weir_protocol::client::Admin;
+
+use crate::connection::ClusterOptions;
+use crate::error::CommandError;
+use crate::input::help::examples;
+
+/// Create, list, describe, alter, compact, trim and delete topics.
+#[derive(Debug, Args)]
+#[command(after_help = examples![
+    "weir topic create orders --partitions 6",
+    "weir topic list",
+    "weir topic describe orders",
+])]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    cluster: ClusterOptions,
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Create a topic.
+    Create(create::Arguments),
+    /// List the topics.
+    #[command(aliases = ["ls", "get"])]
+    List(list::Arguments),
+    /// Show a topic's partitions and configs.
+    Describe(describe::Arguments),
+    /// Add partitions to a topic, or change its configs.
+    Alter(alter::Arguments),
+    /// Show the first or last offset of each partition, or that of a time.
+    Offsets(offsets::Arguments),
+    /// Compact topics now, whatever their settings say about the time.
+    Clean(clean::Arguments),
+    /// Delete the records before a point in the log, whatever the topic's retention.
+    Trim(trim::Arguments),
+    /// Delete topics and everything in them.
+    #[command(alias = "rm")]
+    Delete(delete::Arguments),
+}
+
+pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
+    // Wrong arguments are refused before a broker is asked.
+    if let Action::Alter(alter) = &arguments.action {
+        alter.check()?;
+    }
+    let format = arguments.cluster.output;
+    let client = arguments.cluster.connect().await?;
+    let admin = Admin::new(client);
+    match arguments.action {
+        Action::Create(create) => create::run(&admin, create, format).await,
+        Action::List(list) => list::run(&admin, &list, format).await,
+        Action::Describe(describe) => describe::run(&admin, &describe, format).await,
+        Action::Alter(alter) => alter::run(&admin, &alter, format).await,
+        Action::Offsets(offsets) => offsets::run(&admin, &offsets, format).await,
+        Action::Clean(clean) => clean::run(&admin, &clean, format).await,
+        Action::Trim(trim) => trim::run(&admin, &trim, format).await,
+        Action::Delete(delete) => delete::run(&admin, &delete, format).await,
+    }
+}

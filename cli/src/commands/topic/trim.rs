@@ -1,0 +1,93 @@
+//! `weir topic trim`: deletes the oldest records of a topic (DeleteRecords, KIP-107).
+
+use clap::Args;
+use serde::Serialize;
+use weir_protocol::client::{Admin, Isolation};
+use weir_protocol::ids::TopicPartition;
+
+use crate::admin::topic_lookup;
+use crate::connection::candidates;
+use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
+use crate::input::help::examples;
+use crate::input::log_position::{self, LogPosition};
+use crate::output::{self, Format, numbers};
+
+/// Delete the records before a point in the log, whatever the topic's retention.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir topic trim orders --before 7d"])]
+pub(super) struct Arguments {
+    /// The topic.
+    #[arg(add = candidates::topics())]
+    name: String,
+    /// The first record to keep: an offset, a time such as 2026-01-02T03:04:05Z (UTC unless it says otherwise) or
+    /// @MILLISECONDS, an age such as 7d, or -N to keep the last N of each partition; latest keeps none.
+    #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
+    before: LogPosition,
+    /// Only in this partition; may be given many times.
+    #[arg(long = "partition", short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    partitions: Vec<i32>,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+#[derive(Debug, Serialize)]
+struct Trimmed {
+    partition: i32,
+    previous_start_offset: i64,
+    start_offset: i64,
+}
+
+pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
+    let name = &arguments.name;
+    let partitions = topic_lookup::partitions(admin, name, &arguments.partitions).await?;
+    let resolve = async |partitions: &[TopicPartition], position| {
+        log_position::resolve(admin.client(), partitions, position, Isolation::ReadUncommitted).await
+    };
+    let previous = resolve(&partitions, LogPosition::Earliest).await?;
+    // A log that begins behind the given offset has nothing to delete, which is no error.
+    let may_reach = |partition: &TopicPartition| match arguments.before {
+        LogPosition::Offset(offset) => previous[partition] < offset,
+        _ => true,
+    };
+    let partitions: Vec<_> = partitions.into_iter().filter(may_reach).collect();
+    let mut first_kept = resolve(&partitions, arguments.before).await?;
+    first_kept.retain(|partition, offset| previous[partition] < *offset);
+
+    let mut starts = previous.clone();
+    let mut failures = Vec::new();
+    if !first_kept.is_empty() {
+        let count: i64 = first_kept.iter().map(|(partition, offset)| offset - previous[partition]).sum();
+        arguments.confirmation.ask(&format!("delete the oldest {count} records of topic {name} for good?"))?;
+        let first_kept: Vec<_> = first_kept.into_iter().collect();
+        let failed = |error| CommandError::client(format!("delete records of topic {name}"), error);
+        for (partition, deleted) in admin.delete_records(&first_kept).await.map_err(failed)? {
+            match deleted {
+                Ok(start) => drop(starts.insert(partition, start)),
+                Err(error) => {
+                    starts.remove(&partition);
+                    failures.push(CommandError::client(format!("delete the records of {partition}"), error));
+                }
+            }
+        }
+    }
+    let trimmed = starts.iter().map(|(partition, start_offset)| Trimmed {
+        partition: partition.partition.get(),
+        previous_start_offset: previous[partition],
+        start_offset: *start_offset,
+    });
+    let trimmed: Vec<_> = trimmed.collect();
+    match format {
+        Format::Json => output::print_json(&trimmed)?,
+        Format::Table if trimmed.is_empty() => {}
+        Format::Table => output::print(&table(&trimmed))?,
+    }
+    CommandError::all(failures)
+}
+
+fn table(trimmed: &[Trimmed]) -> String {
+    let columns = [numbers("PARTITION"), numbers("OLD START"), numbers("START")];
+    let row =
+        |it: &Trimmed| [it.partition.into(), it.previous_start_offset, it.start_offset].map(|it: i64| it.to_string());
+    output::table(columns, trimmed.iter().map(row))
+}

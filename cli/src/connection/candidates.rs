@@ -1,0 +1,75 @@
+//! The values that a shell offers for an argument at a Tab: names from the cluster, contexts, and fixed words.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
+use weir_broker::config::topic_keys::TOPIC_KEYS;
+use weir_protocol::client::Admin;
+
+use super::{ConfigFile, ConnectionOptions};
+
+/// Longest wait for the cluster after a Tab.
+const PATIENCE: Duration = Duration::from_millis(500);
+
+/// Finds the cluster to ask for names. A static, because clap passes no argument to the functions that list them.
+static FIND_CLUSTER: OnceLock<fn() -> Option<ConnectionOptions>> = OnceLock::new();
+
+/// Sets the function that finds the cluster to ask for topics and groups. Without it, there are no such candidates.
+pub(crate) fn find_cluster_with(find: fn() -> Option<ConnectionOptions>) {
+    FIND_CLUSTER.get_or_init(|| find);
+}
+
+/// Completes the names of topics.
+pub(crate) fn topics() -> ArgValueCandidates {
+    ArgValueCandidates::new(|| {
+        from_cluster(async |admin| {
+            let topics = admin.list_topics().await.ok()?;
+            Some(topics.into_iter().filter(|(_, it)| !it.is_internal).map(|(name, _)| name.to_string()).collect())
+        })
+    })
+}
+
+/// Completes the names of consumer groups.
+pub(crate) fn groups() -> ArgValueCandidates {
+    ArgValueCandidates::new(|| {
+        from_cluster(async |admin| {
+            let groups = admin.list_groups().await.ok()?;
+            Some(groups.into_keys().collect())
+        })
+    })
+}
+
+/// Completes the names of contexts.
+pub(crate) fn contexts() -> ArgValueCandidates {
+    ArgValueCandidates::new(|| {
+        let file = ConfigFile::read();
+        file.map_or_else(|_| Vec::new(), |file| file.contexts().keys().map(CompletionCandidate::new).collect())
+    })
+}
+
+/// Completes the name of a topic's setting, with `end` behind it: `=` where a value follows.
+pub(crate) fn topic_settings(end: &'static str) -> ArgValueCandidates {
+    ArgValueCandidates::new(move || {
+        let candidate = |name: &str| CompletionCandidate::new(format!("{name}{end}"));
+        TOPIC_KEYS.iter().map(|key| candidate(key.definition.name)).collect()
+    })
+}
+
+/// Completes these words of an option that takes other values too.
+pub(crate) fn words(words: &'static [&'static str]) -> ArgValueCandidates {
+    ArgValueCandidates::new(move || words.iter().map(CompletionCandidate::new).collect())
+}
+
+/// The names that the cluster lists; none if it does not answer.
+fn from_cluster(list: impl AsyncFn(&Admin) -> Option<Vec<String>>) -> Vec<CompletionCandidate> {
+    let names = async {
+        let admin = Admin::new(FIND_CLUSTER.get()?()?.connect().await.ok()?);
+        list(&admin).await
+    };
+    let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return Vec::new() };
+    let names = runtime.block_on(async { tokio::time::timeout(PATIENCE, names).await });
+    // The lookup of a host's name may still block a thread.
+    runtime.shutdown_background();
+    names.ok().flatten().unwrap_or_default().into_iter().map(CompletionCandidate::new).collect()
+}

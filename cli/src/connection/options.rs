@@ -1,0 +1,89 @@
+//! The options of every command that talks to a cluster: which one, how to reach it, and how to print the answer.
+
+use clap::Args;
+use weir_protocol::client::{Client, ClientConfig};
+
+use super::{Bootstrap, ConfigFile, Connection, HELP_HEADING, candidates, variable};
+use crate::error::CommandError;
+use crate::output::Format;
+
+/// The variable that names brokers, as `--bootstrap` does.
+pub(crate) const BOOTSTRAP_VARIABLE: &str = "WEIR_BOOTSTRAP";
+/// The variable that names a context, as `--context` does.
+pub(crate) const CONTEXT_VARIABLE: &str = "WEIR_CONTEXT";
+
+/// The options of every command that talks to a cluster.
+#[derive(Debug, Args)]
+pub(crate) struct ClusterOptions {
+    #[command(flatten)]
+    connection: ConnectionOptions,
+    /// Tables for people or JSON for programs.
+    #[arg(long, short = 'o', global = true, value_enum, default_value_t = Format::Table, display_order = 1000)]
+    pub(crate) output: Format,
+}
+
+/// The cluster that a command talks to.
+#[derive(Debug, Args)]
+pub(crate) struct ConnectionOptions {
+    /// The named cluster to talk to, see `weir context` [env: WEIR_CONTEXT].
+    #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "NAME", add = candidates::contexts())]
+    context: Option<String>,
+    #[command(flatten)]
+    typed: Connection,
+}
+
+impl ClusterOptions {
+    /// Connects to the cluster.
+    pub(crate) async fn connect(&self) -> Result<Client, CommandError> {
+        self.connection.connect().await
+    }
+
+    /// Whether an option names a cluster.
+    pub(crate) fn names_cluster(&self) -> bool {
+        self.connection.context.is_some() || self.connection.typed.bootstrap.is_some()
+    }
+
+    /// Connects with settings that `adapt` has changed.
+    pub(crate) async fn connect_with(
+        &self,
+        adapt: impl FnOnce(ClientConfig) -> ClientConfig,
+    ) -> Result<Client, CommandError> {
+        self.connection.resolve()?.connect_with(adapt).await
+    }
+}
+
+impl ConnectionOptions {
+    /// The options `--context NAME`, or none.
+    pub(crate) fn of_context(name: Option<String>) -> Self {
+        Self { context: name, typed: Connection::default() }
+    }
+
+    /// Connects to the cluster.
+    pub(crate) async fn connect(&self) -> Result<Client, CommandError> {
+        self.resolve()?.connect_with(|config| config).await
+    }
+
+    /// The settings of the cluster that the options name, or else the environment, or else the current context.
+    ///
+    /// An address without a context stands alone: it gets neither a context's TLS files nor its login.
+    pub(crate) fn resolve(&self) -> Result<Connection, CommandError> {
+        let (bootstrap, context) = match (&self.typed.bootstrap, &self.context) {
+            (None, None) => (bootstrap_variable()?, variable(CONTEXT_VARIABLE)),
+            (bootstrap, context) => (bootstrap.clone(), context.clone()),
+        };
+        let named = match (&bootstrap, context) {
+            (_, Some(name)) => ConfigFile::read()?.context(&name)?.clone(),
+            (Some(_), None) => Connection::default(),
+            (None, None) => ConfigFile::read()?.current_context()?,
+        };
+        let chosen =
+            Connection { bootstrap, login: self.typed.login.clone().or_variable(), ..self.typed.clone() }.or(&named);
+        Ok(Connection { bootstrap: Some(chosen.bootstrap()), ..chosen })
+    }
+}
+
+fn bootstrap_variable() -> Result<Option<Bootstrap>, CommandError> {
+    let parse = |text: String| text.parse();
+    let wrong = |error: String| CommandError::Usage(format!("{BOOTSTRAP_VARIABLE} is wrong: {error}"));
+    variable(BOOTSTRAP_VARIABLE).map(parse).transpose().map_err(wrong)
+}

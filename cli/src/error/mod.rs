@@ -1,0 +1,297 @@
+//! Why a command failed, in a sentence, and what to do next. Decides the exit codes, and the texts of errors that most
+//! commands can meet.
+//!
+//! Every other error is a [`Failure`]: it is defined beside the code that it comes from, with its own hint.
+//!
+//! A reader may close the output before its end (`weir consume t | head -1`): that is no failure, and nothing is printed.
+
+pub(crate) mod refusal;
+
+use std::io;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use weir_protocol::client::{Address, ClientError};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::BrokerId;
+use weir_protocol::messages::ApiKey;
+
+use crate::terminal::{self, secrets};
+
+/// The exit code for wrong usage, the same as clap's.
+pub(crate) const USAGE: u8 = 2;
+
+/// Why a command failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CommandError {
+    /// The arguments contradict each other.
+    #[error("{0}")]
+    Usage(String),
+    /// The broker could not start or run.
+    #[error("{0}")]
+    Serve(String),
+    /// A request to the cluster failed.
+    #[error("cannot {doing}: {}", reason(.source))]
+    Client {
+        /// The operation that failed, to follow "cannot".
+        doing: String,
+        /// The cause.
+        source: Box<ClientError>,
+    },
+    /// A file cannot be read.
+    #[error("cannot read {}: {source}", .path.display())]
+    File {
+        /// The file.
+        path: PathBuf,
+        /// The system's error.
+        source: io::Error,
+    },
+    /// An error that is defined elsewhere.
+    #[error("{0}")]
+    Failed(Box<dyn Failure>),
+    /// Standard output failed.
+    #[error("cannot write the output: {0}")]
+    Output(io::Error),
+    /// The system refused what the async runtime needs.
+    #[error("cannot start: {0}")]
+    Runtime(io::Error),
+    /// The output has told the failure already: only the exit code is left.
+    #[error("see the output")]
+    Told,
+    /// Several parts of a command failed.
+    #[error("{} of them failed", .0.len())]
+    Several(Vec<CommandError>),
+}
+
+/// An error that says why a command failed, and what to do next.
+pub(crate) trait Failure: std::error::Error {
+    /// A hint at the way out, if there is one.
+    fn hint(&self) -> Option<String> {
+        None
+    }
+}
+
+impl<F: Failure + 'static> From<F> for CommandError {
+    fn from(failure: F) -> Self {
+        Self::Failed(Box::new(failure))
+    }
+}
+
+/// An error with another hint than its own.
+#[derive(Debug, thiserror::Error)]
+#[error("{error}")]
+struct Hinted {
+    error: CommandError,
+    hint: String,
+}
+
+impl Failure for Hinted {
+    fn hint(&self) -> Option<String> {
+        Some(self.hint.clone())
+    }
+}
+
+impl CommandError {
+    /// Replaces the hint, if there is a better one. None is better than the missing right.
+    pub(crate) fn with_hint(self, hint: Option<String>) -> Self {
+        let is_denied = matches!(&self, Self::Client { source, .. } if source.code().is_some_and(refusal::is_denial));
+        match hint.filter(|_| !is_denied) {
+            Some(hint) => Hinted { error: self, hint }.into(),
+            None => self,
+        }
+    }
+
+    /// `doing` failed because of `source`.
+    pub(crate) fn client(doing: impl Into<String>, source: ClientError) -> Self {
+        Self::Client { doing: doing.into(), source: Box::new(source) }
+    }
+
+    /// Joins the results of two steps, the second of which was taken although the first may have failed.
+    pub(crate) fn both(first: Result<(), CommandError>, second: Result<(), CommandError>) -> Result<(), CommandError> {
+        Self::all([first, second].into_iter().filter_map(Result::err).collect())
+    }
+
+    /// Joins the failures of a command that goes on after a failure.
+    pub(crate) fn all(failures: Vec<CommandError>) -> Result<(), CommandError> {
+        let each = |failure| match failure {
+            Self::Several(failures) => failures,
+            failure => vec![failure],
+        };
+        let mut failures: Vec<_> = failures.into_iter().flat_map(each).collect();
+        match failures.len() {
+            0 => Ok(()),
+            1 => Err(failures.remove(0)),
+            _ => Err(Self::Several(failures)),
+        }
+    }
+
+    /// Prints the error to standard error, and returns the exit code.
+    pub(crate) fn report(&self) -> ExitCode {
+        match self {
+            Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => return ExitCode::SUCCESS,
+            Self::Told => {}
+            Self::Several(failures) => failures.iter().for_each(Self::print),
+            _ => self.print(),
+        }
+        match self {
+            Self::Usage(_) => ExitCode::from(USAGE),
+            _ => ExitCode::FAILURE,
+        }
+    }
+
+    fn print(&self) {
+        use io::Write;
+        let hint = self.hint().map_or_else(String::new, |hint| format!("\n  {hint}"));
+        let text = terminal::escaped_lines(&secrets::hidden(&format!("{self}{hint}")));
+        // A closed standard error is no failure.
+        let _ = writeln!(io::stderr(), "{} {text}", terminal::error_word("weir:"));
+    }
+
+    fn hint(&self) -> Option<String> {
+        match self {
+            Self::Failed(failure) => failure.hint(),
+            Self::Client { source, .. } => client_hint(source),
+            _ => None,
+        }
+    }
+}
+
+fn client_hint(error: &ClientError) -> Option<String> {
+    match error {
+        ClientError::ToldAddress { broker, working, .. } => Some(advertised_listeners(*broker, working.as_ref())),
+        ClientError::NoBroker { attempts } => attempts.iter().find_map(|(_, error)| client_hint(error)),
+        ClientError::RetriesExhausted { last, .. } => client_hint(last),
+        ClientError::Refused { api, subject, code, .. } => {
+            refusal::hint(*code, *api, subject).or_else(|| fixed_hint(error).map(str::to_owned))
+        }
+        _ => fixed_hint(error).map(str::to_owned),
+    }
+}
+
+/// How to correct the address that a broker tells its clients.
+fn advertised_listeners(broker: BrokerId, working: Option<&Address>) -> String {
+    let example = working.map_or_else(String::new, |address| format!(", such as PLAINTEXT://{address}"));
+    format!(
+        "set `advertised.listeners` of broker {broker} to an address that works from here{example}\n  \
+         (a container takes it from WEIR_ADVERTISED_LISTENERS or KAFKA_ADVERTISED_LISTENERS)"
+    )
+}
+
+fn fixed_hint(error: &ClientError) -> Option<&'static str> {
+    match error {
+        ClientError::Connect { source, .. } if source.kind() == io::ErrorKind::ConnectionRefused => Some(
+            "is a broker running? `weir serve` starts one; --bootstrap host:port (or WEIR_BOOTSTRAP) names another",
+        ),
+        ClientError::Connect { .. } | ClientError::ConnectTimeout { .. } => {
+            Some("check the address: --bootstrap host:port, or WEIR_BOOTSTRAP")
+        }
+        ClientError::Tls { .. } => Some("--tls-ca FILE names the CA that signed the broker's certificate"),
+        ClientError::Login { .. } => {
+            Some("check --user, --password-file and --mechanism, or the token; `weir context show` tells those in use")
+        }
+        ClientError::Disconnected { .. } => {
+            Some("if this is a TLS listener, say --tls-ca FILE; if not, the broker's log says why it closed")
+        }
+        ClientError::Refused { api: ApiKey::DeleteRecords, code: ErrorCode::PolicyViolation, .. } => {
+            Some("records are deleted only from topics whose cleanup.policy includes delete")
+        }
+        ClientError::Refused { code, .. } => match code {
+            ErrorCode::TopicAlreadyExists => Some("--if-not-exists takes an existing topic as success"),
+            ErrorCode::InvalidReplicationFactor => Some("`weir cluster describe` lists the brokers"),
+            ErrorCode::InvalidConfig => Some("`weir config get` lists names and values, with --all also the defaults"),
+            ErrorCode::MessageTooLarge => {
+                Some("`weir topic alter NAME --set max.message.bytes=BYTES` allows larger ones")
+            }
+            ErrorCode::OffsetOutOfRange => {
+                Some("the records there were deleted, or never written; --from earliest begins at what is kept")
+            }
+            ErrorCode::EligibleLeadersNotAvailable => Some(
+                "start a broker that has a replica of it; if all are lost for good, `weir partition move \
+                 TOPIC-PARTITION=BROKER` gives it an empty one, which can then be elected",
+            ),
+            ErrorCode::LogDirNotFound => Some("`weir cluster dirs` lists each broker's directories"),
+            ErrorCode::ReplicaNotAvailable => {
+                Some("the broker has no replica of it; one that comes there will be made in that directory")
+            }
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Words for the codes of brokers that stop or start. Kafka's text tells a client which broker to ask, and a user
+/// nothing.
+fn changing_hands(code: ErrorCode) -> Option<&'static str> {
+    match code {
+        ErrorCode::NotCoordinator | ErrorCode::NotLeaderOrFollower | ErrorCode::NotController => {
+            Some("the broker is stopping, or another takes over from it")
+        }
+        ErrorCode::CoordinatorLoadInProgress => Some("the broker has just started, and still reads the groups"),
+        ErrorCode::CoordinatorNotAvailable => Some("no broker is there for the group yet"),
+        _ => None,
+    }
+}
+
+/// The cause in words: the broker's own text, and Kafka's name of the error to search for.
+pub(crate) fn reason(error: &ClientError) -> String {
+    match error {
+        ClientError::Refused { code, message, .. } => {
+            // Some brokers send Kafka's text with the code.
+            let own = message.as_deref().filter(|text| *text != code.message());
+            let words = own.or_else(|| changing_hands(*code)).unwrap_or_else(|| code.message());
+            format!("{words} ({})", code.name())
+        }
+        ClientError::Connect { address, source } => format!("no connection to {address}: {source}"),
+        ClientError::NoBroker { attempts } if !attempts.is_empty() => {
+            attempts.iter().map(|(_, error)| reason(error)).collect::<Vec<_>>().join("; ")
+        }
+        ClientError::RetriesExhausted { attempts, last } => format!("{} (tried {attempts} times)", reason(last)),
+        other => other.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+    use weir_protocol::client::Address;
+
+    #[test]
+    fn a_refused_connection_says_how_to_start_a_broker() {
+        let address = Address::new("127.0.0.1", 9092);
+        let source = Arc::new(io::Error::from(io::ErrorKind::ConnectionRefused));
+        let connect = Arc::new(ClientError::Connect { address: address.clone(), source });
+        let error = CommandError::client("list topics", ClientError::NoBroker { attempts: vec![(address, connect)] });
+        assert_eq!(error.to_string(), "cannot list topics: no connection to 127.0.0.1:9092: connection refused");
+        assert!(error.hint().unwrap().contains("`weir serve`"));
+    }
+
+    #[test]
+    fn a_refusal_is_in_the_brokers_words_with_the_name_of_the_code() {
+        let refused = |code: ErrorCode, message: Option<&str>| {
+            let (address, subject) = (Address::new("b", 1), "t".to_owned());
+            let message = message.map(str::to_owned);
+            reason(&ClientError::Refused { address, api: ApiKey::CreateTopics, subject, code, message })
+        };
+        let code = ErrorCode::InvalidPartitions;
+        assert_eq!(refused(code, Some("No.")), "No. (INVALID_PARTITIONS)");
+        assert_eq!(refused(code, None), format!("{} (INVALID_PARTITIONS)", code.message()));
+        let stopping = "the broker is stopping, or another takes over from it (NOT_COORDINATOR)";
+        assert_eq!(refused(ErrorCode::NotCoordinator, None), stopping);
+    }
+
+    #[test]
+    fn no_failure_of_a_step_hides_those_of_another() {
+        let failed = |text: &str| CommandError::Usage(text.to_owned());
+        let two = || CommandError::all(vec![failed("a"), failed("b")]);
+        let told = |outcome: Result<(), CommandError>| match outcome {
+            Ok(()) => Vec::new(),
+            Err(CommandError::Several(failures)) => failures.iter().map(ToString::to_string).collect(),
+            Err(failure) => vec![failure.to_string()],
+        };
+        assert_eq!(told(CommandError::both(two(), Err(failed("c")))), ["a", "b", "c"]);
+        assert_eq!(told(CommandError::both(Err(failed("a")), Ok(()))), ["a"]);
+        assert_eq!(told(CommandError::both(Ok(()), two())), ["a", "b"]);
+        assert!(CommandError::both(Ok(()), Ok(())).is_ok());
+    }
+}

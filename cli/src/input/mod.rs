@@ -1,0 +1,11 @@
+//! What users write: the options and values that several commands share, and the answers to prompts.
+
+pub(crate) mod confirm;
+pub(crate) mod delivery_options;
+pub(crate) mod help;
+pub(crate) mod intended;
+pub(crate) mod log_position;
+pub(crate) mod name_pattern;
+pub(crate) mod name_value;
+pub(crate) mod password;
+pub(crate) mod patience;

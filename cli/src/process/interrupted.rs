@@ -1,0 +1,77 @@
+//! The end of a command by Ctrl-C or SIGTERM. A command that waits for [`interrupted`] tidies up and ends by itself, or
+//! by [`end_by`]; any other ends at once.
+//!
+//! The kernel ends a process at once, unless that has ever handled the signal or is the first process of a container. A
+//! thread ends those, even while the command is blocked.
+
+use std::process;
+use std::sync::LazyLock;
+use std::thread;
+
+use tokio::runtime;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::watch;
+
+use crate::process::orphans::FIRST_PROCESS;
+
+/// The exit status for the end by a signal is this and the signal's number, as shells have it.
+const ENDED_BY_SIGNAL: i32 = 128;
+
+/// Wakes the futures that wait for a signal. Both signals are handled from the first use on.
+static SIGNALS: LazyLock<watch::Sender<SignalKind>> = LazyLock::new(|| {
+    // Without a runtime, signals are left to the kernel.
+    if let Ok(runtime) = runtime::Builder::new_current_thread().enable_io().build() {
+        let entered = runtime.enter();
+        let signals = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
+        drop(entered);
+        thread::spawn(move || {
+            if let [Ok(interrupts), Ok(terminations)] = signals {
+                runtime.block_on(pass_on(interrupts, terminations));
+            }
+        });
+    }
+    // No receiver sees this one.
+    watch::Sender::new(SignalKind::interrupt())
+});
+
+/// Lets signals end this process, also if it is the first one of a container.
+pub(crate) fn obey_signals() {
+    if process::id() == FIRST_PROCESS {
+        LazyLock::force(&SIGNALS);
+    }
+}
+
+/// Resolves at Ctrl-C or SIGTERM.
+pub(crate) async fn interrupted() {
+    signalled().await;
+}
+
+/// Resolves at Ctrl-C or SIGTERM, and tells which it was.
+pub(crate) async fn signalled() -> SignalKind {
+    let mut signals = SIGNALS.subscribe();
+    // The sender lasts as long as the process.
+    let _ = signals.changed().await;
+    *signals.borrow()
+}
+
+/// Ends the process as this signal does where it is not handled. A shell then stops its loop too, which no exit status
+/// makes it do.
+pub(crate) fn end_by(signal: SignalKind) -> ! {
+    let number = signal.as_raw_value();
+    // Returns only with an error, or where the kernel spares the first process of a container.
+    let _ = signal_hook::low_level::emulate_default_handler(number);
+    process::exit(ENDED_BY_SIGNAL + number)
+}
+
+async fn pass_on(mut interrupts: Signal, mut terminations: Signal) {
+    loop {
+        let kind = tokio::select! {
+            _ = interrupts.recv() => SignalKind::interrupt(),
+            _ = terminations.recv() => SignalKind::terminate(),
+        };
+        // An error means that nothing waits.
+        if SIGNALS.send(kind).is_err() {
+            process::exit(ENDED_BY_SIGNAL + kind.as_raw_value());
+        }
+    }
+}
