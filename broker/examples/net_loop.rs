@@ -23,7 +23,7 @@ use weir_broker::net::{
     BoundNetwork, Chunk, ClientAuth, ConnectionContext, Dispatch, FileSlice, Frame, Handler, ListenerConfig,
     ListenerSecurity, NetworkConfig, TlsServerConfig,
 };
-use weir_protocol::client::Offer;
+use weir_client::Offer;
 
 /// An acknowledgement of 48 bytes, including its length field.
 const ACK: [u8; 48] = {

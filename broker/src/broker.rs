@@ -3,6 +3,7 @@
 //! Decides nothing: the controller decides, partitions append, coordinators coordinate. This joins them and offers the
 //! few actions that several APIs share.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,26 +13,29 @@ use weir_controller::decide::{ControllerRequest, ControllerResponse, CreateTopic
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
+use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
 use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::LogManager;
 
-use crate::administration::Administration;
+use weir_coordinator::group::GroupCoordinator;
+use weir_coordinator::{internal_topic, is_internal};
+
+use crate::cluster::administration::Administration;
+use crate::cluster::departures::Departures;
+use crate::cluster::lifecycle::Lifecycle;
+use crate::cluster::survey::Surveys;
 use crate::config::in_metadata::topic_config;
+use crate::config::internal_topics::{creation, usage_topic};
 use crate::config::{Settings, TopicConfig};
-use crate::coordinator::{Coordinators, internal_topic};
-use crate::departures::Departures;
-use crate::fetch_session::FetchSessionCache;
-use crate::group::GroupCoordinator;
-use crate::lifecycle::Lifecycle;
-use crate::log_dir_moves::LogDirMoves;
-use crate::partition::{Partition, PartitionError, PartitionKey, PartitionTable};
-use crate::producer_ids::ProducerIds;
-use crate::purgatory::Purgatory;
-use crate::replicas::Replicas;
-use crate::survey::Surveys;
-use crate::transaction::{Peers, TransactionCoordinator};
-use crate::usage::usage_topic;
+use crate::coordinators::Coordinators;
+use crate::coordinators::transactions::Transactions;
+use crate::metering::usage::Stored;
+use crate::partition::fetch_session::FetchSessionCache;
+use crate::partition::log_dir_moves::LogDirMoves;
+use crate::partition::purgatory::Purgatory;
+use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, PartitionTable, until_flushed};
+use crate::peers::other_metadata_than;
+use crate::replication::Replicas;
 
 /// A running broker, as its APIs see it.
 pub struct Broker {
@@ -51,10 +55,10 @@ pub struct Broker {
     pub(crate) departures: Arc<Departures>,
     pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) groups: Arc<GroupCoordinator>,
-    pub(crate) transactions: TransactionCoordinator,
-    pub(crate) transaction_peers: Peers,
+    pub(crate) transactions: Arc<Transactions>,
+    /// Owned here: the threads that call them hold weak references, so that they end with the broker.
+    pub(crate) leader_workers: Arc<LeaderWorkers>,
     pub(crate) surveys: Surveys,
-    pub(crate) producer_ids: ProducerIds,
     pub(crate) auto_create_topics: bool,
     pub(crate) fetch_max_bytes: usize,
     pub(crate) random: Randomness,
@@ -95,10 +99,7 @@ impl Broker {
 
     /// Resolves once the metadata is newer than `image`; never, if the controller has stopped.
     pub(crate) async fn other_metadata_than(&self, image: &MetadataImage) {
-        let applied = image.applied().map_or(-1, |applied| applied.offset.get());
-        if self.controller().until_applied(Offset(applied + 1)).await.is_err() {
-            std::future::pending().await
-        }
+        other_metadata_than(self.controller(), image).await;
     }
 
     /// The reason why the broker does not serve everything yet, if there is one.
@@ -135,29 +136,23 @@ impl Broker {
         topic_config(self.id(), self.settings(), image, topic)
     }
 
+    /// The logs that this broker leads, by topic. Waits for no disk.
+    pub(crate) fn stored(&self) -> BTreeMap<Arc<str>, Stored> {
+        let mut topics = BTreeMap::<_, Stored>::new();
+        for (partition, registration) in self.partitions.registered(&self.image()) {
+            if registration.leader == self.id() && !is_internal(&partition.topic().name) {
+                let stored = topics.entry(partition.topic().name.clone()).or_default();
+                stored.partitions += 1;
+                stored.bytes += partition.opened_log().map_or(0, |log| log.size_bytes());
+            }
+        }
+        topics
+    }
+
     /// Whether this broker leads the partition as far as it knows, but has been unheard for so long that another may
     /// lead.
     pub(crate) fn is_cut_off(&self, topic: TopicId, index: PartitionIndex) -> bool {
         self.partitions.get(topic, index).is_some_and(|partition| partition.is_found_cut_off())
-    }
-
-    /// Waits until everything below `required`, which was appended in `leader_epoch`, is `flushed`, if a flush was
-    /// asked for, and acknowledged by the in-sync replicas. Ends at once when this broker no longer leads, or is cut
-    /// off.
-    pub async fn replicated(
-        &self,
-        partition: &Arc<Partition>,
-        (required, leader_epoch): (Offset, LeaderEpoch),
-        flushed: Option<oneshot::Receiver<io::Result<()>>>,
-        deadline: Instant,
-    ) -> Result<(), PartitionError> {
-        if let Some(flushed) = flushed {
-            until_flushed(flushed, deadline).await?;
-        }
-        if partition.is_committed(required, leader_epoch)? {
-            return Ok(());
-        }
-        partition.until(Some(deadline), || partition.is_committed(required, leader_epoch)).await
     }
 
     /// Waits until the records that were appended in `leader_epoch` are `flushed`, if a flush was asked for, and until
@@ -190,7 +185,7 @@ impl Broker {
     pub(crate) fn automatic_creation(&self, names: Vec<String>) -> CreateTopicsRequest {
         let brokers = self.image().broker_count();
         let topics = names.into_iter().map(|name| match internal_topic(&name) {
-            Some(topic) => topic.creation(self.settings(), brokers),
+            Some(topic) => creation(topic, self.settings(), brokers),
             None if name == USAGE_TOPIC => usage_topic(self.settings(), &self.image()),
             None => NewTopic {
                 name: name.into(),
@@ -215,20 +210,6 @@ impl Broker {
                 }
             }
         }
-    }
-
-    /// A new producer id, from a block that the controller allocated.
-    pub async fn fresh_producer_id(&self) -> Result<ProducerId, ErrorCode> {
-        self.producer_ids.take_or_refill(&self.administration).await
-    }
-}
-
-async fn until_flushed(flushed: oneshot::Receiver<io::Result<()>>, deadline: Instant) -> Result<(), PartitionError> {
-    match tokio::time::timeout_at(deadline, flushed).await {
-        Ok(Ok(Ok(()))) => Ok(()),
-        Ok(Ok(Err(error))) => Err(PartitionError::new(ErrorCode::KafkaStorageError, error)),
-        Ok(Err(_)) => Err(ErrorCode::KafkaStorageError.into()),
-        Err(_) => Err(ErrorCode::RequestTimedOut.into()),
     }
 }
 

@@ -1,55 +1,21 @@
-//! The server: listeners, one file per API, partitions, coordinators, metrics.
+//! The server: listeners, one file per API, partitions, replication, metrics.
+//!
+//! A room imports only rooms before it in this list: `net`, `config`, `process`, `security`, `metering`, `partition`,
+//! `peers`, `coordinators`, `replication`, `cluster`, `broker`, `api`, `observe`, `serverless`, `server`.
 
-mod access;
-pub mod administration;
-pub mod alarm;
 pub mod api;
-mod audit_topic;
 pub mod broker;
-mod client_address;
-pub mod clock;
+pub mod cluster;
 pub mod config;
-mod controller_client;
-pub mod coordinator;
-mod cordon;
-mod departures;
-pub mod features;
-pub mod fetch_session;
-mod files;
-mod gate;
-pub mod group;
-pub mod http;
+mod coordinators;
 mod http_client;
-#[cfg(test)]
-mod kernel_thread;
-mod lifecycle;
-mod limits;
-mod log_dir_moves;
-pub mod logging;
-mod lost_logs;
-pub mod metrics;
+mod metering;
 pub mod net;
-mod own_batch;
+pub mod observe;
 pub mod partition;
-mod presence;
-pub mod producer_ids;
-mod publisher;
-pub mod purgatory;
-mod quorum;
-mod quota;
-mod reconfigure;
-mod replicas;
-pub mod replication;
-mod request_metrics;
-mod runtime_thread;
-mod sealed_settings;
-mod security;
-mod security_settings;
+pub mod peers;
+pub mod process;
+mod replication;
+pub mod security;
 pub mod server;
 pub mod serverless;
-pub mod start;
-mod survey;
-pub mod tls_settings;
-pub mod transaction;
-pub mod troubles;
-mod usage;

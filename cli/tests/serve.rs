@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
     DescribeClusterRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest, MetadataRequest, MetadataResponse,
 };
 use kafka_protocol::protocol::StrBytes;
-use weir_protocol::client::{Connection, TlsConfig};
+use weir_client::{Connection, TlsConfig};
 
 use crate::broker::Broker;
 

@@ -5,8 +5,6 @@ pub mod acl;
 pub mod admission;
 pub mod answer;
 pub mod api;
-#[cfg(feature = "client")]
-pub mod client;
 pub mod compression;
 pub mod disk_forecast;
 pub mod error_code;

@@ -10,7 +10,7 @@ use kafka_protocol::protocol::Request;
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore, StreamOwned, SupportedProtocolVersion};
-use weir_protocol::client::{Identity, Store, pem};
+use weir_client::{Identity, Store, pem};
 
 use crate::wire;
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
-use weir_protocol::client::{
+use weir_client::{
     Address, Admin, Client, ClientConfig, ClientError, CommittedOffsets, NewRecord, Producer, ProducerConfig,
 };
 use weir_protocol::error_code::ErrorCode;

@@ -9,9 +9,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
-use weir_protocol::client::{
-    Address, Admin, Client, ClientConfig, ConfigChange, ConfigResource, CoordinatorKind, Reassignment,
-};
+use weir_client::{Address, Admin, Client, ClientConfig, ConfigChange, ConfigResource, CoordinatorKind, Reassignment};
 use weir_protocol::compression::Codec;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::records::BatchBuilder;
@@ -95,7 +93,7 @@ impl Harness {
                 false => Err(io::Error::other("it moves")),
             }
         });
-        let leaders = self.admin.elect_leaders(weir_protocol::client::Election::Preferred, None);
+        let leaders = self.admin.elect_leaders(weir_client::Election::Preferred, None);
         self.runtime.block_on(leaders).expect("elected");
         for (ids, index) in partitions.iter().zip(0..) {
             self.produce(name, index, ids[0], bytes_each);

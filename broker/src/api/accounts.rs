@@ -6,6 +6,7 @@ use std::sync::Arc;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_controller::decide::{AccessKeyRequest, ApiError, ControllerResponse};
 use weir_controller::record::AccessKeyRecord;
+use weir_coordinator::clock::now_ms;
 use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse, VERSION};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::private_api::{PrivateApi, PrivateRequest};
@@ -13,10 +14,9 @@ use weir_protocol::sasl::{Secret, random_bytes};
 use weir_protocol::usage::USAGE_TOPIC;
 
 use super::call::refuse_private;
-use crate::access::Access;
-use crate::administration::Administration;
-use crate::clock::now_ms;
+use crate::cluster::administration::Administration;
 use crate::net::{ConnectionContext, Dispatch, Response};
+use crate::security::access::Access;
 use crate::security::{Operation, Resource};
 
 /// The largest request: a name, with every character escaped.

@@ -22,13 +22,13 @@ use weir_protocol::messages::{
 use super::call::Call;
 use super::table::ListenerKind;
 use super::wire::{error_fields, owned, text};
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
+use crate::cluster::reconfigure::{is_about_certificates, is_judged_by_the_broker};
 use crate::config::broker_keys::broker_key;
 use crate::config::definition::{Definition, list};
 use crate::config::settings::{SettingsWarning, definition_of, listener_key};
 use crate::net::Dispatch;
-use crate::reconfigure::{is_about_certificates, is_judged_by_the_broker};
-use crate::sealed_settings;
+use crate::security::sealed_settings;
 use crate::security::{Operation, Resource};
 
 /// A resource as the request names it.

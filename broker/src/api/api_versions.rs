@@ -11,8 +11,8 @@ use weir_protocol::newer_versions::IntendedBroker;
 
 use super::call::Call;
 use super::table::{self, ListenerKind};
-use crate::administration::Administration;
-use crate::features::FEATURES;
+use crate::cluster::administration::Administration;
+use crate::cluster::features::FEATURES;
 use crate::net::{ClientSoftware, Dispatch};
 
 /// First version in which a feature with a minimum level of 0 may be listed.

@@ -22,9 +22,9 @@ use weir_protocol::newer_versions;
 
 use super::table::{ListenerKind, TABLE};
 use crate::config::{BrokerConfig, Settings};
+use crate::process::StartInterrupt;
 use crate::security::{Asker, Authoriser, Operation, Resource, ResourceType};
 use crate::server::Node;
-use crate::start::StartInterrupt;
 
 /// Name of the topic that exists. No other text in a response contains it.
 const TOPIC: &str = "invoices";
@@ -107,9 +107,9 @@ impl Bench {
             "transaction.state.log.num.partitions=1".to_owned(),
         ];
         let authoriser = Arc::new(Denies::default());
-        let mut config = BrokerConfig::new(Settings::load(None, std::iter::empty(), &settings).unwrap().0).unwrap();
-        config.authoriser = Some(authoriser.clone());
-        let node = Node::start(config, &StartInterrupt::default()).unwrap();
+        let config = BrokerConfig::new(Settings::load(None, std::iter::empty(), &settings).unwrap().0).unwrap();
+        let node = Node::start_with(config, &StartInterrupt::default(), |it| it.authoriser = Some(authoriser.clone()))
+            .unwrap();
         let (client, controller_client) = (connect(&node, "CLIENTS"), connect(&node, "CONTROLLER"));
         Self { authoriser, node, client, controller_client, _dir: dir, _named_address: named_address }
     }

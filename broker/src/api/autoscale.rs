@@ -10,10 +10,10 @@ use weir_controller::decide::ApiError;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::private_api::PrivateApi;
 
-use crate::access::Access;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::config::serverless::ENABLE;
 use crate::net::{ConnectionContext, Dispatch, Response};
+use crate::security::access::Access;
 use crate::security::{Operation, Resource};
 
 pub(super) fn handle(node: Arc<Administration>, connection: Rc<ConnectionContext>, correlation_id: i32) -> Dispatch {

@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use weir_controller::image::{BrokerRegistration, MetadataImage};
 use weir_controller::record::BrokerEndpoint;
+use weir_coordinator::clock::now_ms;
 use weir_protocol::answer::Answer;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::request::RequestHeader;
 use weir_protocol::response::{self, ResponseError};
 
 use super::table::{self, ListenerKind};
-use crate::access::Access;
-use crate::administration::Administration;
 use crate::broker::Broker;
-use crate::clock::now_ms;
+use crate::cluster::administration::Administration;
 use crate::net::{ConnectionContext, Dispatch, Response};
+use crate::security::access::Access;
 use crate::security::{Operation, Principal, Resource};
 
 /// The context of a request, kept while it waits.

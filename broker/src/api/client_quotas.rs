@@ -15,7 +15,7 @@ use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
 use super::call::Call;
 use super::wire::{error_fields, owned, text};
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

@@ -5,6 +5,7 @@
 
 use tokio::sync::Semaphore;
 use weir_controller::image::GROUP_VERSION_FEATURE;
+use weir_coordinator::group::{PatternSearch, heartbeat_error, undescribed_consumer_group};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::consumer_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{
@@ -15,7 +16,6 @@ use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 use super::call::Call;
 use super::groups::{add_rebalance_cause, send, take_denied, with_context};
 use super::limiting::TOO_MANY_GROUPS;
-use crate::group::{PatternSearch, heartbeat_error, undescribed_consumer_group};
 use crate::net::Dispatch;
 use crate::security::{Asker, Operation, Resource};
 

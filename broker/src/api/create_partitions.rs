@@ -8,7 +8,7 @@ use weir_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse,
 
 use super::call::Call;
 use super::wire::{error_fields, our_broker_ids, owned, topic_name};
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

@@ -11,7 +11,7 @@ use weir_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, StrByte
 
 use super::call::Call;
 use super::wire::{our_broker_ids, owned, text, topic_name};
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::config::definition::Update;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};

@@ -25,7 +25,7 @@ use weir_protocol::sasl::Secret;
 
 use super::call::Call;
 use super::wire::text;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{DelegationTokens, Operation, Principal, Resource};
 

@@ -13,8 +13,8 @@ use weir_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use super::call::Call;
 use super::topics::is_internal;
 use crate::net::Dispatch;
+use crate::partition::purgatory::Wake;
 use crate::partition::{Partition, PartitionError, Placement};
-use crate::purgatory::Wake;
 use crate::security::{Operation, Resource};
 
 /// The requested offset that stands for the high watermark.

@@ -8,7 +8,7 @@ use weir_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, StrByte
 
 use super::call::Call;
 use super::wire::{error_fields, owned, topic_name};
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

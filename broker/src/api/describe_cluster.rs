@@ -11,7 +11,7 @@ use weir_protocol::troubles::TROUBLES_TAG;
 use super::call::Call;
 use super::operations::NO_OPERATIONS;
 use super::table::ListenerKind;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

@@ -3,10 +3,10 @@
 
 use std::borrow::Cow;
 
+use weir_client::pem::is_key_material;
 use weir_controller::decide::{ApiError, check_topic_name};
 use weir_controller::image::{ConfigResource, MetadataImage};
 use weir_controller::record::ConfigResourceType;
-use weir_protocol::client::pem::is_key_material;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -17,7 +17,7 @@ use weir_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, S
 
 use super::alter_configs::guarded_by;
 use super::call::Call;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::config::client_metrics_keys::CLIENT_METRICS_KEYS;
 use crate::config::definition::{Kind, Update};
 use crate::config::effective::{Effective, Source, client_metrics_value};

@@ -78,8 +78,8 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::partition::presence::Presence;
     use crate::partition::tests::world::{World, batch};
-    use crate::presence::Presence;
 
     #[test]
     fn a_leader_that_may_have_been_replaced_describes_no_producers() {

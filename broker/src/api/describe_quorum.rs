@@ -12,14 +12,14 @@ use uuid::Uuid;
 use weir_controller::quorum::{
     CLUSTER_METADATA_TOPIC, QuorumDescription, QuorumRequest, QuorumResponse, ReplicaState as Member, SubmitError,
 };
+use weir_coordinator::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use weir_protocol::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse};
 
 use super::call::Call;
 use super::wire::{text, topic_name};
-use crate::administration::Administration;
-use crate::clock::now_ms;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

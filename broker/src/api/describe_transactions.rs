@@ -1,6 +1,8 @@
 //! DescribeTransactions (65) and ListTransactions (66): the transactional ids that this broker coordinates (KIP-664).
 
 use ahash::AHashSet;
+use weir_coordinator::group::TopicPattern;
+use weir_coordinator::transaction::{Transaction, TransactionState};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_transactions_response::{self, TopicData};
 use weir_protocol::messages::{
@@ -10,10 +12,9 @@ use weir_protocol::messages::{
 use weir_protocol::private_api::{OPEN_TRANSACTIONS_TAG, TRANSACTION_CLIENT_TAG};
 
 use super::call::Call;
-use crate::group::TopicPattern;
+use crate::coordinators::transactions;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
-use crate::transaction::{self, Transaction, TransactionState};
 
 pub(super) fn describe(call: Call, request: DescribeTransactionsRequest) -> Dispatch {
     let with_client = request.unknown_tagged_fields.contains_key(&TRANSACTION_CLIENT_TAG);
@@ -21,7 +22,7 @@ pub(super) fn describe(call: Call, request: DescribeTransactionsRequest) -> Disp
     let mut named = AHashSet::new();
     let states = request.transactional_ids.iter().filter(|id| named.insert(*id)).map(|id| {
         let authorised = call.authorise(Operation::Describe, Resource::TransactionalId(id));
-        let state = match authorised.and_then(|()| call.node.transactions.describe(id)) {
+        let state = match authorised.and_then(|()| call.node.transactions.coordinator.describe(id)) {
             Ok(transaction) => described(&call, transaction, with_client),
             Err(code) => describe_transactions_response::TransactionState::default().with_error_code(code.code()),
         };
@@ -75,7 +76,7 @@ fn claims(call: Call, question: &[u8]) -> Dispatch {
         return call.ready(&response.with_error_code(ErrorCode::InvalidRequest.code()));
     };
     call.later(async move |call| {
-        let claims = serde_json::to_vec(&transaction::claims(&call.node, &question).await);
+        let claims = serde_json::to_vec(&transactions::claims(&call.node.transactions, &question).await);
         response.unknown_tagged_fields.extend(claims.map(|claims| (OPEN_TRANSACTIONS_TAG, claims.into())));
         response
     })
@@ -90,7 +91,7 @@ fn listed(
     let states: AHashSet<&str> = request.state_filters.iter().map(StrBytes::as_str).collect();
     let producers: AHashSet<i64> = request.producer_id_filters.iter().map(|id| id.0).collect();
     let (now_ms, mut listed) = (call.now_ms(), Vec::new());
-    call.node.transactions.for_each(|id, transaction| {
+    call.node.transactions.coordinator.for_each(|id, transaction| {
         if (states.is_empty() || states.contains(transaction.state.name()))
             && (producers.is_empty() || producers.contains(&transaction.producer.id.get()))
             && (request.duration_filter < 0 || now_ms.saturating_sub(transaction.started_ms) > request.duration_filter)

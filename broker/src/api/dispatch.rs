@@ -15,11 +15,11 @@ use super::call::{Call, refuse_private};
 use super::table::{self, ApiHandler, ListenerKind};
 use super::throttling::meter_without_call;
 use super::{accounts, autoscale};
-use crate::administration::Administration;
 use crate::broker::Broker;
-use crate::gate::Gated;
+use crate::cluster::administration::Administration;
+use crate::metering::request_metrics::RequestMetrics;
 use crate::net::{ConnectionContext, Dispatch, Frame, Handler};
-use crate::request_metrics::RequestMetrics;
+use crate::security::gate::Gated;
 
 /// Every API of a broker, on the listeners for clients and brokers.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use weir_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, StrByte
 
 use super::call::Call;
 use super::wire::{error_fields, owned, topic_name};
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

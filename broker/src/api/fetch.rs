@@ -17,13 +17,13 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIn
 use weir_protocol::messages::FetchRequest;
 
 use super::call::Call;
-use crate::alarm::Alarm;
-use crate::fetch_session::{FetchPartition, FetchPlan, SessionRequest};
+use crate::metering::quota::ClientAccounts;
+use crate::net::alarm::Alarm;
 use crate::net::{Dispatch, Response};
+use crate::partition::decide::{NO_RECORDS, RollCall};
+use crate::partition::fetch_session::{FetchPartition, FetchPlan, SessionRequest};
+use crate::partition::purgatory::{Wake, Watch};
 use crate::partition::{Isolation, PartitionKey, Reader};
-use crate::purgatory::{Wake, Watch};
-use crate::quota::ClientAccounts;
-use crate::replication::{NO_RECORDS, RollCall};
 use crate::security::{Operation, Resource};
 use answer::{answer, refuse};
 use read_partitions::{FetchResults, read_partitions};

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use weir_coordinator::transaction::{NOT_OFFERED, is_offered};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::find_coordinator_response::Coordinator;
 use weir_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse, StrBytes};
 
 use super::call::Call;
-use crate::coordinator;
+use crate::coordinators;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
-use crate::transaction::{NOT_OFFERED, is_offered};
 
 /// First version with several keys in one request.
 const FIRST_VERSION_WITH_BATCHES: i16 = 4;
@@ -72,7 +72,7 @@ fn coordinator(call: &Call, key_type: i8, key: String) -> Coordinator {
 }
 
 /// The coordinator for a type of keys, unless its feature is off.
-fn offered(call: &Call, key_type: i8) -> Option<&Arc<dyn coordinator::Coordinator>> {
+fn offered(call: &Call, key_type: i8) -> Option<&Arc<dyn coordinators::Coordinator>> {
     let is_off = key_type == TRANSACTION && !is_offered(&call.image());
     call.node.coordinators.of_key_type(key_type).filter(|_| !is_off)
 }

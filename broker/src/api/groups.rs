@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use weir_coordinator::Reply;
+use weir_coordinator::group::RequestContext;
 use weir_protocol::answer::Answer;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::delete_groups_response::DeletableGroupResult;
@@ -20,8 +22,6 @@ use weir_protocol::newer_versions;
 use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use super::call::Call;
-use crate::coordinator::Reply;
-use crate::group::RequestContext;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

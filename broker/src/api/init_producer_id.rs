@@ -1,15 +1,16 @@
 //! InitProducerId (22): a new producer id, or a new epoch for a transactional id (KIP-98, KIP-360).
 
+use weir_coordinator::Producer;
+use weir_coordinator::transaction::ProducerIdSource;
+use weir_coordinator::transaction::is_offered;
+use weir_coordinator::transaction::shard::Init;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId};
 
 use super::call::Call;
 use super::transactions::known_to_client;
-use crate::coordinator::Producer;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
-use crate::transaction::is_offered;
-use crate::transaction::shard::Init;
 
 /// First version whose clients know PRODUCER_FENCED.
 const FIRST_WITH_PRODUCER_FENCED: i16 = 4;
@@ -32,10 +33,10 @@ pub(super) fn handle(call: Call, request: InitProducerIdRequest) -> Dispatch {
             Err(code) => failed(known_to_client(&call, FIRST_WITH_PRODUCER_FENCED, code)),
         });
     }
-    if let Some(id) = call.node.producer_ids.take() {
+    if let Some(id) = call.node.transactions.producer_ids.take() {
         return call.ready(&fresh(id.get()));
     }
-    call.later(async move |call| match call.node.fresh_producer_id().await {
+    call.later(async move |call| match call.node.transactions.producer_ids.unused_id().await {
         Ok(id) => fresh(id.get()),
         Err(code) => failed(code),
     })
@@ -55,7 +56,7 @@ async fn transactional(call: &Call, request: &InitProducerIdRequest) -> Result<P
     let client = format!("{client_id:.MAX_CLIENT_ID_CHARS$} at {}", call.connection.peer_address.ip());
     let id = request.transactional_id.as_ref().map_or("", |id| id.as_str());
     let init = Init { id, timeout_ms: request.transaction_timeout_ms, current, client: &client };
-    call.node.transactions.init(&call.node, init).await
+    call.node.transactions.coordinator.init(&call.node.transactions.producer_ids, init).await
 }
 
 /// Answers with a new id. An idempotent producer that asks again gets one too, whatever epoch it had, as in Kafka.

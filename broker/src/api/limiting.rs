@@ -23,8 +23,8 @@ use weir_protocol::usage::USAGE_TOPIC;
 use super::call::Call;
 use super::table::ListenerKind;
 use super::topics::is_internal;
-use crate::administration::Administration;
-use crate::limits::{Bound, Limits, Tenancy};
+use crate::cluster::administration::Administration;
+use crate::metering::limits::{Bound, Limits, Tenancy};
 use crate::partition::Partition;
 use crate::security::{Operation, Resource};
 
@@ -120,7 +120,7 @@ impl<N: AsRef<Administration>> Call<N> {
     /// Charges records that were appended.
     pub(super) fn charge_append(&self, partition: &Partition, bytes: u64) {
         if let Some(tenancy) = self.tenancy_in(partition) {
-            tenancy.on_appended(partition, bytes, Instant::now());
+            tenancy.on_appended(partition.metered(), bytes, Instant::now());
             self.mute_for(tenancy);
         }
     }

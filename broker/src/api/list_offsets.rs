@@ -13,10 +13,10 @@ use weir_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use weir_storage::log::TimestampAndOffset;
 
 use super::call::Call;
+use crate::cluster::survey::{Place, RECORD_TIMES_TAG, decode_numbers};
 use crate::net::Dispatch;
 use crate::partition::{Isolation, Partition, PartitionError, Placement, Reader};
 use crate::security::{Operation, Resource};
-use crate::survey::{Place, RECORD_TIMES_TAG, decode_numbers};
 
 /// First version whose answer has a field for the leader epoch; the codec fails if a lower version sets it.
 const FIRST_WITH_LEADER_EPOCH: i16 = 4;

@@ -12,7 +12,7 @@ use weir_protocol::messages::{ListPartitionReassignmentsRequest, ListPartitionRe
 
 use super::call::Call;
 use super::wire::{broker_ids, text, topic_name};
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

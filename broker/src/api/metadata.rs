@@ -6,6 +6,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 use weir_controller::decide::ControllerResponse;
 use weir_controller::image::{MetadataImage, PartitionRegistration, Topic};
+use weir_coordinator::TRANSACTION_STATE;
+use weir_coordinator::transaction;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -18,10 +20,8 @@ use super::call::Call;
 use super::operations::NO_OPERATIONS;
 use super::topics::{is_internal, is_valid_topic_name};
 use super::wire::broker_ids;
-use crate::coordinator::TRANSACTION_STATE;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
-use crate::transaction;
 
 /// First version in which a topic may be requested by its id (KIP-516).
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 12;

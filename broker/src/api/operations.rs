@@ -1,7 +1,7 @@
 //! The operations that a client may perform on a resource, as bits of a number (KIP-430).
 
 use super::call::Call;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::security::{Operation, Resource};
 
 /// Value for a client that did not ask for the operations.

@@ -337,7 +337,7 @@ async fn acknowledged(
     for wait in pending {
         let reached = match wait.held {
             true => call.node.still_led(&wait.partition, wait.required.1, wait.flushed, deadline).await,
-            false => call.node.replicated(&wait.partition, wait.required, wait.flushed, deadline).await,
+            false => wait.partition.replicated(wait.required, wait.flushed, deadline).await,
         };
         if let Err(error) = reached {
             let (topic, part) = wait.place;

@@ -1,15 +1,16 @@
 //! The part of Produce that transactions add: the coordinator must know of a partition before records lie in it.
 
+use weir_coordinator::Producer;
+use weir_coordinator::transaction::TransactionVersion;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::StrBytes;
 use weir_protocol::records::batch::BatchHeader;
 
 use super::call::Call;
 use super::produce::{Part, Topic};
-use crate::coordinator::Producer;
+use crate::coordinators::transactions::Enlistment;
 use crate::net::Frame;
 use crate::partition::PartitionError;
-use crate::transaction::{Enlistment, TransactionVersion};
 
 /// First version whose clients know TRANSACTION_ABORTABLE.
 const FIRST_WITH_ABORTABLE: i16 = 11;
@@ -49,7 +50,7 @@ fn header(part: &Part, frame: &Frame) -> Option<BatchHeader> {
 
 /// Asks the coordinator, and refuses the partitions that it does not confirm.
 pub(super) async fn confirm(call: &Call, enlistment: Enlistment, topics: &mut [Topic], frame: &Frame) {
-    let Err((refused, code)) = enlistment.confirm(&call.node).await else { return };
+    let Err((refused, code)) = enlistment.confirm(&call.node.transactions).await else { return };
     for part in topics.iter_mut().flat_map(|topic| &mut topic.parts) {
         if let Ok(partition) = &part.partition
             && refused.contains(&partition.topic().name, partition.index())

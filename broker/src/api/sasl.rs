@@ -7,7 +7,7 @@ use weir_protocol::messages::{
 
 use super::call::Call;
 use super::wire::text;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 
 pub(super) fn handshake(call: Call<Administration>, _request: SaslHandshakeRequest) -> Dispatch {

@@ -20,7 +20,7 @@ use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use super::call::Call;
 use super::wire::{error_fields, owned, text};
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

@@ -8,7 +8,7 @@ use weir_protocol::api::{self, ApiKey, ApiVersions};
 use weir_protocol::messages::RequestKind;
 
 use super::call::Call;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::{Dispatch, Frame};
 use crate::security::{Operation, ResourceType};
 

@@ -23,10 +23,10 @@ use weir_protocol::quota::QuotaKey;
 use super::call::Call;
 use super::limiting::LimitedRead;
 use super::table::ListenerKind;
-use crate::administration::Administration;
-use crate::limits::Tenancy;
+use crate::cluster::administration::Administration;
+use crate::metering::limits::Tenancy;
+use crate::metering::quota::{ClientAccounts, Quotas};
 use crate::net::{ConnectionContext, Response};
-use crate::quota::{ClientAccounts, Quotas};
 use crate::security::{Operation, Resource};
 
 /// First version of AddPartitionsToTxn that only brokers send (KIP-890).

@@ -2,7 +2,7 @@
 
 use weir_controller::decide::check_topic_name;
 
-pub(super) use crate::coordinator::is_internal;
+pub(super) use weir_coordinator::is_internal;
 
 /// Whether a topic may have this name.
 pub(super) fn is_valid_topic_name(name: &str) -> bool {

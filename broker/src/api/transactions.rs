@@ -1,5 +1,8 @@
 //! AddPartitionsToTxn (24), AddOffsetsToTxn (25) and EndTxn (26): the requests that change a transaction.
 
+use weir_coordinator::transaction::shard::End;
+use weir_coordinator::transaction::{Partitions, TransactionVersion};
+use weir_coordinator::{CONSUMER_OFFSETS, Producer};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -13,11 +16,8 @@ use weir_protocol::messages::{
 
 use super::call::Call;
 use super::topics::is_internal;
-use crate::coordinator::{CONSUMER_OFFSETS, Producer};
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
-use crate::transaction::shard::End;
-use crate::transaction::{Partitions, TransactionVersion};
 
 /// First version of all three whose clients know PRODUCER_FENCED.
 const FIRST_WITH_PRODUCER_FENCED: i16 = 2;
@@ -76,8 +76,13 @@ async fn add(call: &Call, request: &AddPartitionsToTxnTransaction) -> Vec<AddPar
     let (broker, partitions) = (&call.node, named.collect());
     let holder = (request.transactional_id.as_str(), Producer::new(request.producer_id.0, request.producer_epoch));
     let missing = match request.verify_only {
-        true => broker.transactions.verify(broker, holder, &partitions).await,
-        false => broker.transactions.add(broker, holder, &partitions, version).await.map(|()| Partitions::default()),
+        true => broker.transactions.coordinator.verify(&broker.transactions.producer_ids, holder, &partitions).await,
+        false => broker
+            .transactions
+            .coordinator
+            .add(&broker.transactions.producer_ids, holder, &partitions, version)
+            .await
+            .map(|()| Partitions::default()),
     };
     results(topics, |topic, index| match &missing {
         Ok(missing) if missing.contains(topic, index) => ErrorCode::TransactionAbortable,
@@ -123,7 +128,11 @@ async fn add_group(call: &Call, request: &AddOffsetsToTxnRequest) -> Result<(), 
     }
     let partitions = Partitions::from_iter([(topic, broker.groups.runtime().partition_of(&request.group_id))]);
     let holder = (request.transactional_id.as_str(), Producer::new(request.producer_id.0, request.producer_epoch));
-    broker.transactions.add(broker, holder, &partitions, TransactionVersion::One).await
+    broker
+        .transactions
+        .coordinator
+        .add(&broker.transactions.producer_ids, holder, &partitions, TransactionVersion::One)
+        .await
 }
 
 pub(super) fn end(call: Call, request: EndTxnRequest) -> Dispatch {
@@ -140,7 +149,7 @@ pub(super) fn end(call: Call, request: EndTxnRequest) -> Dispatch {
             committed: request.committed,
             version: TransactionVersion::of_request(call.version(), FIRST_END_OF_VERSION_2),
         };
-        match call.node.transactions.end(&call.node, end).await {
+        match call.node.transactions.coordinator.end(&call.node.transactions.producer_ids, end).await {
             Ok(_) if end.version == TransactionVersion::One => EndTxnResponse::default(),
             Ok(next) => EndTxnResponse::default()
                 .with_producer_id(ProducerId(next.id.get()))

@@ -1,6 +1,9 @@
 //! TxnOffsetCommit (28): stores a group's offsets as a part of a transaction. They count once it commits (KIP-447).
 //! Requests name topics by name up to v5 and by id from v6 on (KIP-1319).
 
+use weir_coordinator::group::refused_commit;
+use weir_coordinator::transaction::TransactionVersion;
+use weir_coordinator::{CONSUMER_OFFSETS, Producer, Reply};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -9,12 +12,10 @@ use weir_protocol::newer_versions::{TxnOffsetCommitResponse, committed_topic_ids
 
 use super::call::Call;
 use super::offset_commit::{joined, refuse_unknown};
-use crate::coordinator::{CONSUMER_OFFSETS, Producer, Reply};
-use crate::group::refused_commit;
+use crate::coordinators::transactions::Enlistment;
 use crate::net::Dispatch;
 use crate::partition::Placement;
 use crate::security::{Operation, Resource};
-use crate::transaction::{Enlistment, TransactionVersion};
 
 /// First version whose clients know COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
 const FIRST_WITH_LOAD_IN_PROGRESS: i16 = 2;
@@ -57,7 +58,7 @@ async fn append(
         return Err(ErrorCode::NotCoordinator);
     };
     let admission = enlistment.admit(&partition).map_err(|_| ErrorCode::NotCoordinator)?;
-    enlistment.confirm(broker).await.map_err(|(_, code)| match code {
+    enlistment.confirm(&broker.transactions).await.map_err(|(_, code)| match code {
         ErrorCode::TransactionAbortable if call.version() < FIRST_WITH_ABORTABLE => ErrorCode::InvalidTxnState,
         // The client is to try again here: it is not the group's coordinator that is missing.
         ErrorCode::CoordinatorNotAvailable => ErrorCode::CoordinatorLoadInProgress,

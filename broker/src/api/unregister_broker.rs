@@ -10,7 +10,7 @@ use weir_protocol::messages::{StrBytes, UnregisterBrokerRequest, UnregisterBroke
 
 use super::call::Call;
 use super::wire::error_fields;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

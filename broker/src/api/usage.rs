@@ -3,9 +3,9 @@
 use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::usage::{UsageResponse, VERSION};
 
-use crate::access::Access;
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::net::{ConnectionContext, Dispatch, Response};
+use crate::security::access::Access;
 use crate::security::{Operation, Resource};
 
 pub(super) fn handle(node: &Administration, connection: &ConnectionContext, request: &PrivateRequest) -> Dispatch {

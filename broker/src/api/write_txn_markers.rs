@@ -1,6 +1,7 @@
 //! WriteTxnMarkers (27): ends transactions in partitions that this broker leads. Coordinators send it, and so do
 //! administrators who abort a hanging transaction (KIP-664).
 
+use weir_coordinator::{Marker, Producer, Reply};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::marker_attempt::MarkerAttempt;
@@ -12,10 +13,9 @@ use weir_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 
 use super::call::Call;
-use crate::coordinator::{Marker, Producer, Reply};
+use crate::coordinators::transactions::append_marker;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
-use crate::transaction::append_marker;
 
 pub(super) fn handle(call: Call, mut request: WriteTxnMarkersRequest) -> Dispatch {
     for topic in request.markers.iter_mut().flat_map(|written| &mut written.topics) {
@@ -33,7 +33,9 @@ pub(super) fn handle(call: Call, mut request: WriteTxnMarkersRequest) -> Dispatc
             for (place, index) in topic.partition_indexes.iter().enumerate() {
                 replies.push(
                     match marker.and_then(|marker| Ok(Marker { attempt: attempt(topic, place)?, ..marker })) {
-                        Ok(marker) => append_marker(&call.node, marker, &topic.name, PartitionIndex(*index)),
+                        Ok(marker) => {
+                            append_marker(&call.node.transactions, marker, &topic.name, PartitionIndex(*index))
+                        }
                         Err(code) => Reply::Ready(code),
                     },
                 );

@@ -1,7 +1,6 @@
 //! The settings of a node in typed form, from which the server is built.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use weir_controller::record::UserScramCredentialRecord;
@@ -16,7 +15,6 @@ use super::quorum::QuorumConfig;
 use super::roles::Roles;
 use super::serverless;
 use super::settings::Settings;
-use crate::security::Authoriser;
 
 /// The configuration that a node is started with.
 #[derive(Clone, Debug)]
@@ -49,8 +47,6 @@ pub struct BrokerConfig {
     pub connections_max_idle: Option<Duration>,
     /// The settings of the log cleaner, until they are changed at run time.
     pub cleaner: CleanerConfig,
-    /// Takes the place of the authoriser that the settings name.
-    pub(crate) authoriser: Option<Arc<dyn Authoriser>>,
     /// The users that `kafka-storage format` has left for the first start.
     pub(crate) formatted_users: Vec<UserScramCredentialRecord>,
     /// Everything else, by key.
@@ -94,7 +90,7 @@ impl BrokerConfig {
             max_request_bytes: settings.number("socket.request.max.bytes") as usize,
             connections_max_idle: u64::try_from(idle_ms).ok().map(Duration::from_millis),
             cleaner: cleaner_config(Layers::of_settings(&settings))?,
-            authoriser: None,
+
             formatted_users: Vec::new(),
             settings,
         })

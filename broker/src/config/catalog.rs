@@ -22,12 +22,21 @@ use crate::config::in_metadata::min_insync_replicas;
 #[derive(Clone, Debug)]
 pub struct Catalog {
     settings: Settings,
+    check: Check,
 }
+
+/// A further check of a broker setting that changes, by its key and its new value.
+type Check = fn(&Settings, &str, &str) -> Result<(), ConfigError>;
 
 impl Catalog {
     /// A catalog with `settings` as defaults.
     pub fn new(settings: Settings) -> Self {
-        Self { settings }
+        Self { settings, check: |_, _, _| Ok(()) }
+    }
+
+    /// Adds a check that the tables cannot make.
+    pub(crate) fn checking(self, check: Check) -> Self {
+        Self { check, ..self }
     }
 
     /// Validates the connection limits together, as at a node's start: some combinations would shut every client out.
@@ -67,8 +76,7 @@ impl ConfigCatalog for Catalog {
             ConfigResourceType::Broker => {
                 validate_broker(resource, configs, existing)?;
                 for (key, value) in configs.iter().filter(|(key, value)| existing.get(*key) != Some(value)) {
-                    crate::security_settings::check_changed_setting(&self.settings, key, value)
-                        .map_err(invalid_request)?;
+                    (self.check)(&self.settings, key, value).map_err(invalid_request)?;
                 }
                 // A broker checks its own settings, because it knows the static ones.
                 if !resource.name.is_empty() {

@@ -2,11 +2,11 @@
 
 use weir_controller::autoscale::short_of_disk;
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
+use weir_coordinator::is_internal;
 use weir_protocol::ids::BrokerId;
 
 use super::effective::{Layers, NOTHING_SET};
 use super::{Settings, TopicConfig};
-use crate::coordinator::is_internal;
 
 /// The effective settings of a topic on this broker.
 pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataImage, topic: &str) -> TopicConfig {

@@ -15,7 +15,9 @@ pub(crate) mod consumer_intervals;
 pub mod definition;
 pub mod effective;
 pub mod group_keys;
+mod host_name;
 pub(crate) mod in_metadata;
+pub(crate) mod internal_topics;
 pub mod kafka_images;
 pub mod listener;
 pub mod properties;
@@ -33,6 +35,7 @@ pub(crate) mod zookeeper;
 
 pub use broker_config::BrokerConfig;
 pub use definition::{ConfigError, Definition};
+pub(crate) use host_name::host_name;
 pub use listener::ListenerConfig;
 pub use quorum::QuorumConfig;
 pub use roles::Roles;

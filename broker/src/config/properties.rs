@@ -9,7 +9,7 @@
 //! Windows writes it. All characters with a meaning in the format are ASCII, so a comment may be in any encoding. A
 //! value that is not UTF-8 would read differently in each older encoding, so the caller has to handle it.
 
-use weir_protocol::client::utf16;
+use weir_client::utf16;
 
 /// One setting of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]

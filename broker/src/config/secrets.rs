@@ -4,7 +4,7 @@
 //! certificate in the value of another setting, and a line of a file that is not a setting. Such a line may continue a
 //! value whose previous line lacks the backslash.
 
-use weir_protocol::client::pem::is_key_material;
+use weir_client::pem::is_key_material;
 
 use super::broker_keys::{BROKER_KEYS, is_inapplicable};
 use super::properties::Property;

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use weir_controller::autoscale::{Capacity, Policy};
 use weir_protocol::ids::BrokerId;
 
+use super::BrokerConfig;
 use super::definition::{ConfigError, list};
 use super::effective::Layers;
 use super::listener::{ListenerConfig, Listeners, listeners};
 use super::{Roles, Settings};
-use crate::start::host_name;
+use crate::config::host_name;
 
 /// The key that turns the mode on.
 pub const ENABLE: &str = "serverless.enable";
@@ -163,6 +164,19 @@ fn dialled_host(listener: &ListenerConfig) -> String {
 /// Writes host and port as the keys of listeners take them.
 pub(crate) fn address(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// Whether this node would add processes that only its container's network reaches, if it is in a container.
+pub(crate) fn lacks_published_ports(config: &BrokerConfig) -> bool {
+    let settings = &config.settings;
+    let adds_processes = settings.flag(ENABLE) && settings.text("serverless.provisioner") == "process";
+    let has_host = config.listeners.iter().any(|listener| !listener.needs_host());
+    // The image turns this key on.
+    let is_in_image = settings.flag("advertised.address.per.client");
+    config.roles.controller
+        && adds_processes
+        && is_in_image
+        && (settings.number("serverless.port.base") == 0 || !has_host)
 }
 
 #[cfg(test)]

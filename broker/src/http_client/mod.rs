@@ -22,7 +22,7 @@ use reqwest::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue, LOCATION};
 use reqwest::{Client, Method, Proxy, StatusCode, Url, redirect};
 use rustls::{ClientConfig, RootCertStore};
 use tokio::time::timeout;
-use weir_protocol::client::{SslKeys, TlsConfig};
+use weir_client::{SslKeys, TlsConfig};
 
 pub(crate) use error::HttpError;
 pub(crate) use proxies::Proxies;

@@ -6,7 +6,7 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
-use weir_protocol::client::{TrustStore, signatures};
+use weir_client::{TrustStore, signatures};
 
 /// The verifier of a listener that asks for certificates.
 #[derive(Debug)]

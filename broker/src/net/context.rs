@@ -8,8 +8,8 @@ use std::time::Instant;
 
 use rustls::pki_types::CertificateDer;
 
-use crate::alarm::Alarm;
-use crate::quota::ConnectionAccounts;
+use crate::metering::quota::ConnectionAccounts;
+use crate::net::alarm::Alarm;
 use crate::security::Session;
 
 /// Kafka's `SecurityProtocol`, as `listener.security.protocol.map` names it.

@@ -15,6 +15,7 @@
 
 mod acceptor;
 mod address_rate;
+pub mod alarm;
 mod answers;
 mod buffer_pool;
 mod client_certificates;

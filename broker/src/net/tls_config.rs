@@ -12,8 +12,8 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{CertificateError, ServerConfig};
-use weir_protocol::client::x509::{Certificate, Revocations};
-use weir_protocol::client::{self, Identity, Offer, Store, TrustStore};
+use weir_client::x509::{Certificate, Revocations};
+use weir_client::{Identity, Offer, Store, TrustStore};
 
 use super::client_certificates::TrustedClients;
 use super::principal_rules::PrincipalRules;
@@ -40,7 +40,7 @@ pub enum ClientAuth {
 pub enum TlsConfigError {
     /// A store, or the choice of protocols and suites, is not usable.
     #[error(transparent)]
-    Unusable(#[from] client::TlsConfigError),
+    Unusable(#[from] weir_client::TlsConfigError),
     /// Client certificates are required or requested, but no authority is given.
     #[error(
         "ssl.client.auth asks for client certificates, but no authority is trusted; set ssl.truststore.location or \

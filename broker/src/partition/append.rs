@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use weir_coordinator::Producer;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::records::batch::BatchHeader;
@@ -15,8 +16,7 @@ use weir_storage::log::{Admission, AppendInfo, AppendOrigin, Log};
 
 use super::refusals::Refusals;
 use super::{Partition, PartitionError};
-use crate::coordinator::Producer;
-use crate::replication::{LeaderState, Role};
+use crate::partition::decide::{LeaderState, Role};
 
 /// The producer of the appended records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -243,8 +243,8 @@ mod tests {
 
     use super::*;
     use crate::config::TopicConfig;
+    use crate::partition::decide::RoleHolder;
     use crate::partition::{LocalBroker, Throttles, TopicState};
-    use crate::replication::RoleHolder;
 
     const TOPIC: Uuid = Uuid::from_u128(7_000);
     const LOCAL: BrokerId = BrokerId(1);

@@ -9,7 +9,7 @@ use weir_storage::log::{AppendError, AppendInfo, Log, ReadError, StorageError};
 
 use super::replica::Held;
 use super::{Partition, PartitionError};
-use crate::replication::{EpochEnd, LocalLog, Role, has_gap};
+use crate::partition::decide::{EpochEnd, LocalLog, Role, has_gap};
 
 /// The reason why a leader's answer was not applied.
 #[derive(Debug, thiserror::Error)]

@@ -9,7 +9,7 @@ use weir_protocol::ids::{LeaderEpoch, PartitionEpoch};
 
 use super::tenure::Tenure;
 use super::{Partition, PartitionError};
-use crate::replication::{IsrProposal, LeaderState, ProposalOutcome, Role};
+use crate::partition::decide::{IsrProposal, LeaderState, ProposalOutcome, Role};
 
 const CUT_OFF: &str = "this broker hears neither the controller nor followers: another may lead";
 

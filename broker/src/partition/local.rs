@@ -16,9 +16,9 @@ use weir_storage::log::Log;
 use weir_storage::manager::LogManager;
 
 use super::{Partition, PartitionKey, Throttles};
-use crate::presence::Presence;
-use crate::purgatory::Purgatory;
-use crate::replication::{RoleHolder, RollCall};
+use crate::partition::decide::{RoleHolder, RollCall};
+use crate::partition::presence::Presence;
+use crate::partition::purgatory::Purgatory;
 
 /// Limit of preferred directories remembered for replicas that are not here yet. Replicas beyond it go where there is
 /// room.

@@ -1,18 +1,25 @@
 //! Partitions as this broker serves them: roles, high watermark, appends, reads.
 //!
 //! A [`Partition`] joins the controller's decisions (leader, epochs, in-sync replicas) with the log on disk, and
-//! carries out the effects that the cores of [`crate::replication`] return. It checks that this broker leads at the
+//! carries out the effects that the cores of [`crate::partition::decide`] return. It checks that this broker leads at the
 //! epoch the client names, appends, and moves the high watermark; it never decides who leads. It corresponds to Kafka's
 //! `Partition`, and [`PartitionTable`] to `ReplicaManager`.
 
+mod acknowledge;
 mod append;
+pub mod decide;
 mod errors;
+pub mod fetch_session;
 mod follow;
 mod isr;
+mod leader_work;
 mod local;
+pub(crate) mod log_dir_moves;
 mod log_ref;
 mod moved;
 mod preferred;
+pub(crate) mod presence;
+pub mod purgatory;
 mod read;
 mod refusals;
 mod replica;
@@ -39,12 +46,14 @@ use weir_storage::log::Log;
 use weir_storage::manager::DeleteError;
 
 use crate::config::TopicConfig;
-use crate::limits::PartitionRates;
-use crate::replication::{Role, RoleHolder};
+use crate::metering::limits::{MeteredPartition, PartitionRates};
+use crate::partition::decide::{Role, RoleHolder};
 
+pub(crate) use acknowledge::until_flushed;
 pub use append::{Appended, ProduceOrigin};
 pub use errors::{PartitionError, append_error, read_error};
 pub use follow::{Fetched, FollowError, FollowerAppend, FollowerLog};
+pub(crate) use leader_work::{LeaderWork, LeaderWorkers};
 pub use local::LocalBroker;
 pub use log_ref::LogRef;
 pub use read::{Isolation, Read, ReadFailure, Reader};
@@ -160,8 +169,8 @@ impl Partition {
     }
 
     /// The use of its limits here, in serverless mode.
-    pub(crate) fn rates(&self) -> &PartitionRates {
-        &self.rates
+    pub(crate) fn metered(&self) -> MeteredPartition<'_> {
+        MeteredPartition { topic_id: self.topic().id, topic: &self.topic().name, rates: &self.rates }
     }
 
     /// The controller's latest registration of the partition.

@@ -7,7 +7,7 @@ use weir_protocol::records::batch::BatchHeader;
 use weir_storage::log::{AbortedTxn, FileSlice, Log, LogRead, ReadUpperBound};
 
 use super::{LogRef, Partition, PartitionError};
-use crate::replication::Role;
+use crate::partition::decide::Role;
 
 /// How much of the log a consumer sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

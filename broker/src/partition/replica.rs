@@ -16,7 +16,7 @@ use weir_storage::log::Log;
 
 use super::tenure::Tenure;
 use super::{LogRef, Partition, PartitionError};
-use crate::replication::{LeaderState, LogAtElection};
+use crate::partition::decide::{LeaderState, LogAtElection};
 
 /// The log of a replica, and this broker's tenure.
 #[derive(Debug)]

@@ -9,8 +9,8 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 
 use super::follow::epoch_end;
 use super::{Partition, PartitionError, ReadFailure};
-use crate::purgatory::Wake;
-use crate::replication::{Candidate, EpochEnd, FollowerFetch, Role};
+use crate::partition::decide::{Candidate, EpochEnd, FollowerFetch, Role};
+use crate::partition::purgatory::Wake;
 
 impl Partition {
     /// Handles a follower's fetch, which confirms that everything below its fetch offset is on the follower's disk.

@@ -1,4 +1,4 @@
-//! Takes the roles that the metadata gives this broker for a partition. [`TakenRole`](crate::replication::TakenRole)
+//! Takes the roles that the metadata gives this broker for a partition. [`TakenRole`](crate::partition::decide::TakenRole)
 //! decides which role that is; this file waits for appends, and tells those who depend on the role.
 
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use weir_controller::image::{MetadataImage, PartitionRegistration};
 
 use super::{Partition, PartitionError};
-use crate::replication::{LeaderSettings, Role, RoleChange, RollCall};
+use crate::partition::decide::{LeaderSettings, Role, RoleChange, RollCall};
 
 impl Partition {
     /// Takes the role that new metadata about this partition, or about the brokers that replicate it, gives this

@@ -8,7 +8,7 @@
 use weir_protocol::ids::LeaderEpoch;
 
 use super::{Partition, PartitionError};
-use crate::replication::{Role, RollCall};
+use crate::partition::decide::{Role, RollCall};
 
 impl Partition {
     /// Calls the roll as the leader of `leader_epoch`. Returns `None` if there are no other replicas.

@@ -17,7 +17,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
 
 use super::{LocalBroker, Partition, PartitionKey, TopicState, Traffic};
 use crate::config::TopicConfig;
-use crate::replication::is_outdated;
+use crate::partition::decide::is_outdated;
 
 /// Location of a partition's replicas, as far as this broker knows.
 #[derive(Clone, Debug)]

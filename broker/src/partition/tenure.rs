@@ -8,7 +8,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::LeaderEpoch;
 
 use super::PartitionError;
-use crate::replication::{LeaderState, Role, RoleChange, RoleHolder, TakenRole};
+use crate::partition::decide::{LeaderState, Role, RoleChange, RoleHolder, TakenRole};
 
 /// The time in which this broker has one role for a partition.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use super::Partition;
-use crate::replication::Throttle;
+use crate::partition::decide::Throttle;
 
 /// The side of replication that a rate limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,176 +1,150 @@
-//! The offset below which every other replica of a partition was cleaned. Only there may a log lose its tombstones and
-//! transaction markers.
+//! Asks the other replicas of a partition how far their logs were cleaned, for this broker's log cleaner.
 //!
-//! A tombstone may go once no replica has an older record of its key, and none can get one: without the tombstone, that
-//! record would be alive again. A replica that was cleaned beyond the tombstone has none, and gives none to a replica
-//! that is added later. That leaves a replica that was added before the others were cleaned, and that this broker does
-//! not know of yet. The leader that sent it older records did know of it, because a leader answers only replicas in its
-//! metadata. Therefore each answer carries the newest partition epoch that the broker knows, read after the offset. If
-//! one is newer than the registration by which this broker asked, there may be such a replica, and nothing may go yet.
-//!
-//! A broker whose metadata does not contain its present registration tells nothing: it may have known more before it
-//! was restarted. A replica that was taken away no longer counts, so if its broker gets it back, the old log does not
-//! count either ([`is_outdated`]). `stale.rs` deals with older logs that the metadata does not show.
+//! [`cleaned_by_all`] decides what follows from the answers. The question is Kafka's DescribeLogDirs with a tagged field
+//! of Weir's own ([`weir_protocol::log_cleaning`]). A broker that does not know the field, or has no log of the
+//! partition, counts as one that has cleaned nothing.
 
-use weir_controller::image::{DIRECTORY_UNASSIGNED, PartitionRegistration};
-use weir_protocol::ids::{BrokerId, Offset, PartitionEpoch};
+use std::sync::{Arc, OnceLock, Weak, mpsc};
+use std::time::Duration;
 
-/// The answer of another broker about its replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CleanedReplica {
-    /// The broker.
-    pub broker: BrokerId,
-    /// The newest partition epoch that it knew once it had read `cleaned_to`.
-    pub partition_epoch: PartitionEpoch,
-    /// Offset below which its log was cleaned.
-    pub cleaned_to: Offset,
+use bytes::Bytes;
+use tokio::runtime::Handle;
+use weir_client::{Address, ClientConfig, ClientError, SerialConnection};
+use weir_controller::image::MetadataImage;
+use weir_protocol::ids::{BrokerId, Offset, PartitionEpoch, TopicId, TopicPartition};
+use weir_protocol::log_cleaning::{LOG_CLEANING_TAG, LogCleaning};
+use weir_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use weir_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, StrBytes, TopicName};
+use weir_storage::manager::CleanedEverywhere;
+
+use super::{ImageSource, ReplicaSettings};
+use crate::partition::PartitionTable;
+use crate::partition::decide::{CleanedReplica, cleaned_by_all};
+
+/// Time that a broker has to accept a connection, and again to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Access to the other replicas.
+pub(crate) struct OtherReplicas {
+    /// A strong reference would be a cycle: the partitions hold the logs, and the logs' cleaner holds this.
+    partitions: Weak<PartitionTable>,
+    image: ImageSource,
+    /// The listener that brokers use among themselves.
+    listener: String,
+    client: ClientConfig,
+    /// Runs the tasks that ask, while a thread of the cleaner waits.
+    runtime: Handle,
 }
 
-/// The offset below which every replica but that of broker `me` was cleaned; the largest offset if there is no other.
-/// `asked` is the registration by which the brokers were asked, and `known` the newest one after their answers. The
-/// error names the brokers that gave no answer.
-pub fn cleaned_by_all(
-    me: BrokerId,
-    asked: &PartitionRegistration,
-    known: &PartitionRegistration,
-    answers: &[CleanedReplica],
-) -> Result<Offset, String> {
-    let has_answered = |replica: BrokerId| answers.iter().any(|answer| answer.broker == replica);
-    let silent = asked.replicas.iter().filter(|replica| **replica != me && !has_answered(**replica));
-    let silent: Vec<_> = silent.map(ToString::to_string).collect();
-    match &silent[..] {
-        [] => {}
-        [broker] => return Err(format!("broker {broker} does not answer")),
-        brokers => return Err(format!("brokers {} do not answer", brokers.join(", "))),
+impl OtherReplicas {
+    pub(crate) fn new(
+        partitions: &Arc<PartitionTable>,
+        image: ImageSource,
+        settings: &ReplicaSettings,
+        runtime: Handle,
+    ) -> Self {
+        let mut client = settings.client(format!("broker-{}-cleaner", partitions.local().id()));
+        client.connect_timeout = ANSWER_TIMEOUT;
+        Self { partitions: Arc::downgrade(partitions), image, listener: settings.listener.clone(), client, runtime }
     }
-    let is_outdated = answers.iter().any(|answer| answer.partition_epoch > asked.partition_epoch);
-    if is_outdated || known.replicas.iter().any(|replica| !asked.replicas.contains(replica)) {
-        return Ok(Offset(0));
+
+    /// The question of the log cleaner. The cleaner gets it before this broker knows any other, so `replicas` is set
+    /// later.
+    pub(crate) fn question(replicas: Arc<OnceLock<Self>>) -> CleanedEverywhere {
+        Arc::new(move |partition: &TopicPartition| match replicas.get() {
+            Some(replicas) => replicas.cleaned_to(partition),
+            None => Err("this broker is starting".to_owned()),
+        })
     }
-    Ok(answers.iter().map(|answer| answer.cleaned_to).min().unwrap_or(Offset(i64::MAX)))
+
+    /// The offset below which every other replica was cleaned. Waits for the answers.
+    fn cleaned_to(&self, partition: &TopicPartition) -> Result<Offset, String> {
+        let local = self.partitions.upgrade().ok_or("this broker is stopping")?.local().clone();
+        let registration = |image: &MetadataImage| {
+            if !local.is_registered(image) {
+                return Err("this broker is not registered yet".to_owned());
+            }
+            let topic = image.topic_by_name(&partition.topic);
+            let found = topic.and_then(|topic| Some((topic.id, topic.partition(partition.partition)?.clone())));
+            found.ok_or_else(|| "the partition is being deleted".to_owned())
+        };
+        let image = (self.image)();
+        let (topic_id, asked) = registration(&image)?;
+        let (tell, told) = mpsc::channel();
+        for broker in asked.replicas.iter().copied().filter(|broker| *broker != local.id()) {
+            let endpoint = image.broker(broker).and_then(|broker| broker.endpoint(&self.listener));
+            let Some(address) = endpoint.map(|it| Address::new(&*it.host, it.port)) else { continue };
+            let (client, partition, tell) = (self.client.clone(), partition.clone(), tell.clone());
+            self.runtime.spawn(async move {
+                match ask(address, &client, &partition).await {
+                    // The receiver waits for all senders.
+                    Ok(state) => drop(tell.send(answer(broker, topic_id, state))),
+                    Err(error) => {
+                        tracing::debug!(%partition, %broker, %error, "a replica did not tell how far it was cleaned");
+                    }
+                }
+            });
+        }
+        drop(tell);
+        let answers: Vec<_> = told.iter().collect();
+        let (_, known) = registration(&(self.image)())?;
+        cleaned_by_all(local.id(), &asked, &known, &answers)
+    }
 }
 
-/// Whether a compacted log that broker `me` finds at its start must not be continued: the replica was taken away and
-/// given back while the broker was away, and tombstones that the log needs may be gone. The controller gives such a
-/// replica no directory, and the broker reports one as soon as it has a new log.
-///
-/// That report may be late. A replica that may lead by then holds committed records, perhaps alone, so its log stays.
-pub fn is_outdated(me: BrokerId, registration: &PartitionRegistration) -> bool {
-    let holders = [&*registration.isr, registration.eligible_leader_replicas(), registration.last_known_elr()];
-    registration.adding_replicas().contains(&me)
-        && registration.directory_of(me) == Some(DIRECTORY_UNASSIGNED)
-        && !holders.iter().any(|holders| holders.contains(&me))
+async fn ask(
+    address: Address,
+    client: &ClientConfig,
+    partition: &TopicPartition,
+) -> Result<Option<LogCleaning>, ClientError> {
+    let topic = DescribableLogDirTopic::default()
+        .with_topic(TopicName(StrBytes::from_string(partition.topic.to_string())))
+        .with_partitions(vec![partition.partition.get()]);
+    let request = DescribeLogDirsRequest::default()
+        .with_topics(Some(vec![topic]))
+        .with_unknown_tagged_field(LOG_CLEANING_TAG, Bytes::new());
+    let mut connection = SerialConnection::connect(address, client).await?;
+    let version = connection.version_up_to::<DescribeLogDirsRequest>(i16::MAX)?;
+    let response: DescribeLogDirsResponse = connection.call(&request, version, ANSWER_TIMEOUT).await?;
+    let partitions = response.results.iter().flat_map(|dir| &dir.topics).flat_map(|topic| &topic.partitions);
+    Ok(partitions.filter_map(|it| it.unknown_tagged_fields.get(&LOG_CLEANING_TAG)).find_map(LogCleaning::decode))
+}
+
+/// The answer of a broker that tells this state of its log, or none.
+fn answer(broker: BrokerId, topic_id: TopicId, state: Option<LogCleaning>) -> CleanedReplica {
+    // Its log may belong to an earlier topic of that name.
+    let state = state.filter(|state| state.topic_id == topic_id);
+    CleanedReplica {
+        broker,
+        partition_epoch: state.as_ref().map_or(PartitionEpoch::NONE, |state| state.partition_epoch),
+        cleaned_to: state.map_or(Offset(0), |state| state.cleaned_to),
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use uuid::Uuid;
-    use weir_controller::image::MetadataImage;
-    use weir_controller::record::{LeaderRecoveryState, MetadataRecord, PartitionRecord, TopicRecord};
-    use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
+    use weir_protocol::log_cleaning::NextPass;
 
     use super::*;
 
-    const TOPIC: Uuid = Uuid::from_u128(7_000);
-    const ME: BrokerId = BrokerId(1);
-
-    fn registration(replicas: &[i32], partition_epoch: i32) -> Arc<PartitionRegistration> {
-        registered(record(replicas, partition_epoch))
-    }
-
-    fn record(replicas: &[i32], partition_epoch: i32) -> PartitionRecord {
-        let replicas: Vec<_> = replicas.iter().copied().map(BrokerId).collect();
-        PartitionRecord {
-            partition: PartitionIndex(0),
-            topic_id: TOPIC,
-            isr: replicas.clone(),
-            replicas,
-            removing_replicas: Vec::new(),
-            adding_replicas: Vec::new(),
-            leader: ME,
-            leader_epoch: LeaderEpoch(0),
-            partition_epoch: PartitionEpoch(partition_epoch),
-            directories: Vec::new(),
-            leader_recovery_state: LeaderRecoveryState::Recovered,
-            eligible_leader_replicas: None,
-            last_known_elr: None,
-        }
-    }
-
-    fn registered(partition: PartitionRecord) -> Arc<PartitionRegistration> {
-        let mut image = MetadataImage::default();
-        let topic = TopicRecord { name: "topic".into(), topic_id: TOPIC };
-        for record in [MetadataRecord::from(topic), partition.into()] {
-            image.apply(&record).expect("a record that fits");
-        }
-        image.partition(TOPIC, PartitionIndex(0)).expect("the partition").clone()
-    }
-
-    fn answer(broker: i32, partition_epoch: i32, cleaned_to: i64) -> CleanedReplica {
-        CleanedReplica {
-            broker: BrokerId(broker),
-            partition_epoch: PartitionEpoch(partition_epoch),
-            cleaned_to: Offset(cleaned_to),
-        }
-    }
-
-    /// Asks three replicas, registered at epoch 5, while the metadata stay as they are.
-    fn of_three(answers: &[CleanedReplica]) -> Result<Offset, String> {
-        let asked = registration(&[1, 2, 3], 5);
-        cleaned_by_all(ME, &asked, &asked, answers)
-    }
-
     #[test]
-    fn the_replica_that_was_cleaned_least_counts() {
-        assert_eq!(of_three(&[answer(2, 5, 40), answer(3, 4, 30)]), Ok(Offset(30)), "one that lags knows no more");
-        let alone = registration(&[1], 5);
-        assert_eq!(cleaned_by_all(ME, &alone, &alone, &[]), Ok(Offset(i64::MAX)));
-    }
-
-    #[test]
-    fn a_replica_that_does_not_answer_is_named() {
-        assert_eq!(of_three(&[answer(2, 5, 40)]), Err("broker 3 does not answer".to_owned()));
-        assert_eq!(of_three(&[]), Err("brokers 2, 3 do not answer".to_owned()));
-    }
-
-    #[test]
-    fn nothing_may_go_while_another_broker_knows_newer_replicas() {
-        assert_eq!(of_three(&[answer(2, 6, 40), answer(3, 5, 30)]), Ok(Offset(0)));
-    }
-
-    #[test]
-    fn nothing_may_go_if_a_replica_was_added_while_the_others_answered() {
-        let (asked, grown, shrunk) = (registration(&[1, 2], 5), registration(&[1, 2, 3], 6), registration(&[1], 6));
-        let answers = [answer(2, 5, 40)];
-        assert_eq!(cleaned_by_all(ME, &asked, &grown, &answers), Ok(Offset(0)));
-        assert_eq!(cleaned_by_all(ME, &asked, &shrunk, &answers), Ok(Offset(40)));
-    }
-
-    /// This broker's replica joins that of broker 2, and has no directory yet.
-    fn joining() -> PartitionRecord {
-        let directories = vec![DIRECTORY_UNASSIGNED, Uuid::from_u128(9)];
-        PartitionRecord { adding_replicas: vec![ME], isr: vec![BrokerId(2)], directories, ..record(&[1, 2], 5) }
-    }
-
-    #[test]
-    fn a_log_is_outdated_if_its_replica_joins_and_has_reported_no_directory() {
-        let is_outdated = |record| is_outdated(ME, &registered(record));
-        assert!(is_outdated(joining()));
-        let restarted = PartitionRecord { directories: vec![Uuid::from_u128(8), Uuid::from_u128(9)], ..joining() };
-        assert!(!is_outdated(restarted), "it copies the log, and was only restarted");
-        let choosing = PartitionRecord { adding_replicas: vec![], ..joining() };
-        assert!(!is_outdated(choosing), "the broker has yet to choose one of several directories");
-    }
-
-    #[test]
-    fn a_log_that_may_hold_the_only_committed_records_is_not_outdated() {
-        let holders = [
-            PartitionRecord { isr: vec![ME], ..joining() },
-            PartitionRecord { isr: vec![], eligible_leader_replicas: Some(vec![ME]), ..joining() },
-            PartitionRecord { isr: vec![], last_known_elr: Some(vec![ME]), ..joining() },
-        ];
-        assert_eq!(holders.map(|record| is_outdated(ME, &registered(record))), [false; 3]);
+    fn only_the_log_of_the_same_topic_was_cleaned() {
+        let topic_id = TopicId::from_u128(500);
+        let state = |topic_id| LogCleaning {
+            topic_id,
+            partition_epoch: PartitionEpoch(7),
+            cleaned_to: Offset(100),
+            clean_bytes: 0,
+            dirty_bytes: 0,
+            last_pass: None,
+            next_pass: NextPass::Never,
+            unreadable_segments: Vec::new(),
+        };
+        let answered = |state| {
+            let answer = answer(BrokerId(2), topic_id, state);
+            (answer.partition_epoch.get(), answer.cleaned_to.get())
+        };
+        assert_eq!(answered(Some(state(topic_id))), (7, 100));
+        assert_eq!([Some(state(TopicId::from_u128(501))), None].map(answered), [(-1, 0); 2]);
     }
 }

@@ -1,29 +1,210 @@
-//! The decisions of replication: which role a broker has by the metadata, what follows from followers' fetches for a
-//! leader, and from a leader's answers for a follower, and what a cleaned log may lose beside the other replicas.
+//! Replication between brokers: the shell around [`crate::partition::decide`].
 //!
-//! Pure: no file, socket, clock or lock. Time is an argument, in milliseconds of one machine's monotonic clock, and
-//! never compared with another machine's. A leader never changes its ISR alone: it proposes a change, and until the
-//! controller has answered, it counts with the larger of the committed and the proposed ISR (KIP-497), so the high
-//! watermark is safe whatever the answer is. Corresponds to Kafka's `Partition`, `Replica` and `PartitionState`.
+//! Owns the threads that act on the metadata and fetch from leaders. Decides nothing: roles come from the metadata, and
+//! the cores decide what follows from a fetch or its answer.
+//!
+//! ```text
+//!  publisher ── Task ──► control thread ── Command ──► fetcher (one per leader and `num.replica.fetchers`) ── Fetch ──► leader
+//!                        roles, lag checks ◄── Lane ──  appends, cuts, flushes
+//!
+//!  partitions ── want another ISR ──► isr ── AlterPartition ──► active controller
+//!  partitions ── lie elsewhere ──► directories ── AssignReplicasToDirs ──► active controller
+//! ```
+//!
+//! Corresponds to Kafka's `ReplicaManager`, `ReplicaFetcherManager` and `AlterPartitionManager`.
 
+mod apply_response;
 mod cleaned;
-mod follower;
-mod follower_progress;
-mod in_sync;
-mod leader;
-mod role;
-mod stale;
-mod throttle;
-mod truncation;
+mod control;
+mod directories;
+mod fetcher;
+mod fetchers;
+pub(crate) mod files;
+mod followed;
+mod isr;
+mod lane;
+mod log_reports;
+mod lost_leaders;
+mod metrics;
+mod roles;
+mod session;
+mod settings;
 
-pub use cleaned::{CleanedReplica, cleaned_by_all, is_outdated};
-pub use follower::{
-    DEFAULT_BACKOFF_MS, FetchedPartition, FollowerState, FollowerStep, LocalLog, NO_RECORDS, NextFetch, Restart,
-};
-pub use follower_progress::{FollowerFetch, FollowerProgress, RollCall, StaleFetch};
-pub use in_sync::{InSyncReplicas, IsrProposal, ProposalOutcome};
-pub use leader::{Candidate, FetchEffects, FetchRefusal, LeaderSettings, LeaderState, LogAtElection};
-pub use role::{Role, RoleChange, RoleHolder, TakenRole};
-pub use stale::has_gap;
-pub use throttle::Throttle;
-pub use truncation::{EpochEnd, NoCommonEpoch, Truncation, divergence, truncation};
+use std::io;
+use std::sync::mpsc;
+use std::sync::{Arc, Weak};
+use std::thread::JoinHandle;
+
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+use weir_controller::image::MetadataImage;
+use weir_protocol::ids::BrokerEpoch;
+
+use crate::partition::presence::Presence;
+use crate::partition::{LeaderWorkers, Partition, PartitionTable, TableChange};
+use crate::peers::controller_client::ControllerClient;
+use crate::replication::files::FileTask;
+
+pub(crate) use cleaned::OtherReplicas;
+use lane::Lane;
+pub(crate) use lost_leaders::LostLeaders;
+pub(crate) use metrics::ReplicaMetrics;
+pub(crate) use settings::ReplicaSettings;
+
+/// Returns the current metadata.
+pub(crate) type ImageSource = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
+
+/// Everything that replication depends on.
+pub(crate) struct ReplicaDependencies {
+    pub(crate) settings: ReplicaSettings,
+    pub(crate) partitions: Arc<PartitionTable>,
+    pub(crate) image: ImageSource,
+    pub(crate) controller: Arc<ControllerClient>,
+    pub(crate) workers: Weak<LeaderWorkers>,
+    /// Queue of the files thread, which opens logs.
+    pub(crate) files: mpsc::Sender<FileTask>,
+    /// Runtime of the tasks that send requests to the controller.
+    pub(crate) runtime: Handle,
+}
+
+/// A task for the control thread.
+enum Task {
+    /// The metadata has changed.
+    Metadata(TableChange, Arc<MetadataImage>),
+    /// The settings of these partitions' topic have changed.
+    Settings(Vec<Arc<Partition>>, Arc<MetadataImage>),
+    /// The broker has been registered in a new epoch: the metadata may now contain this registration.
+    Registered,
+    /// This follower has to fetch in another lane.
+    Lane(Arc<Partition>, Lane),
+    /// `num.replica.fetchers` may have changed.
+    Fetchers(usize),
+    /// Dropped once all earlier tasks are done.
+    RolesTaken(oneshot::Sender<()>),
+    /// The broker is stopping.
+    Stop,
+}
+
+/// Replication between brokers, running.
+pub(crate) struct Replicas {
+    tasks: mpsc::Sender<Task>,
+    partitions: Arc<PartitionTable>,
+    metrics: Arc<ReplicaMetrics>,
+    lost_leaders: Arc<LostLeaders>,
+    workers: Weak<LeaderWorkers>,
+    control: Mutex<Option<JoinHandle<()>>>,
+}
+
+impl Replicas {
+    /// Starts replication. Nothing is fetched until the metadata assigns a role.
+    pub(crate) fn start(dependencies: ReplicaDependencies) -> io::Result<Self> {
+        let (tasks, queue) = mpsc::channel();
+        let partitions = dependencies.partitions.clone();
+        let metrics = Arc::new(ReplicaMetrics::default());
+        if let Some(wanted) = partitions.local().take_isr_requests() {
+            let controller = dependencies.controller.clone();
+            dependencies.runtime.spawn(isr::propose(wanted, controller, metrics.clone()));
+        }
+        if let Some(placed) = partitions.local().take_directory_reports() {
+            let (local, controller) = (partitions.local().clone(), dependencies.controller.clone());
+            dependencies.runtime.spawn(directories::assign(placed, local, controller));
+        }
+        let lost_leaders = Arc::new(LostLeaders::default());
+        let workers = dependencies.workers.clone();
+        let control = control::Control::new(dependencies, tasks.clone(), metrics.clone(), lost_leaders.clone());
+        let thread = std::thread::Builder::new().name("weir-replicas".into()).spawn(move || control.run(&queue))?;
+        Ok(Self { tasks, partitions, metrics, lost_leaders, workers, control: Mutex::new(Some(thread)) })
+    }
+
+    /// Passes on a change of the metadata. Does not wait.
+    pub(crate) fn on_metadata(&self, change: TableChange, image: &Arc<MetadataImage>) {
+        if !change.is_empty() {
+            self.send(Task::Metadata(change, image.clone()));
+        }
+    }
+
+    /// Passes on a change of a topic's settings. Does not wait.
+    pub(crate) fn on_settings(&self, partitions: Vec<Arc<Partition>>, image: &Arc<MetadataImage>) {
+        if !partitions.is_empty() {
+            self.send(Task::Settings(partitions, image.clone()));
+        }
+    }
+
+    /// Wakes the requests that wait on partitions in a failed or unresponsive directory, so that clients look
+    /// elsewhere.
+    pub(crate) fn on_directory_lost(&self) {
+        self.partitions.all().iter().filter(|partition| partition.is_unavailable()).for_each(|lost| lost.wake_all());
+    }
+
+    /// Sets the state by which leaders here know whether the controller hears this broker. Called once, before this
+    /// broker leads anything.
+    pub(crate) fn set_presence(&self, presence: Arc<Presence>) {
+        self.partitions.local().set_presence(presence);
+    }
+
+    /// Makes the work that follows leaderships check whether it may still act.
+    pub(crate) fn on_presence_changed(&self) {
+        if let Some(workers) = self.workers.upgrade() {
+            workers.tell(|work| work.on_presence_changed());
+        }
+    }
+
+    /// Wakes the requests that wait on partitions that this broker leads but is cut off from. Returns the number of
+    /// those partitions.
+    pub(crate) fn wake_cut_off(&self) -> usize {
+        let partitions = self.partitions.all();
+        partitions.iter().filter(|partition| partition.is_found_cut_off()).inspect(|lost| lost.wake_all()).count()
+    }
+
+    /// Applies a possible change of `num.replica.fetchers`. Does not wait.
+    pub(crate) fn set_fetchers(&self, count: usize) {
+        self.send(Task::Fetchers(count.max(1)));
+    }
+
+    /// Returns once all roles in the metadata received so far have been taken.
+    pub(crate) async fn until_roles_taken(&self) {
+        let (done, settled) = oneshot::channel();
+        self.send(Task::RolesTaken(done));
+        // The sender is dropped when the task is done or the broker stops.
+        let _ = settled.await;
+    }
+
+    /// Sets the epoch in which the broker is registered. Does not wait.
+    pub(crate) fn on_registered(&self, epoch: BrokerEpoch) {
+        self.partitions.set_broker_epoch(epoch);
+        self.send(Task::Registered);
+    }
+
+    /// The counters of replication.
+    pub(crate) fn metrics(&self) -> &Arc<ReplicaMetrics> {
+        &self.metrics
+    }
+
+    /// Leaders that cannot be reached.
+    pub(crate) fn lost_leaders(&self) -> &LostLeaders {
+        &self.lost_leaders
+    }
+
+    /// Stops fetching. When this returns, no follower's log is written any more.
+    pub(crate) fn stop(&self) {
+        self.send(Task::Stop);
+        if let Some(thread) = self.control.lock().take()
+            && thread.join().is_err()
+        {
+            tracing::error!("the replicas' thread panicked");
+        }
+    }
+
+    fn send(&self, task: Task) {
+        // The receiver ends only with the broker, when no task matters any more.
+        let _ = self.tasks.send(task);
+    }
+}
+
+impl Drop for Replicas {
+    fn drop(&mut self) {
+        // Fetchers hold senders of this channel too, so dropping this one does not end the thread.
+        self.send(Task::Stop);
+    }
+}

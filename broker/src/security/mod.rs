@@ -4,16 +4,21 @@
 //! through its login. Asks nothing by itself: the handler of each API asks (`Call::authorise`), where Kafka does, and
 //! answers a refusal.
 
+pub(crate) mod access;
 mod acl_authoriser;
 pub(crate) mod audit;
 mod authoriser;
 mod decisions;
 mod delegation;
+pub(crate) mod gate;
 mod principal;
 mod resource;
 pub(crate) mod sasl;
+pub(crate) mod sealed_settings;
 mod sealing;
 mod session;
+pub(crate) mod settings;
+pub mod tls;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

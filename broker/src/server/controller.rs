@@ -16,25 +16,29 @@ use weir_controller::quorum::{
     ConfiguredVoters, Controller, ControllerConfig, ControllerEndpoint, MAX_PEER_RPC_BYTES, MemberRecord, PeerConfig,
     StartError as ControllerError,
 };
+use weir_coordinator::{CONSUMER_OFFSETS, INTERNAL_TOPICS};
 use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
-use super::{login_max_bytes, net_listeners};
+use super::listeners::net_listeners;
+use super::security::login_max_bytes;
+use crate::cluster::features::FEATURES;
 use crate::config::catalog::Catalog;
 use crate::config::connection_limits::listener_limits;
 use crate::config::effective::Layers;
+use crate::config::host_name;
+use crate::config::internal_topics::replication_factor;
 use crate::config::{BrokerConfig, QuorumConfig, Settings};
-use crate::controller_client::ControllerClient;
-use crate::coordinator::{CONSUMER_OFFSETS, INTERNAL_TOPICS};
-use crate::features::FEATURES;
-use crate::gate::Gate;
 use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig, SecurityProtocol};
-use crate::quorum::{ControllerListener, PeerLinks, SessionCalls, Sessions, TcpPeerTransport, liveness_config};
+use crate::peers::controller_client::ControllerClient;
+use crate::peers::load_exchange::LoadExchange;
+use crate::peers::quorum::{ControllerListener, PeerLinks, SessionCalls, Sessions, TcpPeerTransport, liveness_config};
+use crate::process::{StartError, StartInterrupt};
 use crate::security::Security;
-use crate::security_settings::{Dialled, own_login};
-use crate::serverless::exchange::LoadExchange;
-use crate::start::{StartError, StartInterrupt, host_name};
-use crate::tls_settings::Certificates;
+use crate::security::gate::Gate;
+use crate::security::settings::check_changed_setting;
+use crate::security::settings::{Dialled, own_login};
+use crate::security::tls::Certificates;
 
 /// The most connections to the controller listeners: a few from each node, and tools.
 const MAX_CONNECTIONS: usize = 16_384;
@@ -177,7 +181,7 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
         cluster_id: cluster_id(config, logs),
         endpoints: Vec::new(),
         peers: None,
-        catalog: Arc::new(Catalog::new(settings.clone())),
+        catalog: Arc::new(Catalog::new(settings.clone()).checking(check_changed_setting)),
         defaults: Defaults {
             num_partitions: settings.number("num.partitions") as i32,
             replication_factor: default_replication.unwrap_or(DEFAULT_REPLICATION_FACTOR),
@@ -187,7 +191,7 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
             supported_features: supported.collect(),
             automatic_features: automatic.collect(),
             auto_finalize_features: settings.flag("auto.finalize.features.enable"),
-            mutation_window: crate::quota::window(settings, "controller.quota.window"),
+            mutation_window: crate::metering::quota::window(settings, "controller.quota.window"),
         },
     }
 }
@@ -222,8 +226,8 @@ impl MemberRecord for Recorded {
 
 /// Replication factor of internal topics, once that many brokers are in service.
 fn internal_replication(settings: &Settings) -> BTreeMap<Arc<str>, i16> {
-    let of_coordinators = INTERNAL_TOPICS.iter().map(|topic| (topic.name.into(), topic.replication_factor(settings)));
-    let of_usage = (USAGE_TOPIC.into(), CONSUMER_OFFSETS.replication_factor(settings));
+    let of_coordinators = INTERNAL_TOPICS.iter().map(|topic| (topic.name.into(), replication_factor(topic, settings)));
+    let of_usage = (USAGE_TOPIC.into(), replication_factor(CONSUMER_OFFSETS, settings));
     of_coordinators.chain([of_usage]).collect()
 }
 

@@ -11,23 +11,25 @@ use weir_protocol::ids::BrokerEpoch;
 use weir_storage::manager::{LogManager, LogManagerConfig};
 
 use super::controller::{self, RunningController};
-use super::{log_manager_config, start_security};
-use crate::administration::Administration;
+use super::disks::log_manager_config;
+use super::security::start_security;
 use crate::api::ControllerApis;
-use crate::client_address::ClientAddresses;
+use crate::cluster::administration::Administration;
+use crate::cluster::client_address::ClientAddresses;
 use crate::config::BrokerConfig;
-use crate::gate::Gate;
-use crate::http::{self, HttpServer, Monitored, Text};
-use crate::metrics::render_controller;
+use crate::metering::quota::Quotas;
+use crate::metering::request_metrics::RequestMetrics;
 use crate::net::Network;
-use crate::quorum::ControllerListener;
-use crate::quota::Quotas;
-use crate::request_metrics::RequestMetrics;
-use crate::security_settings;
+use crate::observe::http::{self, HttpServer, Monitored, Text};
+use crate::observe::metrics::render_controller;
+use crate::peers::quorum::ControllerListener;
+use crate::process::troubles::Troubles;
+use crate::process::{StartError, StartInterrupt};
+use crate::security::gate::Gate;
+use crate::security::settings as security_settings;
+use crate::security::tls::Certificates;
+use crate::server::data_dirs;
 use crate::serverless::Scaling;
-use crate::start::{StartError, StartInterrupt, data_dirs};
-use crate::tls_settings::Certificates;
-use crate::troubles::Troubles;
 
 /// A running controller without a broker.
 pub struct ControllerNode {

@@ -8,19 +8,20 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use weir_controller::image::{ConfigResource, MetadataImage};
 use weir_controller::quorum::Controller;
 use weir_controller::record::ConfigResourceType;
+use weir_coordinator::clock::SystemClock;
+use weir_coordinator::group::{
+    Assignor, ClusterView, ConsumerConfig, ConsumerTiming, GroupConfig, GroupCoordinator, MigrationPolicy,
+};
+use weir_coordinator::transaction::shard::TransactionConfig;
+use weir_coordinator::transaction::{Decided, TransactionCoordinator};
+use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
 use weir_protocol::ids::BrokerId;
 
-use crate::clock::SystemClock;
 use crate::config::Settings;
 use crate::config::consumer_intervals::heartbeat_within_session;
 use crate::config::in_metadata::layers;
-use crate::coordinator::{CONSUMER_OFFSETS, Coordinators, InternalTopic, PartitionLog, TRANSACTION_STATE};
-use crate::group::{
-    Assignor, ClusterView, ConsumerConfig, ConsumerTiming, GroupConfig, GroupCoordinator, MigrationPolicy,
-};
+use crate::coordinators::{Coordinators, PartitionLog};
 use crate::partition::PartitionTable;
-use crate::transaction::shard::TransactionConfig;
-use crate::transaction::{Decided, TransactionCoordinator};
 
 /// The coordinators of a broker.
 pub(super) struct Started {

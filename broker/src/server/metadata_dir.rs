@@ -7,9 +7,9 @@ use weir_controller::quorum::CLUSTER_METADATA_FOLDER;
 use weir_storage::identity::{self, LastStop, Owner};
 use weir_storage::manager::{LogManager, LogManagerConfig};
 
-use super::log_manager_config;
+use super::disks::log_manager_config;
 use crate::config::{BrokerConfig, ConfigError};
-use crate::start::StartError;
+use crate::process::StartError;
 
 /// Refuses the directory if it belongs to another node. Called before anything is written to any directory.
 pub(super) fn inspect(config: &BrokerConfig) -> Result<(), StartError> {

@@ -4,10 +4,12 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use super::Formatted;
 use super::Server;
 use super::controller_node::ControllerNode;
 use crate::config::BrokerConfig;
-use crate::start::{Formatted, StartError, StartInterrupt};
+use crate::process::{StartError, StartInterrupt};
+use crate::security::Security;
 
 /// A running node.
 pub enum Node {
@@ -20,11 +22,21 @@ pub enum Node {
 impl Node {
     /// Starts the node that the configuration describes, and returns once it is up. `interrupt` ends a start that waits
     /// for other nodes.
-    pub fn start(mut config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
+    pub fn start(config: BrokerConfig, interrupt: &StartInterrupt) -> Result<Self, StartError> {
+        Self::start_with(config, interrupt, |_| {})
+    }
+
+    /// Like [`Self::start`]. `adapt` may change a broker's security, which the settings describe; tests do.
+    pub(crate) fn start_with(
+        mut config: BrokerConfig,
+        interrupt: &StartInterrupt,
+        adapt: impl FnOnce(&mut Security),
+    ) -> Result<Self, StartError> {
         Formatted::read(&config.metadata_log_dir)?.apply_to(&mut config);
-        match config.roles.is_controller_only() {
-            true => ControllerNode::start(&config, interrupt).map(|node| Self::Controller(Box::new(node))),
-            false => Server::start(config, interrupt).map(|server| Self::Broker(Box::new(server))),
+        if config.roles.is_controller_only() {
+            ControllerNode::start(&config, interrupt).map(|node| Self::Controller(Box::new(node)))
+        } else {
+            Server::start(&config, interrupt, adapt).map(|server| Self::Broker(Box::new(server)))
         }
     }
 

@@ -1,18 +1,17 @@
 //! Starts the tasks of a node's security.
 
-use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
-use bytes::Bytes;
-use tokio::sync::mpsc::Receiver;
+use weir_controller::decide::{ControllerResponse, StoreFirstCredentialsRequest};
+use weir_controller::image::SECURITY_VERSION_FEATURE;
 
-use crate::administration::Administration;
-use crate::audit_topic::write_audit_topic;
-use crate::broker::Broker;
+use crate::cluster::administration::Administration;
 use crate::config::BrokerConfig;
-use crate::runtime_thread::RuntimeThread;
-use crate::security_settings::store_first_credentials;
-use crate::transaction::Peers;
+use crate::security::settings::FIRST_CREDENTIALS_KEY;
+
+/// Interval between checks whether the cluster can store the first credentials yet.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The largest frame before a login.
 pub(super) fn login_max_bytes(config: &BrokerConfig) -> usize {
@@ -29,14 +28,24 @@ pub(super) fn start_security(node: &Arc<Administration>) {
     }
 }
 
-/// Starts the thread that writes `events` to the audit topic, if there is one.
-pub(super) fn start_audit_topic(
-    broker: &Arc<Broker>,
-    peers: Peers,
-    events: Option<Receiver<Bytes>>,
-) -> io::Result<Option<RuntimeThread>> {
-    let Some((topic, events)) = broker.administration.security.audit.topic().zip(events) else { return Ok(None) };
-    let thread = RuntimeThread::spawn("weir-audit")?;
-    thread.handle().spawn(write_audit_topic(broker.clone(), peers, topic.to_owned(), events));
-    Ok(Some(thread))
+/// Has the node's first credentials stored in the metadata, as soon as the cluster can. Ends when any node's are.
+async fn store_first_credentials(node: Weak<Administration>) {
+    while let Some(node) = node.upgrade() {
+        let (image, credentials) = (node.image(), &node.security.logins.credentials.first);
+        if credentials.is_empty() || image.accounts().has_first_credentials() {
+            return;
+        }
+        if image.feature_level(SECURITY_VERSION_FEATURE) >= 1 {
+            let stored =
+                node.controller_client.submit(StoreFirstCredentialsRequest { credentials: credentials.clone() });
+            if let Ok(ControllerResponse::StoreFirstCredentials(Ok(true))) = stored.await {
+                tracing::info!(
+                    credentials = credentials.len(),
+                    "the users of {FIRST_CREDENTIALS_KEY} are stored; the setting may be removed"
+                );
+            }
+        }
+        drop(node);
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
 }

@@ -7,9 +7,11 @@ use weir_controller::quorum::{Controller, SoleVoterError};
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::{LogManager, LogManagerConfig};
 
-use super::{controller, log_manager_config, metadata_dir};
+use super::disks::log_manager_config;
+use super::{controller, metadata_dir};
 use crate::config::{BrokerConfig, ConfigError};
-use crate::start::{StartError, data_dirs};
+use crate::process::StartError;
+use crate::server::data_dirs;
 
 /// The reason why the quorum was not recovered.
 #[derive(Debug, thiserror::Error)]

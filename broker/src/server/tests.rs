@@ -2,6 +2,10 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::sync::mpsc;
+use std::time::Instant;
+
+use weir_storage::manager::{LogManager, LogManagerConfig};
 
 use super::*;
 use crate::config::Settings;
@@ -13,7 +17,7 @@ fn start(directory: &tempfile::TempDir) -> Server {
         "http.listener=127.0.0.1:0".to_owned(),
     ];
     let (settings, _) = Settings::load(None, std::iter::empty(), &pairs).unwrap();
-    Server::start(BrokerConfig::new(settings).unwrap(), &StartInterrupt::default()).unwrap()
+    Server::start(&BrokerConfig::new(settings).unwrap(), &StartInterrupt::default(), |_| {}).unwrap()
 }
 
 #[test]

@@ -12,14 +12,14 @@ use tokio::time::{sleep, sleep_until, timeout};
 use weir_controller::autoscale::{Autoscaler, Fleet, Outcome, Policy, ProvisionerCall, Status, Steps};
 use weir_controller::decide::ControllerResponse::NoteFleet;
 use weir_controller::image::MetadataImage;
+use weir_coordinator::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset};
 
 use super::orders::order;
 use super::provisioner::{Provisioner, Roster};
 use super::published_ports;
 use super::troubles::ScalingTroubles;
-use crate::administration::Administration;
-use crate::clock::now_ms;
+use crate::cluster::administration::Administration;
 use crate::config::in_metadata::layers;
 use crate::config::{BrokerConfig, serverless};
 

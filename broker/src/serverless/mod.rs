@@ -10,23 +10,23 @@
 //! | `published_ports` | a node in a container | the limit that added processes without published ports put on the size |
 
 mod driver;
-pub mod exchange;
 mod orders;
 pub mod provisioner;
 pub(crate) mod published_ports;
 mod sensor;
 mod troubles;
+pub(crate) mod usage;
 
 use std::sync::Arc;
 
 use weir_controller::autoscale::Fleet;
 use weir_protocol::ids::BrokerId;
 
-use crate::administration::Administration;
+use crate::cluster::administration::Administration;
 use crate::config::BrokerConfig;
 use crate::config::serverless::ENABLE;
-use crate::runtime_thread::RuntimeThread;
-use crate::start::StartError;
+use crate::process::StartError;
+use crate::process::runtime_thread::RuntimeThread;
 use driver::Driver;
 use provisioner::{Customer, Provisioner};
 pub(crate) use sensor::Sensor;

@@ -7,31 +7,18 @@
 use weir_controller::autoscale::{Policy, Schedule};
 use weir_protocol::troubles::{Severity, Trouble};
 
-use crate::client_address::ClientAddresses;
+use crate::cluster::client_address::ClientAddresses;
 use crate::config::BrokerConfig;
-use crate::config::serverless::ENABLE;
-use crate::troubles::Troubles;
+use crate::config::serverless::lacks_published_ports;
+use crate::process::troubles::Troubles;
 
 const KEY: &str = "serverless.ports";
 const REMEDY: &str = "set serverless.port.base=20000 and advertised.listeners=PLAINTEXT://localhost:9092, and publish ten \
                       ports for each added broker, as with -p 20000-20149:20000-20149";
 
-/// Whether this node would add processes that only its container's network reaches, if it is in a container.
-pub(crate) fn are_missing(config: &BrokerConfig) -> bool {
-    let settings = &config.settings;
-    let adds_processes = settings.flag(ENABLE) && settings.text("serverless.provisioner") == "process";
-    let has_host = config.listeners.iter().any(|listener| !listener.needs_host());
-    // The image turns this key on.
-    let is_in_image = settings.flag("advertised.address.per.client");
-    config.roles.controller
-        && adds_processes
-        && is_in_image
-        && (settings.number("serverless.port.base") == 0 || !has_host)
-}
-
 /// Tells the operator at the start.
 pub(super) fn warn(config: &BrokerConfig, addresses: &ClientAddresses) {
-    if addresses.has_published_ports() && are_missing(config) {
+    if addresses.has_published_ports() && lacks_published_ports(config) {
         tracing::warn!(
             "only clients in this container's network reach added brokers, so the cluster stops to add them once a client \
              comes through a published port; to scale for such clients too, {REMEDY}"

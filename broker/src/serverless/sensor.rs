@@ -13,13 +13,16 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
-use weir_controller::autoscale::{BrokerLoad, PartitionTraffic, SAMPLE_INTERVAL_MS};
+use weir_controller::autoscale::{BrokerLoad, Claims, PartitionTraffic, SAMPLE_INTERVAL_MS};
 use weir_storage::manager::usable_bytes;
 
 use crate::broker::Broker;
 use crate::config::serverless::ENABLE;
 use crate::net::NetworkMetrics;
 use crate::partition::PartitionKey;
+
+/// Time that a round waits in all for group coordinators that are busy.
+const BUSY_SHARD_WAIT: Duration = Duration::from_millis(20);
 
 /// The most partitions in a report: half of them the busiest, the others the largest.
 const MAX_REPORTED_PARTITIONS: usize = 1_000;
@@ -76,7 +79,7 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         requests_per_s: rate(counters.requests, before.requests),
         cpu_percent: rate(counters.cpu_us, before.cpu_us) / 10_000,
         connections: network.listeners.iter().map(|listener| listener.connections.load(Ordering::Relaxed)).sum(),
-        claims: crate::limits::claims(broker),
+        claims: claims(broker),
         ..disks(broker)
     };
     let limits = broker.administration.quotas.limits.as_ref();
@@ -98,7 +101,7 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         load.lagging_partitions += u64::from(registration.replicas.iter().any(is_lagging));
         let size_bytes = partition.opened_log().map_or(0, |log| log.size_bytes());
         if size_bytes > 0 {
-            let is_throttled = limits.is_some_and(|limits| limits.is_in_debt(partition.rates(), counters.time));
+            let is_throttled = limits.is_some_and(|limits| limits.is_in_debt(partition.metered().rates, counters.time));
             let partition = partition.topic_partition();
             load.partitions.push(PartitionTraffic {
                 partition,
@@ -118,6 +121,13 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
 }
 
 /// The figures of the disks.
+/// Ends a round of a broker's limits, and returns the claims for its report.
+fn claims(broker: &Broker) -> Claims {
+    let Some(limits) = &broker.administration.quotas.limits else { return Claims::new() };
+    let groups = broker.groups.count(Instant::now() + BUSY_SHARD_WAIT) as u64;
+    limits.end_round(broker.administration.controller_client.exchange().others_claims(), groups, Instant::now())
+}
+
 fn disks(broker: &Broker) -> BrokerLoad {
     let dirs: Vec<_> = broker.logs.usage().into_iter().filter(|dir| !dir.offline).collect();
     // Directories on one disk share its space.

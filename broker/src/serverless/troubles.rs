@@ -10,7 +10,7 @@ use weir_controller::quorum::MetadataPublisher;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::troubles::{Severity, Trouble};
 
-use crate::troubles::Troubles;
+use crate::process::troubles::Troubles;
 
 const SET_UP: &str = "serverless.provisioner";
 const MODE: &str = "serverless.mode";

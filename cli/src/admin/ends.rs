@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use weir_protocol::client::{Admin, Isolation, OffsetSpec};
+use weir_client::{Admin, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 
 use crate::error::CommandError;

@@ -6,7 +6,7 @@
 use std::{fmt, slice};
 
 use serde::Serialize;
-use weir_protocol::client::{Admin, ConfigResource};
+use weir_client::{Admin, ConfigResource};
 use weir_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
 
 use crate::error::CommandError;
@@ -168,8 +168,9 @@ impl Setting {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::messages::StrBytes;
+
+    use super::*;
 
     fn config(sensitive: bool) -> DescribeConfigsResourceResult {
         let text = StrBytes::from_static_str;

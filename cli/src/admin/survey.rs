@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use weir_client::{Admin, ConfigResource, LogDir};
 use weir_controller::balance::{BrokerCapacity, ClusterLoad, PartitionLoad, PartitionSizes};
-use weir_protocol::client::{Admin, ConfigResource, LogDir};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use crate::error::CommandError;

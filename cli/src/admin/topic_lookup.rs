@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use weir_protocol::client::{Admin, ClientError, TopicMetadata};
+use weir_client::{Admin, ClientError, TopicMetadata};
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
 use crate::error::{CommandError, Failure};

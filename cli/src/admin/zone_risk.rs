@@ -1,7 +1,7 @@
 //! The effect that the loss of one zone would have on a topic, as far as the protocol's answers tell.
 
+use weir_client::{Metadata, PartitionMetadata, TopicMetadata};
 use weir_controller::zones::{ZoneRisk, Zones};
-use weir_protocol::client::{Metadata, PartitionMetadata, TopicMetadata};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 /// Sources of configs that were set at run time: on the topic, for one broker or for all (Kafka:

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use weir_client::Admin;
 use weir_controller::balance::Resource;
-use weir_protocol::client::Admin;
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
 use crate::connection::ClusterOptions;

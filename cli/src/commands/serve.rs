@@ -9,9 +9,9 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, oneshot};
 use weir_broker::config::kafka_images::DEFAULTS_VARIABLE;
 use weir_broker::config::{BrokerConfig, serverless};
-use weir_broker::logging::{self, LogFormat};
+use weir_broker::process::logging::{self, LogFormat};
+use weir_broker::process::{StartError, StartInterrupt};
 use weir_broker::server::Node;
-use weir_broker::start::{StartError, StartInterrupt};
 use weir_protocol::ids::BrokerId;
 
 use crate::input::help::examples;

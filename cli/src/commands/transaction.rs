@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
-use weir_protocol::client::{Admin, TransactionDescription};
+use weir_client::{Admin, TransactionDescription};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::connection::ClusterOptions;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
 use weir_broker::config::topic_keys::TOPIC_KEYS;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use super::{ConfigFile, ConnectionOptions};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use weir_protocol::client::utf16;
+use weir_client::utf16;
 use weir_protocol::sasl::Mechanism;
 use weir_protocol::sasl::jaas::{self, LoginModule};
 
@@ -55,8 +55,9 @@ fn module_in(file: &[u8], mechanism: Mechanism) -> Result<LoginModule, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::sasl::ScramMechanism;
+
+    use super::*;
 
     #[test]
     fn the_last_property_of_a_name_counts() {

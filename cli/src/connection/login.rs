@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use toml_edit::Value;
-use weir_protocol::client::{ClientConfig, ClientError, Login};
+use weir_client::{ClientConfig, ClientError, Login};
 use weir_protocol::sasl::jaas::{self, JaasError};
 use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret};
 

@@ -21,7 +21,7 @@ use std::str::FromStr;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use toml_edit::Value;
-use weir_protocol::client::{Address, Client, ClientConfig};
+use weir_client::{Address, Client, ClientConfig};
 
 use crate::error::CommandError;
 

@@ -1,7 +1,7 @@
 //! The options of every command that talks to a cluster: which one, how to reach it, and how to print the answer.
 
 use clap::Args;
-use weir_protocol::client::{Client, ClientConfig};
+use weir_client::{Client, ClientConfig};
 
 use super::{Bootstrap, ConfigFile, Connection, HELP_HEADING, candidates, variable};
 use crate::error::CommandError;

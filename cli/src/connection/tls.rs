@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use weir_protocol::client::x509::Revocations;
-use weir_protocol::client::{Identity, Offer, SslKeys, Store, TlsConfig, TlsConfigError, Trust, TrustStore};
+use weir_client::x509::Revocations;
+use weir_client::{Identity, Offer, SslKeys, Store, TlsConfig, TlsConfigError, Trust, TrustStore};
 
 use super::java_options::system_property;
 use super::{Connection, Properties, read};

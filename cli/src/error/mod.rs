@@ -11,7 +11,7 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use weir_protocol::client::{Address, ClientError};
+use weir_client::{Address, ClientError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::ApiKey;
@@ -252,9 +252,10 @@ pub(crate) fn reason(error: &ClientError) -> String {
 
 #[cfg(test)]
 mod tests {
+    use weir_client::Address;
+
     use super::*;
     use std::sync::Arc;
-    use weir_protocol::client::Address;
 
     #[test]
     fn a_refused_connection_says_how_to_start_a_broker() {

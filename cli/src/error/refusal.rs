@@ -5,9 +5,9 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use weir_client::{Client, ClientConfig, ClientError};
 use weir_protocol::accounts::{AccountsRequest, AccountsResponse};
 use weir_protocol::acl::{ANONYMOUS, Operation, ResourceType};
-use weir_protocol::client::{Client, ClientConfig, ClientError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
 

@@ -2,7 +2,7 @@
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
-use weir_protocol::client::Acks;
+use weir_client::Acks;
 use weir_protocol::compression::Codec;
 
 /// How records are written.

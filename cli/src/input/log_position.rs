@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::str::FromStr;
 
-use weir_protocol::client::{Client, Isolation, OffsetSpec};
+use weir_client::{Client, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 
 use crate::error::{CommandError, Failure};

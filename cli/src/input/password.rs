@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
-use weir_protocol::client::utf16;
+use weir_client::utf16;
 use weir_protocol::sasl::{Secret, random_bytes};
 
 use crate::error::{CommandError, Failure};

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use weir_protocol::client::{ClientConfig, ClientError, RetryListener};
+use weir_client::{ClientConfig, ClientError, RetryListener};
 
 use crate::error::reason;
 use crate::output::remark;

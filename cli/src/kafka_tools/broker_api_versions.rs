@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Parser;
-use weir_protocol::client::{Address, Client, ClientError};
+use weir_client::{Address, Client, ClientError};
 use weir_protocol::messages::{ApiKey, ApiVersionsResponse};
 
 use super::connection::Connection;
@@ -71,8 +71,9 @@ fn versions(response: &ApiVersionsResponse) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::messages::api_versions_response::ApiVersion;
+
+    use super::*;
 
     #[test]
     fn an_api_is_named_with_its_versions() {

@@ -1,7 +1,7 @@
 //! `kafka-cluster` (Kafka: `ClusterTool`): the cluster's id and its brokers.
 
 use clap::{Arg, Parser, Subcommand};
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterResponse;
 

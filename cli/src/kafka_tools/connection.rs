@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use tokio::time::Instant;
 use weir_broker::config::properties::{self, Property};
-use weir_protocol::client::{Client, ClientConfig, ClientError};
+use weir_client::{Client, ClientConfig, ClientError};
 
 use super::ToolError;
 use crate::connection::{self, Properties};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use tokio::time::Instant;
-use weir_protocol::client::{Client, ConsumerConfig, GroupProtocol, Isolation, MemberConfig};
+use weir_client::{Client, ConsumerConfig, GroupProtocol, Isolation, MemberConfig};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Parser;
 use clap::builder::PossibleValuesParser;
 use regex::bytes::{Regex, RegexBuilder};
-use weir_protocol::client::{Acks, ProducerConfig};
+use weir_client::{Acks, ProducerConfig};
 use weir_protocol::compression::Codec;
 
 use super::connection::{Connection, remark_on};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use clap::{Args, Parser, Subcommand};
+use weir_client::{Admin, FeatureChange};
 use weir_controller::image::{
     ELIGIBLE_LEADER_REPLICAS_FEATURE, GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
 };
-use weir_protocol::client::{Admin, FeatureChange};
 use weir_protocol::ids::BrokerId;
 
 use super::connection::Connection;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use clap::Parser;
-use weir_protocol::client::{Admin, Isolation, OffsetSpec};
+use weir_client::{Admin, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 
 use super::connection::Connection;

@@ -1,7 +1,7 @@
 //! `kafka-metadata-quorum describe` (Kafka: `MetadataQuorumCommand`).
 
 use clap::{Parser, Subcommand};
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
 use weir_storage::identity::format_uuid;
 
@@ -118,8 +118,9 @@ fn members(quorum: &PartitionData, leader: &ReplicaState, now_ms: Option<i64>) -
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::messages::BrokerId;
+
+    use super::*;
 
     #[test]
     fn the_status_tells_the_leader_and_how_far_the_last_voter_is() {

@@ -34,7 +34,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use weir_protocol::client::ClientError;
+use weir_client::ClientError;
 
 use crate::error::{CommandError, Failure};
 use crate::output;

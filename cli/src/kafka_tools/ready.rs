@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand};
 use tokio::time::Instant;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use super::connection::Connection;
 use super::{ToolError, Words, parse};

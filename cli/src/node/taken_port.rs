@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener};
 
 use weir_broker::config::Settings;
 use weir_broker::net::BindError;
-use weir_broker::start::StartError;
+use weir_broker::process::StartError;
 
 /// Distance of the first port that is tried. Those right behind Kafka's are usual for other listeners.
 const DISTANCE: u16 = 100;

@@ -8,8 +8,8 @@ use std::process::Command;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use rustix::process::{Pid, Signal, kill_process};
+use weir_client::CoordinatorKind;
 use weir_protocol::acl::STANDARD_AUTHORISER;
-use weir_protocol::client::CoordinatorKind;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;

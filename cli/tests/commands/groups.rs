@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use serde_json::{Value, json};
-use weir_protocol::client::{Address, Admin, Client, ClientConfig, CoordinatorKind};
+use weir_client::{Address, Admin, Client, ClientConfig, CoordinatorKind};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::consumer_protocol_assignment::TopicPartition as AssignedTopic;

@@ -1,9 +1,8 @@
 //! The parts of SASL that clients, brokers and controllers share: names of mechanisms, secrets and stored credentials.
 //!
-//! Holds no conversation: `client::Login` is the client's side, and the broker has the other.
+//! Holds no conversation: `weir_client::Login` is the client's side, and the broker has the other.
 
 pub mod jaas;
-#[cfg(feature = "client")]
 pub mod scram;
 
 use std::fmt;
@@ -137,7 +136,6 @@ impl fmt::Debug for Secret {
 ///
 /// # Panics
 /// If the system has no such source: no secret can be made then.
-#[cfg(feature = "client")]
 pub fn random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     aws_lc_rs::rand::fill(&mut bytes).expect("the system has a source of randomness");

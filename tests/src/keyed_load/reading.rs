@@ -7,7 +7,7 @@ use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use weir_protocol::client::visible;
+use weir_client::visible;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::{BatchHeader, Record, batches};
 

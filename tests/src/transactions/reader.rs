@@ -14,7 +14,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::Message;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
-use weir_protocol::client::visible;
+use weir_client::visible;
 use weir_protocol::error_code::ErrorCode;
 
 use super::history::{Partition, Reading, Seen, Value};

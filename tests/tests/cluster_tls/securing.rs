@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::sync::watch;
-use weir_protocol::client::{Client, ClientConfig, Login, NewRecord, Producer, ProducerConfig, TlsConfig};
+use weir_client::{Client, ClientConfig, Login, NewRecord, Producer, ProducerConfig, TlsConfig};
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};

@@ -11,11 +11,11 @@ use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::{AlterUserScramCredentialsRequest, CreateAclsRequest, CreateDelegationTokenRequest};
 use serde_json::Value;
 use tempfile::TempDir;
-use weir_protocol::acl::{Operation, PatternType, Permission, ResourceType};
-use weir_protocol::client::{
+use weir_client::{
     Address, Admin, Client, ClientConfig, ClientError, Connection, Consumer, ConsumerConfig, Login, NewRecord,
     NewTopic, Producer, ProducerConfig, TopicSelector,
 };
+use weir_protocol::acl::{Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 use weir_protocol::private_api::PrivateApi;

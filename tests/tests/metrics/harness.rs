@@ -9,7 +9,7 @@ use kafka_protocol::messages::{GroupId, OffsetCommitRequest, OffsetCommitRespons
 use kafka_protocol::protocol::StrBytes;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use tempfile::TempDir;
-use weir_protocol::client::{Address, Client, ClientConfig, CoordinatorKind};
+use weir_client::{Address, Client, ClientConfig, CoordinatorKind};
 use weir_protocol::error_code::ErrorCode;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{self, Quiet};

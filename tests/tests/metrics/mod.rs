@@ -11,7 +11,7 @@ use rdkafka::Offset;
 use rdkafka::consumer::{CommitMode, Consumer};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use weir_protocol::client::{Admin, ConfigChange, ConfigResource};
+use weir_client::{Admin, ConfigChange, ConfigResource};
 
 use harness::Harness;
 use queries::Vocabulary;

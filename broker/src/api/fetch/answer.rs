@@ -13,9 +13,9 @@ use super::FetchParams;
 use super::read_partitions::{FetchResults, PartitionResult};
 use crate::api::call::Call;
 use crate::api::leaders::{Leader, endpoints};
-use crate::fetch_session::{FetchPartition, FetchPlan, NO_SESSION};
 use crate::net::{Chunk, FileSlice, Response};
 use crate::partition::ReplicaSide;
+use crate::partition::fetch_session::{FetchPartition, FetchPlan, NO_SESSION};
 
 /// First version whose response contains the endpoints of the leaders that it names (KIP-951).
 const FIRST_VERSION_WITH_ENDPOINTS: i16 = 16;
@@ -146,7 +146,7 @@ fn partition_data(
             if let Some(slice) = read.slice.as_ref().filter(|_| !params.is_follower()) {
                 partition.traffic().consumed.add(read.record_count, u64::from(slice.length));
                 if let Some(tenancy) = call.tenancy_in(&partition) {
-                    tenancy.on_sent(&partition, u64::from(slice.length), Instant::now());
+                    tenancy.on_sent(partition.metered(), u64::from(slice.length), Instant::now());
                 }
             }
             let aborted = params.reader.sees_aborted().then(|| {

@@ -11,9 +11,9 @@ use weir_protocol::ids::{BrokerId, Offset};
 use super::{FetchParams, Requester};
 use crate::api::call::Call;
 use crate::api::limiting::LimitedRead;
-use crate::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
+use crate::partition::decide::{EpochEnd, FollowerFetch};
+use crate::partition::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
 use crate::partition::{Partition, PartitionError, Placement, Read, ReadFailure, ReplicaSide};
-use crate::replication::{EpochEnd, FollowerFetch};
 use crate::security::{Operation, Resource};
 
 /// The result of reading all partitions of a request.
@@ -175,7 +175,7 @@ impl Throttling {
     fn of(call: &Call, partition: &Partition, params: &FetchParams) -> Self {
         let Requester::Follower { broker, .. } = &params.requester else {
             let Some(tenancy) = call.tenancy_in(partition) else { return Self::None };
-            let max_bytes = tenancy.max_partition_bytes(partition, Instant::now().into_std());
+            let max_bytes = tenancy.max_partition_bytes(partition.metered(), Instant::now().into_std());
             return max_bytes.map_or_else(Self::InDebt, Self::Limited);
         };
         if !partition.is_throttled(ReplicaSide::Leader) {

@@ -6,8 +6,8 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::world::*;
+use crate::partition::presence::Presence;
 use crate::partition::{Isolation, Reader};
-use crate::presence::Presence;
 
 const CONSUMER: Reader = Reader::Consumer { isolation: Isolation::ReadUncommitted, takes_followers: true };
 /// Followers' patience under which every past fetch is too old, and under which every one is recent enough.

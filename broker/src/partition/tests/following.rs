@@ -4,7 +4,7 @@ use weir_protocol::ids::Offset;
 
 use super::world::*;
 use crate::partition::FollowError;
-use crate::replication::FollowerStep;
+use crate::partition::decide::FollowerStep;
 
 /// Fetches until the follower's log equals the leader's, within ten fetches.
 fn catch_up(world: &World, follower: i32) {

@@ -9,8 +9,8 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use weir_storage::log::AppendOrigin;
 
 use super::world::*;
+use crate::partition::decide::{FollowerFetch, ProposalOutcome, RollCall};
 use crate::partition::{Isolation, Reader};
-use crate::replication::{FollowerFetch, ProposalOutcome, RollCall};
 
 const CONSUMER: Reader = Reader::Consumer { isolation: Isolation::ReadUncommitted, takes_followers: true };
 

@@ -6,8 +6,8 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use weir_storage::log::Log;
 
 use super::world::*;
-use crate::kernel_thread::KernelThread;
-use crate::replication::{FollowerFetch, RollCall};
+use crate::partition::decide::{FollowerFetch, RollCall};
+use crate::process::kernel_thread::KernelThread;
 
 /// A copy of the leader's log, beside it, as a move makes it.
 fn copy_of(world: &World) -> Arc<Log> {

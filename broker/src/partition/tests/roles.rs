@@ -11,7 +11,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId};
 
 use super::world::*;
 use crate::partition::Reader;
-use crate::replication::RoleChange;
+use crate::partition::decide::RoleChange;
 
 #[test]
 fn a_broker_does_not_act_on_what_the_metadata_says_of_an_earlier_life() {

@@ -17,11 +17,13 @@ use weir_storage::log::ReadUpperBound;
 use weir_storage::manager::{Assignment, LogManager, LogManagerConfig};
 
 use crate::config::TopicConfig;
+use crate::partition::decide::{
+    FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Restart, RoleChange, RollCall,
+};
 use crate::partition::{
     Appended, Fetched, FollowerLog, LocalBroker, Partition, PartitionError, PartitionTable, ProduceOrigin, Reader,
     Throttles,
 };
-use crate::replication::{FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Restart, RoleChange, RollCall};
 
 pub(crate) const TOPIC: Uuid = Uuid::from_u128(7_000);
 pub(crate) const INDEX: PartitionIndex = PartitionIndex(0);

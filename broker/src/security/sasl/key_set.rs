@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use reqwest::Url;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
-use weir_protocol::client::TlsConfig;
+use weir_client::TlsConfig;
 
 use super::jwk::{Key, Keys, LeftOut, Reason};
 use crate::http_client::{HttpClient, Limits, Proxies};

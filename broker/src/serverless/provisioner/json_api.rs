@@ -13,7 +13,7 @@ use reqwest::{Method, StatusCode, Url};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use weir_protocol::client::TlsConfig;
+use weir_client::TlsConfig;
 
 use crate::config::secrets::HIDDEN;
 use crate::config::{ConfigError, Settings};

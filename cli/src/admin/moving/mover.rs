@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use indicatif::ProgressBar;
+use weir_client::{Admin, Election};
 use weir_controller::balance::{PlannedMove, Resource};
 use weir_controller::moves::{MoveRun, MoveStep};
-use weir_protocol::client::{Admin, Election};
 use weir_protocol::ids::TopicPartition;
 
 use super::{MoveOptions, throttle};

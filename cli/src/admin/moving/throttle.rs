@@ -1,7 +1,7 @@
 //! Sets, finds and removes throttles of moves over the Kafka protocol.
 
+use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottleChange, ThrottledResource};
-use weir_protocol::client::{Admin, ConfigChange, ConfigResource};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use crate::error::CommandError;

@@ -4,8 +4,8 @@ mod selection;
 
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
+use weir_client::{Admin, ClientError};
 use weir_protocol::acl::{Acl, AclFilter, PatternType, Permission};
-use weir_protocol::client::{Admin, ClientError};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::connection::ClusterOptions;

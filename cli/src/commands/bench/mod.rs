@@ -17,7 +17,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
-use weir_protocol::client::{Admin, ClientError};
+use weir_client::{Admin, ClientError};
 use weir_protocol::ids::TopicPartition;
 
 use crate::connection::ClusterOptions;

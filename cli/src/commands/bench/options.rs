@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use weir_protocol::client::{Acks, ProducerConfig};
+use weir_client::{Acks, ProducerConfig};
 
 use super::payload::{Content, Payload};
 use super::schedule::{Batching, Schedule};

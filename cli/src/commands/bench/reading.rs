@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use weir_protocol::client::{Client, ClientError, Consumer, ConsumerConfig, OffsetSpec};
+use weir_client::{Client, ClientError, Consumer, ConsumerConfig, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
 

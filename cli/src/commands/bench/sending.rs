@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinSet, spawn_blocking};
-use weir_protocol::client::{Client, ClientError, NewRecord, Producer, ProducerConfig};
+use weir_client::{Client, ClientError, NewRecord, Producer, ProducerConfig};
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
 use super::payload::Payload;

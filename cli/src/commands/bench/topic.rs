@@ -2,7 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use weir_protocol::client::{Admin, ClientError, NewTopic, TopicSelector};
+use weir_client::{Admin, ClientError, NewTopic, TopicSelector};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 

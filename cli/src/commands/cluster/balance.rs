@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use weir_client::Admin;
 use weir_controller::balance::{BrokerSummary, Goals, Plan, Resource, Step, Stuck, plan};
-use weir_protocol::client::Admin;
 use weir_protocol::ids::BrokerId;
 
 use crate::admin::moving::{MoveOptions, Mover};
@@ -181,8 +181,9 @@ impl Carried {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::ids::{PartitionIndex, TopicPartition};
+
+    use super::*;
 
     #[test]
     fn a_plan_that_leaves_replicas_on_a_drained_broker_says_so() {

@@ -4,7 +4,7 @@
 //! Only DescribeQuorum tells which node leads the metadata quorum, so that is asked too.
 
 use serde::Serialize;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::messages::DescribeClusterResponse;
 use weir_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 
@@ -99,8 +99,9 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::messages::{BrokerId, StrBytes};
+
+    use super::*;
 
     fn cluster(leader: Option<i32>) -> Cluster {
         let broker = |id, is_fenced| {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
+use weir_client::{Admin, LogDir, ReplicaLog};
 use weir_controller::balance::Resource;
-use weir_protocol::client::{Admin, LogDir, ReplicaLog};
 use weir_protocol::ids::BrokerId;
 
 use crate::admin::survey::log_dirs;
@@ -137,8 +137,9 @@ fn replicas_table(directories: &[Directory]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::ids::{PartitionIndex, TopicPartition};
+
+    use super::*;
 
     fn dir(path: &str, replicas: &[(&str, u64, bool)], space: Option<(u64, u64)>) -> LogDir {
         let replica = |(topic, size_bytes, is_future): &(&str, u64, bool)| ReplicaLog {

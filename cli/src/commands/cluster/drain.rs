@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
+use weir_client::{Admin, ConfigChange, ConfigResource, Metadata};
 use weir_controller::balance::{ClusterLoad, Goals, PartitionLoad, Plan, plan};
-use weir_protocol::client::{Admin, ConfigChange, ConfigResource, Metadata};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use super::balance::show;
@@ -208,9 +208,10 @@ pub(super) async fn undrain(admin: &Admin, arguments: &UndrainArguments, format:
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_controller::balance::Stuck;
     use weir_protocol::ids::PartitionIndex;
+
+    use super::*;
 
     #[test]
     fn a_broker_is_not_empty_while_a_partition_moves_to_it_or_away() {

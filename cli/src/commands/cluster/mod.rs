@@ -11,7 +11,7 @@ mod usage;
 mod voter;
 
 use clap::{Args, Subcommand};
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use crate::connection::ClusterOptions;
 use crate::error::CommandError;

@@ -1,6 +1,6 @@
 //! `weir cluster quorum`: members of the metadata quorum (DescribeQuorum).
 
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use crate::admin::quorum::{AWAY_AFTER_MS, Quorum};
 use crate::error::CommandError;
@@ -67,9 +67,10 @@ fn ago(ms: i64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::messages::BrokerId;
     use weir_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
+
+    use super::*;
 
     fn state(id: i32, end: i64, heard: i64) -> ReplicaState {
         let state = ReplicaState::default().with_replica_id(BrokerId(id)).with_log_end_offset(end);

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::ids::BrokerId;
 
 use crate::error::{CommandError, Failure};

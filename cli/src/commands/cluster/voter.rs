@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use clap::Args;
 use uuid::Uuid;
-use weir_protocol::client::{Address, Admin};
+use weir_client::{Address, Admin};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::describe_quorum_response::PartitionData;
 use weir_storage::identity::{format_uuid, parse_uuid};
@@ -68,7 +68,7 @@ impl FromStr for Listener {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (name, address) = text.split_once('=').ok_or("write NAME=HOST:PORT, such as CONTROLLER=host:9093")?;
-        let address = address.parse().map_err(|error: weir_protocol::client::InvalidAddress| error.to_string())?;
+        let address = address.parse().map_err(|error: weir_client::InvalidAddress| error.to_string())?;
         Ok(Self(name.to_owned(), address))
     }
 }
@@ -160,8 +160,9 @@ fn only_directory(quorum: &PartitionData, node: i32, role: Role) -> Result<Uuid,
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::messages::describe_quorum_response::ReplicaState;
+
+    use super::*;
 
     #[test]
     fn a_node_is_enough_where_the_quorum_knows_one_directory_of_it() {

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::{Admin, ConfigChange, ConfigResource};
+use weir_client::{Admin, ConfigChange, ConfigResource};
 
 use crate::admin::setting::{Setting, Source, Synonym, meant, settings};
 use crate::error::CommandError;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::{Admin, ConfigResource};
+use weir_client::{Admin, ConfigResource};
 
 use crate::admin::setting::{Setting, Source, meant, settings};
 use crate::error::{CommandError, Failure};

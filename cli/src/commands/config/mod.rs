@@ -7,7 +7,7 @@ mod target;
 mod topics;
 
 use clap::{Args, Subcommand};
-use weir_protocol::client::{Admin, ConfigResource};
+use weir_client::{Admin, ConfigResource};
 use weir_protocol::ids::BrokerId;
 
 use crate::admin::topic_lookup;

@@ -1,7 +1,7 @@
 //! The owner of the settings: `topic NAME`, `broker ID`, `brokers` or `group NAME`.
 
 use clap::{Args, Subcommand};
-use weir_protocol::client::ConfigResource;
+use weir_client::ConfigResource;
 use weir_protocol::ids::BrokerId;
 
 use crate::connection::candidates;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use crate::admin::setting::Setting;
 use crate::error::CommandError;

@@ -7,9 +7,9 @@ use std::fmt::Write;
 
 use bytes::Bytes;
 use serde_json::json;
-use weir_broker::coordinator::LogRecord;
-use weir_broker::group::{CoordinatorRecord, GroupMetadataValue, MemberMetadata, OffsetCommitValue, RecordError};
-use weir_broker::transaction::{Transaction, TransactionRecord, TransactionState, TransactionVersion};
+use weir_coordinator::LogRecord;
+use weir_coordinator::group::{CoordinatorRecord, GroupMetadataValue, MemberMetadata, OffsetCommitValue, RecordError};
+use weir_coordinator::transaction::{Transaction, TransactionRecord, TransactionState, TransactionVersion};
 use weir_protocol::records::Record;
 use weir_storage::identity::format_uuid;
 

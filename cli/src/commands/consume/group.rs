@@ -12,7 +12,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout};
-use weir_protocol::client::{ClientError, GroupEvent, MemberConfig, Membership};
+use weir_client::{ClientError, GroupEvent, MemberConfig, Membership};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 

@@ -1,6 +1,6 @@
 //! Where reading ends: `--max` and `--exit-at-end`. Pure.
 
-use weir_protocol::client::PolledRecords;
+use weir_client::PolledRecords;
 use weir_protocol::ids::TopicPartition;
 
 use super::Offsets;
@@ -53,8 +53,9 @@ impl Limits {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::records::Record;
+
+    use super::*;
 
     fn offsets(offsets: &[i64]) -> Offsets {
         offsets.iter().enumerate().map(|(index, &at)| (TopicPartition::new("t", index as i32), at)).collect()

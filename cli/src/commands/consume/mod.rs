@@ -29,7 +29,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::Args;
-use weir_protocol::client::{Client, ClientError, Consumer, ConsumerConfig, Isolation, OffsetSpec, PolledRecords};
+use weir_client::{Client, ClientError, Consumer, ConsumerConfig, Isolation, OffsetSpec, PolledRecords};
 use weir_protocol::ids::TopicPartition;
 
 use crate::connection::{ClusterOptions, candidates};

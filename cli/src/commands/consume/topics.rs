@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use weir_protocol::client::{Admin, Client, ClientError, TopicMetadata};
+use weir_client::{Admin, Client, ClientError, TopicMetadata};
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
 use crate::admin::topic_lookup;
@@ -105,8 +105,9 @@ impl Selection {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::error_code::ErrorCode;
+
+    use super::*;
 
     #[test]
     fn a_name_selects_itself_and_a_pattern_what_begins_so() {

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc as threads;
 
 use tokio::sync::mpsc;
-use weir_protocol::client::PolledRecords;
+use weir_client::PolledRecords;
 
 use super::Offsets;
 use super::printer::Printer;
@@ -109,11 +109,12 @@ fn print<W: Write>(
 
 #[cfg(test)]
 mod tests {
+    use weir_protocol::ids::TopicPartition;
+    use weir_protocol::records::Record;
+
     use super::super::printer::Layout;
     use super::*;
     use bytes::Bytes;
-    use weir_protocol::ids::TopicPartition;
-    use weir_protocol::records::Record;
 
     fn polled(partition: i32, values: &[&'static str]) -> PolledRecords {
         let record = |(offset, value): (usize, &&'static str)| {

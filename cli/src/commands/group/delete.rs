@@ -1,7 +1,7 @@
 //! `weir group delete`.
 
 use clap::Args;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::error_code::ErrorCode;
 
 use super::lookup;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::join_all;
 use serde::Serialize;
-use weir_protocol::client::{Admin, CommittedOffsets, GroupDescription};
+use weir_client::{Admin, CommittedOffsets, GroupDescription};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
@@ -212,7 +212,7 @@ impl Described {
             }
         };
         let partitions = known.into_iter().map(partition).collect();
-        let member = |it: weir_protocol::client::GroupMember| Member {
+        let member = |it: weir_client::GroupMember| Member {
             id: it.id,
             instance_id: it.instance_id,
             client_id: it.client_id,
@@ -305,9 +305,10 @@ impl Described {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use weir_protocol::client::GroupMember;
+    use weir_client::GroupMember;
     use weir_protocol::ids::BrokerId;
+
+    use super::*;
 
     #[test]
     fn a_partition_that_is_read_or_committed_is_a_row_and_what_is_unknown_a_dash() {

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use serde::Serialize;
-use weir_protocol::client::{Admin, CommittedOffsets, GroupDescription, GroupListing, GroupResults};
+use weir_client::{Admin, CommittedOffsets, GroupDescription, GroupListing, GroupResults};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 

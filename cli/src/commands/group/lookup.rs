@@ -1,6 +1,6 @@
 //! Finds a group by name, and words the errors that several actions can meet.
 
-use weir_protocol::client::{Admin, GroupDescription, GroupMember};
+use weir_client::{Admin, GroupDescription, GroupMember};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};

@@ -17,7 +17,7 @@ pub(crate) use target::Target;
 pub(crate) use topic_partitions::TopicPartitions;
 
 use clap::{Args, Subcommand};
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use crate::connection::ClusterOptions;
 use crate::error::CommandError;

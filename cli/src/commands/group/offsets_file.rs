@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use csv::StringRecord;
-use weir_protocol::client::{CommittedOffsets, utf16};
+use weir_client::{CommittedOffsets, utf16};
 use weir_protocol::ids::TopicPartition;
 
 use crate::error::{CommandError, Failure};

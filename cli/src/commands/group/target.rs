@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use weir_protocol::client::{Client, CommittedOffsets, Isolation};
+use weir_client::{Client, CommittedOffsets, Isolation};
 use weir_protocol::ids::TopicPartition;
 
 use crate::error::{CommandError, Failure};

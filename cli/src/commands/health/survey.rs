@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use weir_protocol::client::{Address, LogDir, Metadata, PartitionMetadata, Reassignment};
+use weir_client::{Address, LogDir, Metadata, PartitionMetadata, Reassignment};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::troubles::Trouble;
 
@@ -138,10 +138,11 @@ impl Survey {
 pub(super) mod samples {
     use std::sync::Arc;
 
-    use super::*;
-    use weir_protocol::client::{BrokerMetadata, ReplicaLog, TopicMetadata};
+    use weir_client::{BrokerMetadata, ReplicaLog, TopicMetadata};
     use weir_protocol::error_code::ErrorCode;
     use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
+
+    use super::*;
 
     use crate::admin::quorum::Member;
 

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use weir_protocol::client::{Admin, ItemResults, LogDir};
+use weir_client::{Admin, ItemResults, LogDir};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 

@@ -6,7 +6,7 @@ mod moves;
 mod throttled;
 
 use clap::{Args, Subcommand};
-use weir_protocol::client::{Admin, Election, ItemResults};
+use weir_client::{Admin, Election, ItemResults};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use crate::admin::moving::throttle_bytes;

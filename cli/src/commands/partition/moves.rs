@@ -2,8 +2,8 @@
 //! (KIP-113).
 
 use serde::Serialize;
+use weir_client::{Admin, LogDir, Reassignment};
 use weir_controller::balance::Resource;
-use weir_protocol::client::{Admin, LogDir, Reassignment};
 use weir_protocol::ids::BrokerId;
 
 use crate::admin::moving::throttle;
@@ -67,7 +67,7 @@ impl MoveRow {
 
 fn between_directories(broker: BrokerId, dirs: &[LogDir]) -> Vec<MoveRow> {
     let all = || dirs.iter().flat_map(|dir| dir.replicas.iter().map(move |replica| (dir, replica)));
-    let row = |(to, copy): (&LogDir, &weir_protocol::client::ReplicaLog)| {
+    let row = |(to, copy): (&LogDir, &weir_client::ReplicaLog)| {
         let from = all().find(|(_, it)| it.partition == copy.partition && !it.is_future);
         MoveRow {
             partition: copy.partition.to_string(),
@@ -118,9 +118,10 @@ fn tables(rows: &[MoveRow]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use weir_protocol::client::ReplicaLog;
+    use weir_client::ReplicaLog;
     use weir_protocol::ids::{PartitionIndex, TopicPartition};
+
+    use super::*;
 
     #[test]
     fn a_copy_on_its_way_is_told_with_the_directory_that_it_comes_from() {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use weir_client::{Admin, TopicMetadata};
 use weir_controller::balance::PlannedMove;
-use weir_protocol::client::{Admin, TopicMetadata};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use super::changes::NewReplicas;

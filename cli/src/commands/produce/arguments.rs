@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 use clap::Args;
-use weir_protocol::client::ProducerConfig;
+use weir_client::ProducerConfig;
 use weir_protocol::ids::PartitionIndex;
 
 use super::line::{ConsoleLine, LineFormat};
@@ -180,10 +180,11 @@ impl Arguments {
 
 #[cfg(test)]
 mod tests {
+    use weir_client::Acks;
+    use weir_protocol::compression::Codec;
+
     use super::*;
     use clap::Parser;
-    use weir_protocol::client::Acks;
-    use weir_protocol::compression::Codec;
 
     #[derive(Debug, Parser)]
     struct Line {

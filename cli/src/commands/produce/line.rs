@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use regex::bytes::Regex;
-use weir_protocol::client::NewRecord;
+use weir_client::NewRecord;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::records::Header;
 

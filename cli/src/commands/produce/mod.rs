@@ -26,7 +26,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::timeout;
-use weir_protocol::client::{Admin, Client, ClientError, Delivery, NewRecord, Producer, ProducerConfig};
+use weir_client::{Admin, Client, ClientError, Delivery, NewRecord, Producer, ProducerConfig};
 use weir_protocol::ids::PartitionIndex;
 
 use crate::admin::topic_lookup::{self, LookupError};

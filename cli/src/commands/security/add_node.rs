@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
-use weir_protocol::client::Address;
+use weir_client::Address;
 
 use super::SetupError;
 use super::authority::Authority;

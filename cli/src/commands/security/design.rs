@@ -13,8 +13,8 @@ use std::path::Path;
 
 use weir_broker::config::ListenerConfig;
 use weir_broker::net::SecurityProtocol;
+use weir_client::Address;
 use weir_protocol::acl::STANDARD_AUTHORISER;
-use weir_protocol::client::Address;
 
 use super::SetupError;
 use super::node_file::NodeFile;

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::json;
 use weir_broker::config::ListenerConfig;
-use weir_protocol::client::{Address, Admin};
+use weir_client::{Address, Admin};
 use weir_protocol::sasl::random_bytes;
 
 use super::authority::{Authority, NODE_PRINCIPAL};

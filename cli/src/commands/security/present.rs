@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use weir_broker::config::effective::Source;
 use weir_broker::config::{BrokerConfig, ListenerConfig};
 use weir_broker::net::SecurityProtocol;
+use weir_client::{Admin, ConfigResource};
 use weir_controller::quorum::ConfiguredVoters;
-use weir_protocol::client::{Admin, ConfigResource};
 
 use super::SetupError;
 use super::design::address;

@@ -14,9 +14,9 @@ use std::path::Path;
 use weir_broker::config::ListenerConfig;
 use weir_broker::config::definition::list;
 use weir_broker::net::SecurityProtocol;
+use weir_client::Address;
 use weir_controller::quorum::ConfiguredVoters;
 use weir_protocol::acl::{self, ANONYMOUS};
-use weir_protocol::client::Address;
 
 use super::SetupError;
 use super::design::{BROKERS, CLIENTS, CONTROLLERS, Ports, Shared, find, joined, set_listeners};

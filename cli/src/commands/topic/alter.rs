@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::{Admin, ConfigChange, ConfigResource};
+use weir_client::{Admin, ConfigChange, ConfigResource};
 
 use crate::admin::setting::{meant, settings};
 use crate::admin::topic_lookup::find;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::{Admin, CleaningAnswer, ItemResults, TopicMetadata};
+use weir_client::{Admin, CleaningAnswer, ItemResults, TopicMetadata};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::log_cleaning::NextPass;
 

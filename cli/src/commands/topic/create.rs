@@ -4,7 +4,7 @@ use std::slice;
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::{Admin, ClientError, ConfigResource, NewTopic};
+use weir_client::{Admin, ClientError, ConfigResource, NewTopic};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::create_topics_response::CreatableTopicResult;
 
@@ -160,8 +160,9 @@ fn shape(created: &Created) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::messages::ApiKey;
+
+    use super::*;
 
     #[test]
     fn a_topic_that_exists_could_not_be_created() {

@@ -1,7 +1,7 @@
 //! `weir topic delete`.
 
 use clap::Args;
-use weir_protocol::client::{Admin, TopicSelector};
+use weir_client::{Admin, TopicSelector};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::admin::topic_lookup::unknown;

@@ -4,9 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::{
-    Admin, ConfigResource, EligibleLeaders, Isolation, OffsetSpec, PartitionMetadata, TopicMetadata,
-};
+use weir_client::{Admin, ConfigResource, EligibleLeaders, Isolation, OffsetSpec, PartitionMetadata, TopicMetadata};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
 use super::compaction::{self, CompactedLog};

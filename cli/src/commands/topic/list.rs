@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::{Admin, TopicMetadata};
+use weir_client::{Admin, TopicMetadata};
 
 use crate::error::CommandError;
 use crate::input::help::examples;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::{Admin, ClientError, Isolation, OffsetSpec};
+use weir_client::{Admin, ClientError, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 
 use crate::admin::topic_lookup;

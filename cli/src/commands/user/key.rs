@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use weir_client::{Client, PrivateApiError};
 use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
-use weir_protocol::client::{Client, PrivateApiError};
 use weir_protocol::error_code::ErrorCode;
 
 use super::user_name;

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use weir_client::{Admin, ScramUsers};
 use weir_protocol::accounts::AccessKeyListing;
 use weir_protocol::acl::AclFilter;
-use weir_protocol::client::{Admin, ScramUsers};
 
 use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use super::{UserError, unknown, user_name, users};

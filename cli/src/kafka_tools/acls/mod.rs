@@ -6,8 +6,8 @@ mod text;
 use std::collections::BTreeSet;
 
 use clap::{ArgGroup, Parser};
+use weir_client::Admin;
 use weir_protocol::acl::{Acl, AclFilter};
-use weir_protocol::client::Admin;
 
 use super::connection::Connection;
 use super::{ToolError, Words, also_on_output, parse};

@@ -1,6 +1,6 @@
 //! The SCRAM credentials of users in `kafka-configs` (KIP-554). Only the salted password leaves this process.
 
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::quota::QuotaKey;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 

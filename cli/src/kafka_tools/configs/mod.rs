@@ -9,7 +9,7 @@ mod quotas;
 mod resources;
 
 use clap::{ArgGroup, Parser};
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use super::connection::Connection;
 use super::{ToolError, Words, parse};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weir_protocol::client::{Admin, ConfigChange, ConfigResource};
+use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::StrBytes;

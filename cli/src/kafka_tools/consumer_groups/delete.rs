@@ -1,6 +1,6 @@
 //! `--delete` and `--delete-offsets`.
 
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 use weir_protocol::ids::TopicPartition;
 
 use super::table::table;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use weir_protocol::client::{Admin, GroupDescription, GroupMember, OffsetsWithEpochs};
+use weir_client::{Admin, GroupDescription, GroupMember, OffsetsWithEpochs};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, TopicPartition};
 
@@ -216,8 +216,9 @@ pub(super) fn states(admin: &Admin, groups: &Groups, verbose: bool) -> Result<()
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use weir_protocol::ids::BrokerId;
+
+    use super::*;
 
     fn partition(index: i32) -> TopicPartition {
         TopicPartition::new("orders", index)

@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::{ArgGroup, Parser};
-use weir_broker::group::TopicPattern;
-use weir_protocol::client::{Admin, GroupListing};
+use weir_client::{Admin, GroupListing};
+use weir_coordinator::group::TopicPattern;
 
 use super::connection::Connection;
 use super::{Words, parse};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use clap::Args;
-use weir_protocol::client::{Admin, ConfigResource, EligibleLeaders, PartitionMetadata, Reassignment, TopicMetadata};
+use weir_client::{Admin, ConfigResource, EligibleLeaders, PartitionMetadata, Reassignment, TopicMetadata};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use weir_storage::identity::format_uuid;

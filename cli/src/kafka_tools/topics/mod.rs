@@ -3,7 +3,7 @@
 mod describe;
 
 use clap::{ArgGroup, Parser};
-use weir_protocol::client::{Admin, ClientError, ItemResults, NewTopic, TopicMetadata, TopicSelector};
+use weir_client::{Admin, ClientError, ItemResults, NewTopic, TopicMetadata, TopicSelector};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicId};
 use weir_storage::identity::{format_uuid, parse_uuid};

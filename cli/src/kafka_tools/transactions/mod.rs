@@ -7,7 +7,7 @@ mod producers;
 use std::ffi::OsString;
 
 use clap::{Parser, Subcommand};
-use weir_protocol::client::{Admin, CoordinatorKind, TransactionDescription};
+use weir_client::{Admin, CoordinatorKind, TransactionDescription};
 use weir_protocol::error_code::ErrorCode;
 
 use super::connection::Connection;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
-use weir_protocol::client::{Admin, ClientError};
+use weir_client::{Admin, ClientError};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::describe_producers_response::ProducerState;
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 use weir_broker::config::catalog::Catalog;
-use weir_broker::replication::{
+use weir_broker::partition::decide::{
     Candidate, FetchedPartition, FollowerFetch, FollowerStep, IsrProposal, LocalLog, Restart, RollCall,
 };
 use weir_controller::decide::{

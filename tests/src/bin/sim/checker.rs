@@ -18,7 +18,7 @@
 
 use std::collections::BTreeMap;
 
-use weir_broker::replication::LocalLog;
+use weir_broker::partition::decide::LocalLog;
 use weir_controller::image::PartitionRegistration;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 

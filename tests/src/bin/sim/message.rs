@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use uuid::Uuid;
-use weir_broker::replication::{FetchedPartition, FollowerFetch, IsrProposal};
+use weir_broker::partition::decide::{FetchedPartition, FollowerFetch, IsrProposal};
 use weir_controller::decide::{
     AlteredPartition, AssignReplicasToDirsRequest, BrokerHeartbeatRequest, ReportLogsRequest,
 };

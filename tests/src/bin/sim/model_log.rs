@@ -1,6 +1,6 @@
 //! A partition's log as a list: one record for each offset, with the epoch of the leader that wrote it.
 
-use weir_broker::replication::{EpochEnd, LocalLog};
+use weir_broker::partition::decide::{EpochEnd, LocalLog};
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 /// A record.

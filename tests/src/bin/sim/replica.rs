@@ -1,6 +1,6 @@
 //! One replica of a simulated broker: its log, its role, and what a leader claims and answers.
 
-use weir_broker::replication::{FollowerState, LeaderState, LocalLog, TakenRole};
+use weir_broker::partition::decide::{FollowerState, LeaderState, LocalLog, TakenRole};
 use weir_controller::image::PartitionRegistration;
 use weir_controller::record::PartitionChangeRecord;
 use weir_protocol::error_code::ErrorCode;

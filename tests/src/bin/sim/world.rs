@@ -551,7 +551,7 @@ pub(crate) fn fresh_id(random: &mut SmallRng) -> Uuid {
 
 #[cfg(test)]
 mod tests {
-    use weir_broker::replication::LocalLog;
+    use weir_broker::partition::decide::LocalLog;
     use weir_controller::record::PartitionChangeRecord;
     use weir_protocol::ids::Offset;
 

@@ -21,7 +21,7 @@ use rustls::{
     AlertDescription, ConnectionTrafficSecrets, ContentType, Error, InvalidMessage, PeerMisbehaved, ProtocolVersion,
     Tls13CipherSuite,
 };
-use weir_protocol::client::AesLibrary;
+use weir_client::AesLibrary;
 
 use super::{Opened, RECORD_CONTENT_BYTES, RECORDS_AT_ONCE, Sealed};
 use sealer::Sealer;

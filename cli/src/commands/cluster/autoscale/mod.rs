@@ -4,10 +4,10 @@ mod simulate;
 mod trace;
 
 use clap::{Args, Subcommand};
+use weir_client::{Client, ClientError, PrivateApiError};
 use weir_controller::autoscale::{BrokerStatus, Decision, Status, Use};
 use weir_controller::balance::Resource;
 use weir_controller::decide::ApiError;
-use weir_protocol::client::{Client, ClientError, PrivateApiError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
 use weir_protocol::private_api::PrivateApi;

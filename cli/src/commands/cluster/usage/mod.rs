@@ -5,7 +5,7 @@ mod period;
 mod present;
 
 use clap::Args;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use weir_protocol::client::{Client, Consumer, ConsumerConfig, Isolation, OffsetSpec};
+use weir_client::{Client, Consumer, ConsumerConfig, Isolation, OffsetSpec};
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 use weir_protocol::usage::{USAGE_TOPIC, UsageKey};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use tokio::task::JoinSet;
-use weir_protocol::client::{Client, PrivateApiError};
+use weir_client::{Client, PrivateApiError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::quota::QuotaKey;
 use weir_protocol::usage::{LimitUse, PresentUse, UsageResponse};

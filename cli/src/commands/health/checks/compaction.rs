@@ -28,7 +28,7 @@ pub(super) fn compaction(survey: &Survey) -> Outcome {
 
 #[cfg(test)]
 mod tests {
-    use weir_protocol::client::ReplicaLog;
+    use weir_client::ReplicaLog;
     use weir_protocol::ids::{BrokerId, Offset, PartitionEpoch, TopicId, TopicPartition};
     use weir_protocol::log_cleaning::LogCleaning;
 

@@ -1,7 +1,7 @@
 //! Log directories that are offline, nearly full, or about to be.
 
+use weir_client::LogDir;
 use weir_controller::balance::Resource;
-use weir_protocol::client::LogDir;
 use weir_protocol::ids::BrokerId;
 
 use crate::commands::health::survey::{Contact, Survey};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weir_protocol::client::PartitionMetadata;
+use weir_client::PartitionMetadata;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use super::brokers::start_again;
@@ -149,11 +149,12 @@ fn brokers(
 
 #[cfg(test)]
 mod tests {
+    use weir_client::Reassignment;
+
     use super::*;
     use crate::commands::health::survey::Contact;
     use crate::commands::health::survey::samples::{directory, ids, partition};
     use crate::output::finding::found;
-    use weir_protocol::client::Reassignment;
 
     #[test]
     fn a_partition_without_a_leader_names_the_brokers_that_have_it() {

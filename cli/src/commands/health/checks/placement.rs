@@ -88,10 +88,11 @@ pub(super) fn moves(survey: &Survey) -> Outcome {
 
 #[cfg(test)]
 mod tests {
+    use weir_client::Reassignment;
+
     use super::*;
     use crate::commands::health::survey::samples::{ids, partition};
     use crate::output::finding::found;
-    use weir_protocol::client::Reassignment;
 
     fn note(outcome: Outcome) -> Finding {
         let finding = found(outcome);

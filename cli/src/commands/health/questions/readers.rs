@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use weir_protocol::client::{Admin, ClientError, CommittedOffsets, GroupResults, Isolation, OffsetSpec};
+use weir_client::{Admin, ClientError, CommittedOffsets, GroupResults, Isolation, OffsetSpec};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 

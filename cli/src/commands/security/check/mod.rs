@@ -10,7 +10,7 @@ mod survey;
 
 use clap::Args;
 use serde::Serialize;
-use weir_protocol::client::Admin;
+use weir_client::Admin;
 
 use crate::connection::ClusterOptions;
 use crate::error::CommandError;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_broker::config::definition::list;
+use weir_client::Address;
 use weir_protocol::acl::{self, ANONYMOUS, AUTHORISERS};
-use weir_protocol::client::Address;
 
 use super::found;
 use super::survey::{BrokerSettings, HIDDEN, Listener, Survey};

@@ -13,7 +13,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use tokio::task::JoinSet;
-use weir_protocol::client::{Address, Connection, TlsConfig};
+use weir_client::{Address, Connection, TlsConfig};
 use weir_protocol::compression::Codec;
 use weir_protocol::records::{BatchBuilder, batches};
 use weir_tests::wire::{FETCH, fetch_request};

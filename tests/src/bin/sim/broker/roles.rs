@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use weir_broker::replication::{
+use weir_broker::partition::decide::{
     FollowerState, LeaderSettings, LeaderState, LocalLog, LogAtElection, RoleChange, RoleHolder, TakenRole,
 };
 use weir_controller::decide::IsrMember;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rand::Rng;
 use rand::rngs::SmallRng;
 use uuid::Uuid;
-use weir_broker::replication::IsrProposal;
+use weir_broker::partition::decide::IsrProposal;
 use weir_controller::decide::{AlteredPartition, IsrMember};
 use weir_controller::image::{DIRECTORY_UNASSIGNED, MetadataImage, PartitionRegistration};
 use weir_controller::record::{

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use tempfile::TempDir;
 use weir_broker::partition::FollowerLog;
-use weir_broker::replication::{
+use weir_broker::partition::decide::{
     Candidate, CleanedReplica, FetchedPartition, FollowerFetch, FollowerState, FollowerStep, IsrProposal,
     LeaderSettings, LeaderState, LocalLog, LogAtElection, RoleChange, RoleHolder, RollCall, TakenRole, is_outdated,
 };

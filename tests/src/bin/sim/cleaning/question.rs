@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use weir_broker::replication::{CleanedReplica, cleaned_by_all};
+use weir_broker::partition::decide::{CleanedReplica, cleaned_by_all};
 use weir_controller::image::PartitionRegistration;
 use weir_protocol::ids::{BrokerId, Offset};
 

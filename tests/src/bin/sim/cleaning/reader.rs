@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use weir_protocol::client::visible;
+use weir_client::visible;
 use weir_protocol::ids::Offset;
 use weir_protocol::messages::fetch_response::AbortedTransaction;
 use weir_storage::log::{AbortedTxn, Log, ReadUpperBound};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use weir_broker::clock::{Clock, Now};
+use weir_coordinator::clock::{Clock, Now};
 
 /// Wall-clock time at which this world begins.
 pub(crate) const WALL_MS: i64 = 1_700_000_000_000;

@@ -8,8 +8,8 @@
 use std::sync::Mutex;
 
 use bytes::BytesMut;
-use weir_broker::coordinator::{CoordinatorLog, LogRecord, ReplicatedCallback};
-use weir_broker::replication::LocalLog;
+use weir_broker::partition::decide::LocalLog;
+use weir_coordinator::{CoordinatorLog, LogRecord, ReplicatedCallback};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::{Bytes, BytesMut};
-use weir_broker::coordinator::LogRecord;
-use weir_broker::group::CoordinatorRecord;
+use weir_coordinator::LogRecord;
+use weir_coordinator::group::CoordinatorRecord;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::{BatchBuilder, RecordIter, patch};
 

@@ -2,9 +2,9 @@
 
 use std::sync::{Arc, LazyLock};
 
-use weir_broker::group::{ClusterView, ConsumerTiming};
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::record::{LeaderRecoveryState, MetadataRecord, PartitionRecord, TopicRecord};
+use weir_coordinator::group::{ClusterView, ConsumerTiming};
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex};
 
 use super::{TOPIC, TOPIC_ID, TOPIC_PARTITIONS};

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weir_broker::group::{ConsumerRecord, MemberId, Partitions};
+use weir_coordinator::group::{ConsumerRecord, MemberId, Partitions};
 use weir_protocol::messages::ConsumerGroupHeartbeatResponse;
 
 use super::rules::Rule;

@@ -11,11 +11,11 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::{Bytes, BytesMut};
 use uuid::Uuid;
-use weir_broker::coordinator::{CoordinatorShard, Pending, Reply};
-use weir_broker::group::{
+use weir_broker::partition::decide::LocalLog;
+use weir_coordinator::group::{
     ConsumerRecord, CoordinatorRecord, GroupConfig, GroupCoordinator, GroupCoordinatorShard, RequestContext,
 };
-use weir_broker::replication::LocalLog;
+use weir_coordinator::{CoordinatorShard, Pending, Reply};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 

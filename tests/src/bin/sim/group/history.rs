@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use weir_broker::group::{CoordinatorRecord, GroupMetadataValue};
+use weir_coordinator::group::{CoordinatorRecord, GroupMetadataValue};
 
 use crate::coordination::records::Stored;
 

@@ -1,5 +1,5 @@
 //! The group coordinator in the simulated world: one partition of `__consumer_offsets`, replicated as the others are, whose leader runs
-//! the broker's own [`GroupCoordinator`](weir_broker::group::GroupCoordinator), shell and shard; members and an administrator that ask it.
+//! the broker's own [`GroupCoordinator`](weir_coordinator::group::GroupCoordinator), shell and shard; members and an administrator that ask it.
 //!
 //! The surroundings of the coordinator are simulated (`coordination`: appends, replication, leadership; `coordinator`: the
 //! threads that load and unload it), and so are its clients (`member`, `administrator`). `rules` and `consumer_rules` check

@@ -17,7 +17,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use weir_broker::group::{CoordinatorRecord, GroupMetadataValue};
+use weir_coordinator::group::{CoordinatorRecord, GroupMetadataValue};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::LeaderEpoch;
 use weir_protocol::messages::{OffsetCommitRequest, OffsetFetchResponse, SyncGroupRequest, SyncGroupResponse};

@@ -9,9 +9,9 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::{Bytes, BytesMut};
 use tokio::sync::mpsc::UnboundedReceiver;
-use weir_broker::coordinator::Pending;
-use weir_broker::transaction::shard::{Decision, End, Init, TransactionConfig};
-use weir_broker::transaction::{Decided, Partitions, TransactionCoordinator, TransactionRecord, TransactionState};
+use weir_coordinator::Pending;
+use weir_coordinator::transaction::shard::{Decision, End, Init, TransactionConfig};
+use weir_coordinator::transaction::{Decided, Partitions, TransactionCoordinator, TransactionRecord, TransactionState};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
 

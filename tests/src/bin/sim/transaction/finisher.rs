@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use weir_broker::coordinator::{Marker, Pending};
-use weir_broker::transaction::TransactionCoordinator;
-use weir_broker::transaction::shard::Decision;
+use weir_coordinator::transaction::TransactionCoordinator;
+use weir_coordinator::transaction::shard::Decision;
+use weir_coordinator::{Marker, Pending};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerEpoch;
 use weir_protocol::marker_attempt::{AttemptNumber, MarkerAttempt};

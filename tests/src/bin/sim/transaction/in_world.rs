@@ -1,9 +1,9 @@
 //! The world's part of transactions: their start, the producers' requests, and the checks at the end.
 
 use rand::Rng;
-use weir_broker::coordinator::Producer;
-use weir_broker::transaction::shard::LAST_EPOCH;
-use weir_broker::transaction::{Partitions, Transaction, TransactionRecord, TransactionState, TransactionVersion};
+use weir_coordinator::Producer;
+use weir_coordinator::transaction::shard::LAST_EPOCH;
+use weir_coordinator::transaction::{Partitions, Transaction, TransactionRecord, TransactionState, TransactionVersion};
 use weir_protocol::ids::LeaderEpoch;
 use weir_protocol::messages::StrBytes;
 

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use weir_broker::coordinator::Marker;
 use weir_broker::partition::append_error;
-use weir_broker::replication::LocalLog;
-use weir_broker::transaction::TransactionVersion;
+use weir_broker::partition::decide::LocalLog;
+use weir_coordinator::Marker;
+use weir_coordinator::transaction::TransactionVersion;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
-use weir_broker::coordinator::Marker;
-use weir_broker::transaction::{ProducerIdSource, TransactionRecord};
+use weir_coordinator::Marker;
+use weir_coordinator::transaction::{ProducerIdSource, TransactionRecord};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::ProducerId;
 

@@ -1,5 +1,5 @@
 //! Transactions in the simulated world. The coordinator's partition holds the records of `__transaction_state`, and its
-//! leader runs the broker's own [`TransactionCoordinator`](weir_broker::transaction::TransactionCoordinator), shell and
+//! leader runs the broker's own [`TransactionCoordinator`](weir_coordinator::transaction::TransactionCoordinator), shell and
 //! shard. The leader of each other partition has a real log, which checks producers and admits their transactions.
 //!
 //! Simulated are the threads around the coordinator (`coordinator`), the delivery of markers (`finisher`), a leader's part

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 
 use rand::Rng;
 use rand::rngs::SmallRng;
-use weir_broker::coordinator::Producer;
-use weir_broker::transaction::TransactionVersion::{self, One, Two};
+use weir_coordinator::Producer;
+use weir_coordinator::transaction::TransactionVersion::{self, One, Two};
 
 use super::TIMEOUT_MS;
 use super::ledger::Ledger;

@@ -11,8 +11,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weir_broker::coordinator::Producer;
-use weir_broker::transaction::{TransactionRecord, TransactionState};
+use weir_coordinator::Producer;
+use weir_coordinator::transaction::{TransactionRecord, TransactionState};
 use weir_protocol::ids::{Offset, ProducerEpoch, ProducerId};
 use weir_storage::log::Log;
 

@@ -1,7 +1,7 @@
 //! The requests about transactions, and their answers.
 
-use weir_broker::coordinator::{Marker, Producer};
-use weir_broker::transaction::TransactionVersion;
+use weir_coordinator::transaction::TransactionVersion;
+use weir_coordinator::{Marker, Producer};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::message::{Address, Message};

@@ -2,7 +2,7 @@
 
 use rustls::crypto::cipher::{Iv, Nonce, make_tls13_aad};
 use rustls::{ConnectionTrafficSecrets, ContentType, Error};
-use weir_protocol::client::AesLibrary;
+use weir_client::AesLibrary;
 
 use super::{HEADER_BYTES, TAG_BYTES, parts, record_bytes};
 

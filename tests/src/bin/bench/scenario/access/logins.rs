@@ -6,7 +6,7 @@ use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use weir_protocol::client::{Address, ClientConfig, Connection, Login};
+use weir_client::{Address, ClientConfig, Connection, Login};
 use weir_protocol::sasl::{ScramMechanism, Secret};
 use weir_tests::ports;
 

@@ -1,0 +1,115 @@
+//! The parts of a node that every administration API uses: the metadata, the way to the active controller, and this
+//! node's own configuration.
+//!
+//! A broker has one, and so has a node that is only a controller, which administration tools reach on its controller
+//! listener (KIP-919). Decides nothing, and knows nothing of partitions: an API that needs more than this runs only on
+//! a broker.
+
+use std::sync::Arc;
+
+use weir_controller::decide::{ControllerRequest, ControllerResponse};
+use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
+use weir_controller::quorum::Controller;
+use weir_controller::record::ConfigResourceType;
+use weir_controller::zones::Zones;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::BrokerId;
+
+use crate::cluster::client_address::ClientAddresses;
+use crate::cluster::reconfigure::Reconfigurer;
+use crate::config::Settings;
+use crate::config::effective::{Effective, NOTHING_SET};
+use crate::config::in_metadata::{layers, topic_config};
+use crate::metering::quota::Quotas;
+use crate::metering::request_metrics::RequestMetrics;
+use crate::peers::controller_client::ControllerClient;
+use crate::process::troubles::Troubles;
+use crate::security::Security;
+use crate::security::tls::Certificates;
+
+/// A node, as administration APIs see it.
+pub struct Administration {
+    pub(crate) id: BrokerId,
+    pub(crate) settings: Settings,
+    pub(crate) controller: Arc<Controller>,
+    /// Sends changes of the metadata to the active controller.
+    pub(crate) controller_client: Arc<ControllerClient>,
+    /// Checks settings that only this node can check; `None` on a node that is only a controller.
+    pub(crate) reconfigurer: Option<Arc<Reconfigurer>>,
+    pub(crate) certificates: Arc<Certificates>,
+    pub(crate) requests: RequestMetrics,
+    pub(crate) quotas: Arc<Quotas>,
+    pub(crate) client_addresses: ClientAddresses,
+    pub(crate) security: Arc<Security>,
+    pub(crate) troubles: Troubles,
+}
+
+impl AsRef<Administration> for Administration {
+    fn as_ref(&self) -> &Administration {
+        self
+    }
+}
+
+impl std::fmt::Debug for Administration {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Administration").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+impl Administration {
+    /// `node.id`.
+    pub fn id(&self) -> BrokerId {
+        self.id
+    }
+
+    /// The current metadata.
+    pub fn image(&self) -> Arc<MetadataImage> {
+        self.controller.image()
+    }
+
+    /// The controller id that a broker's clients are given: this broker, if it is in service. Any broker takes a
+    /// controller's requests, and this one is certainly reachable.
+    pub fn controller_to_name(&self, image: &MetadataImage) -> i32 {
+        if image.is_active(self.id) { self.id.get() } else { -1 }
+    }
+
+    /// Sends a change to the active controller.
+    pub async fn submit(&self, request: impl Into<ControllerRequest>) -> Result<ControllerResponse, ErrorCode> {
+        self.controller_client.change(request).await
+    }
+
+    /// Every topic key with its layers, for one topic.
+    pub fn topic_values(&self, image: &MetadataImage, topic: &str) -> Vec<Effective> {
+        self.topic_values_with(image, image.topic_configs(topic).map_or(&NOTHING_SET, |set| set))
+    }
+
+    /// Every topic key with its layers, for a topic on which `set` is set.
+    pub fn topic_values_with(&self, image: &MetadataImage, set: &ResourceConfigs) -> Vec<Effective> {
+        layers(self.id, &self.settings, image).topic_values(set)
+    }
+
+    /// Every key of this node with its layers.
+    pub fn broker_values(&self, image: &MetadataImage) -> Vec<Effective> {
+        layers(self.id, &self.settings, image).broker_values()
+    }
+
+    /// Every group key with its layers. A group need not exist to be configured.
+    pub fn group_values(&self, image: &MetadataImage, group: &str) -> Vec<Effective> {
+        let set = image.configs(&ConfigResource::new(ConfigResourceType::Group, group));
+        layers(self.id, &self.settings, image).group_values(set.map_or(&NOTHING_SET, |set| set))
+    }
+
+    /// Logs a warning for each of these new topics that the loss of one zone would stop.
+    pub(crate) fn warn_of_zones<'t>(&self, topics: impl IntoIterator<Item = &'t str>) {
+        let image = self.image();
+        let zones = Zones::of(&image);
+        for name in topics {
+            let Some(topic) = image.topic_by_name(name) else { continue };
+            let required = topic_config(self.id, &self.settings, &image, name).min_insync_replicas;
+            let risks = topic.partitions().filter_map(|(_, it)| zones.partition_risk(&image, it, required));
+            if let Some(risk) = risks.max() {
+                tracing::warn!(topic = name, "the topic does not survive the loss of every zone: {risk}");
+            }
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! The broker's reaction to changes of the metadata.
+//!
+//! Only the table of partitions is updated on the controller's thread, so that an answered change is visible here.
+//! Roles follow on the replicas' thread, files and coordinators on a thread of their own, each in the order of the changes.
+
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
+use std::time::Instant;
+
+use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, PartitionRegistration, TopicChange};
+use weir_controller::quorum::MetadataPublisher;
+use weir_controller::record::ConfigResourceType;
+use weir_coordinator::DeletedTopic;
+use weir_protocol::ids::BrokerId;
+use weir_protocol::messages::StrBytes;
+
+use crate::cluster::departures::Departures;
+use crate::cluster::reconfigure::Reconfigurer;
+use crate::config::Settings;
+use crate::config::in_metadata::{layers, topic_config};
+use crate::partition::PartitionTable;
+use crate::partition::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
+use crate::replication::Replicas;
+use crate::replication::files::FileTask;
+
+/// Applies metadata changes to the broker.
+pub(crate) struct Publisher {
+    pub(crate) id: BrokerId,
+    pub(crate) settings: Settings,
+    pub(crate) partitions: Arc<PartitionTable>,
+    pub(crate) reconfigurer: Arc<Reconfigurer>,
+    pub(crate) files: Sender<FileTask>,
+    pub(crate) replicas: Arc<Replicas>,
+    pub(crate) moves: Arc<LogDirMoves>,
+    pub(crate) departures: Arc<Departures>,
+}
+
+impl MetadataPublisher for Publisher {
+    fn on_delta(&self, delta: &MetadataDelta, image: &Arc<MetadataImage>) {
+        self.departures.on_delta(delta, image, Instant::now());
+        let config_of = |topic: &str| topic_config(self.id, &self.settings, image, topic);
+        let change = self.partitions.apply(delta, image, config_of);
+        self.apply_configs(delta, image);
+        let deleted: Vec<_> = delta
+            .deleted_topics()
+            .map(|topic| DeletedTopic { name: StrBytes::from_string(topic.name.to_string()), id: topic.id })
+            .collect();
+        let removed = change.removed.iter().cloned().map(FileTask::Delete);
+        let forget = (!deleted.is_empty()).then_some(FileTask::ForgetTopics(deleted));
+        let created = change.created.iter().cloned().map(FileTask::Open);
+        for task in removed.chain(forget).chain(created) {
+            // The receiver ends only when the broker stops; the next start does the remaining tasks.
+            let _ = self.files.send(task);
+        }
+        self.replicas.on_metadata(change, image);
+    }
+}
+
+impl Publisher {
+    fn apply_configs(&self, delta: &MetadataDelta, image: &Arc<MetadataImage>) {
+        let is_for_brokers = |resource: &ConfigResource| resource.resource_type == ConfigResourceType::Broker;
+        let topics: Vec<_> = match delta.configs.iter().any(is_for_brokers) {
+            // Any topic's settings may fall back to a broker setting.
+            true => {
+                self.apply_to_broker(image);
+                image.topics().map(|topic| topic.name.clone()).collect()
+            }
+            false => {
+                let topics =
+                    delta.configs.iter().filter(|resource| resource.resource_type == ConfigResourceType::Topic);
+                topics.map(|resource| resource.name.clone()).chain(resized_topics(delta, image)).collect()
+            }
+        };
+        for name in topics {
+            if let Some(id) = image.topic_id(&name) {
+                let changed = self.partitions.set_config(id, topic_config(self.id, &self.settings, image, &name));
+                self.replicas.on_settings(changed, image);
+            }
+        }
+    }
+
+    fn apply_to_broker(&self, image: &Arc<MetadataImage>) {
+        self.reconfigurer.apply_limits(image);
+        if let Ok(count) = layers(self.id, &self.settings, image).text("num.replica.fetchers").parse() {
+            self.replicas.set_fetchers(count);
+        }
+        self.moves.set_bytes_per_second(copy_bytes_per_second(layers(self.id, &self.settings, image)));
+        if self.reconfigurer.must_look_up_hosts(image) {
+            let (reconfigurer, image) = (self.reconfigurer.clone(), image.clone());
+            let _ = self.files.send(FileTask::Run(Box::new(move || reconfigurer.look_up_hosts(&image))));
+        }
+    }
+}
+
+/// Topics whose replication factor has changed. An unset `min.insync.replicas` depends on it.
+fn resized_topics<'a>(delta: &'a MetadataDelta, image: &'a MetadataImage) -> impl Iterator<Item = Arc<str>> + 'a {
+    let changed = delta.topics.iter().filter(|(_, topic)| topic.change == TopicChange::Changed);
+    let resized = changed.filter(|(id, topic)| {
+        let factor = |partition: &Arc<PartitionRegistration>| partition.replication_factor();
+        let mut partitions = topic.partitions.iter();
+        partitions.any(|(index, it)| it.before.as_ref().map(factor) != image.partition(**id, *index).map(factor))
+    });
+    resized.map(|(_, topic)| topic.name.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+    use weir_controller::record::{
+        LeaderRecoveryState, MetadataRecord, PartitionChangeRecord, PartitionRecord, TopicRecord,
+    };
+    use weir_protocol::ids::{LeaderEpoch, PartitionEpoch, PartitionIndex};
+
+    use super::*;
+
+    #[test]
+    fn a_topic_is_configured_anew_once_a_reassignment_has_changed_how_many_replicas_it_has() {
+        let topic_id = Uuid::from_u128(500);
+        let mut image = MetadataImage::default();
+        let mut resized = |record: MetadataRecord| {
+            let mut delta = MetadataDelta::default();
+            delta.apply(&mut image, &record).expect("a record that fits");
+            resized_topics(&delta, &image).map(|name| name.to_string()).collect::<Vec<_>>()
+        };
+        let none: [&str; 0] = [];
+        assert_eq!(resized(TopicRecord { name: "topic".into(), topic_id }.into()), none);
+        let partition = PartitionRecord {
+            partition: PartitionIndex(0),
+            topic_id,
+            replicas: vec![BrokerId(1)],
+            isr: vec![BrokerId(1)],
+            removing_replicas: Vec::new(),
+            adding_replicas: Vec::new(),
+            leader: BrokerId(1),
+            leader_epoch: LeaderEpoch(0),
+            partition_epoch: PartitionEpoch(0),
+            directories: Vec::new(),
+            leader_recovery_state: LeaderRecoveryState::Recovered,
+            eligible_leader_replicas: None,
+            last_known_elr: None,
+        };
+        assert_eq!(resized(partition.into()), ["topic"], "a partition more");
+        let change = || PartitionChangeRecord::new(topic_id, PartitionIndex(0));
+        let both = Some(vec![BrokerId(1), BrokerId(2)]);
+        let raising =
+            PartitionChangeRecord { replicas: both.clone(), adding_replicas: Some(vec![BrokerId(2)]), ..change() };
+        assert_eq!(resized(raising.into()), none, "the second replica is still being made");
+        assert_eq!(resized(PartitionChangeRecord { isr: both, ..change() }.into()), none);
+        let raised = PartitionChangeRecord { adding_replicas: Some(Vec::new()), ..change() };
+        assert_eq!(resized(raised.into()), ["topic"]);
+    }
+}

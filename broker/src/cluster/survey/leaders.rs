@@ -1,0 +1,117 @@
+//! Asks other brokers about the partitions that they lead.
+//!
+//! The request is Kafka's ListOffsets, with a tagged field of Weir's own (KIP-482): an offset for each partition in the
+//! request. The answer has the time of the record at each. A broker that does not know the field ignores it, so an
+//! earlier release still tells where partitions end.
+
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use weir_client::{Address, ClientConfig, ClientError, SerialConnection};
+use weir_controller::image::MetadataImage;
+use weir_protocol::ids::Offset;
+use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use weir_protocol::messages::{BrokerId as WireBrokerId, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName};
+
+use super::lag::{Answer, Question};
+
+/// The tag of the field. In the request it holds an offset for each partition, in the order of the partitions; in the
+/// answer the time of the record there, in milliseconds since 1970. -1 stands for none.
+pub(crate) const RECORD_TIMES_TAG: i32 = 20_000;
+/// Most partitions in a request, so that no answer holds up other clients of the leader.
+const MAX_PARTITIONS: usize = 500;
+/// Time that a leader has to accept a connection, and again for each answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The ListOffsets timestamp that asks for the end of the readable records.
+const LATEST: i64 = -1;
+
+/// Access to other brokers.
+pub(crate) struct Leaders {
+    /// The listener that brokers use among themselves.
+    listener: String,
+    client: ClientConfig,
+}
+
+impl Leaders {
+    pub(crate) fn new(listener: String, mut client: ClientConfig) -> Self {
+        client.connect_timeout = ANSWER_TIMEOUT;
+        Self { listener, client }
+    }
+
+    /// Asks the leader of all these questions; returns as many answers as it gives. `None` if its address is not known.
+    pub(super) fn ask(
+        &self,
+        image: &MetadataImage,
+        questions: &[Question],
+    ) -> Option<impl Future<Output = Vec<(Question, Answer)>> + Send + use<>> {
+        let endpoint = image.broker(questions.first()?.leader)?.endpoint(&self.listener)?;
+        let (address, client) = (Address::new(&*endpoint.host, endpoint.port), self.client.clone());
+        let requests = questions.chunks(MAX_PARTITIONS).map(|part| (part.to_vec(), request(image, part)));
+        let requests: Vec<_> = requests.collect();
+        Some(async move {
+            let mut answered = Vec::new();
+            if let Err(error) = exchange(address, &client, requests, &mut answered).await {
+                tracing::debug!(%error, "a leader did not tell where its partitions end; its last answer counts");
+            }
+            answered
+        })
+    }
+}
+
+async fn exchange(
+    address: Address,
+    client: &ClientConfig,
+    requests: Vec<(Vec<Question>, ListOffsetsRequest)>,
+    answered: &mut Vec<(Question, Answer)>,
+) -> Result<(), ClientError> {
+    let mut connection = SerialConnection::connect(address, client).await?;
+    let version = connection.version_up_to::<ListOffsetsRequest>(i16::MAX)?;
+    for (questions, request) in requests {
+        let response = connection.call(&request, version, ANSWER_TIMEOUT).await?;
+        answered.extend(questions.into_iter().zip(answers(&response)));
+    }
+    Ok(())
+}
+
+fn request(image: &MetadataImage, questions: &[Question]) -> ListOffsetsRequest {
+    let topics = questions.chunk_by(|one, next| one.partition.0 == next.partition.0).map(|of_topic| {
+        let name = image.topic(of_topic[0].partition.0).map(|topic| topic.name.to_string()).unwrap_or_default();
+        let partitions = of_topic.iter().map(|question| {
+            ListOffsetsPartition::default()
+                .with_partition_index(question.partition.1.get())
+                .with_current_leader_epoch(-1)
+                .with_timestamp(LATEST)
+        });
+        ListOffsetsTopic::default()
+            .with_name(TopicName(StrBytes::from_string(name)))
+            .with_partitions(partitions.collect())
+    });
+    let offsets = encode_numbers(questions.iter().map(|question| question.committed.get()));
+    ListOffsetsRequest::default()
+        .with_replica_id(WireBrokerId(-1))
+        .with_topics(topics.collect())
+        .with_unknown_tagged_field(RECORD_TIMES_TAG, offsets)
+}
+
+/// The answers, in the order of the questions.
+fn answers(response: &ListOffsetsResponse) -> impl Iterator<Item = Answer> {
+    let times = response.unknown_tagged_fields.get(&RECORD_TIMES_TAG).into_iter().flat_map(decode_numbers);
+    let times = times.map(|time_ms| (time_ms >= 0).then_some(time_ms)).chain(std::iter::repeat(None));
+    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    partitions.zip(times).map(|(partition, time_ms)| {
+        let end = (partition.error_code == 0).then_some(Offset(partition.offset));
+        Answer { end, time_ms }
+    })
+}
+
+/// The content of the tagged field.
+pub(super) fn encode_numbers(numbers: impl Iterator<Item = i64>) -> Bytes {
+    let mut bytes = BytesMut::new();
+    numbers.for_each(|number| bytes.put_i64(number));
+    bytes.freeze()
+}
+
+/// The numbers in the tagged field.
+pub(crate) fn decode_numbers(bytes: &Bytes) -> impl Iterator<Item = i64> {
+    bytes.as_chunks::<{ size_of::<i64>() }>().0.iter().map(|number| i64::from_be_bytes(*number))
+}

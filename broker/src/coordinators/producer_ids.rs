@@ -1,0 +1,64 @@
+//! Producer ids for this broker, which the controller allocates in blocks (KIP-730).
+//!
+//! The next block is requested when the current one is used up, by one request at a time. Ids left over at a stop are
+//! never used.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use weir_controller::decide::{AllocateProducerIdsRequest, ControllerResponse};
+use weir_controller::quorum::Controller;
+use weir_coordinator::transaction::ProducerIdSource;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{BrokerId, ProducerId};
+
+use crate::peers::controller_client::ControllerClient;
+
+/// The rest of the current block.
+pub(crate) struct ProducerIds {
+    broker: BrokerId,
+    controller: Arc<Controller>,
+    client: Arc<ControllerClient>,
+    block: Mutex<Range<i64>>,
+    refill: tokio::sync::Mutex<()>,
+}
+
+impl ProducerIds {
+    pub(crate) fn new(broker: BrokerId, controller: Arc<Controller>, client: Arc<ControllerClient>) -> Self {
+        Self { broker, controller, client, block: Mutex::default(), refill: tokio::sync::Mutex::default() }
+    }
+
+    /// An id of the current block, if one is left.
+    pub(crate) fn take(&self) -> Option<ProducerId> {
+        self.block.lock().next().map(ProducerId)
+    }
+}
+
+impl ProducerIdSource for ProducerIds {
+    /// An id from the current block, or from a new one if it is used up.
+    async fn unused_id(&self) -> Result<ProducerId, ErrorCode> {
+        let _one_at_a_time = self.refill.lock().await;
+        if let Some(id) = self.take() {
+            return Ok(id);
+        }
+        let image = self.controller.image();
+        let epoch = image.broker(self.broker).ok_or(ErrorCode::CoordinatorLoadInProgress)?.epoch;
+        let request = AllocateProducerIdsRequest { broker: self.broker, broker_epoch: epoch };
+        match self.client.change(request).await? {
+            ControllerResponse::AllocateProducerIds(Ok(block)) => {
+                let start = block.start.get();
+                *self.block.lock() = start..start + i64::from(block.len);
+                self.take().ok_or(ErrorCode::CoordinatorLoadInProgress)
+            }
+            ControllerResponse::AllocateProducerIds(Err(error)) => {
+                tracing::warn!(%error, "the controller gave no producer ids");
+                Err(ErrorCode::CoordinatorLoadInProgress)
+            }
+            other => {
+                tracing::error!(?other, "the controller's answer is of the wrong type");
+                Err(ErrorCode::UnknownServerError)
+            }
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! One thread for each log directory, on which the finisher does whatever may wait for that disk.
+//!
+//! An append to a disk that does not answer never returns. It holds up the thread of that disk, and the markers of other
+//! disks and of other brokers go on. A broker with one directory has no such threads: all its shards lie on that disk, so
+//! the change of thread would gain nothing.
+
+use std::io;
+
+use tokio::runtime::Handle;
+use uuid::Uuid;
+use weir_protocol::ids::PartitionIndex;
+use weir_storage::manager::LogManager;
+
+use super::Transactions;
+use crate::partition::Placement;
+use crate::process::runtime_thread::RuntimeThread;
+
+/// The threads, each with the id of its directory. They end when this is dropped.
+pub(crate) struct DiskThreads(Vec<(Uuid, RuntimeThread)>);
+
+impl DiskThreads {
+    pub(crate) fn spawn(logs: &LogManager) -> io::Result<Self> {
+        let dirs = logs.dirs();
+        let threads = dirs.iter().filter(|_| dirs.len() > 1);
+        threads.map(|dir| Ok((dir.id, RuntimeThread::spawn("weir-mark-disk")?))).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// The thread of the directory that has this partition; `None` if the caller's own thread will do.
+    pub(super) fn of(&self, node: &Transactions, topic: &str, index: PartitionIndex) -> Option<&Handle> {
+        let first = self.0.first()?;
+        let directory = match node.partitions.find(&node.image(), topic, index) {
+            Placement::Local(partition) => partition.opened_log().and_then(|log| node.logs.directory_id(&log)),
+            _ => None,
+        };
+        // A log that is not open yet has no directory.
+        let (_, thread) = self.0.iter().find(|(id, _)| Some(*id) == directory).unwrap_or(first);
+        Some(thread.handle())
+    }
+}

@@ -1,0 +1,64 @@
+//! Appends a transaction's marker to a partition that this broker leads.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use weir_coordinator::clock::now_ms;
+use weir_coordinator::{Marker, Reply};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::PartitionIndex;
+
+use super::Transactions;
+use crate::partition::{Placement, ProduceOrigin};
+
+/// Time that a marker waits to be replicated: Kafka's default of `request.timeout.ms`.
+pub(super) const MARKER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Appends the marker at once. The reply comes when it is replicated.
+pub(crate) fn append_marker(
+    node: &Transactions,
+    marker: Marker,
+    topic: &str,
+    index: PartitionIndex,
+) -> Reply<ErrorCode> {
+    try_append(node, marker, topic, index).unwrap_or_else(Reply::Ready)
+}
+
+fn try_append(
+    node: &Transactions,
+    marker: Marker,
+    topic: &str,
+    index: PartitionIndex,
+) -> Result<Reply<ErrorCode>, ErrorCode> {
+    let Placement::Local(partition) = node.partitions.find(&node.image(), topic, index) else {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    };
+    if marker.attempt.is_some_and(|attempt| attempt.topic_id != partition.topic().id) {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    }
+    if let Some(coordinator) = node.coordinators.of_topic(topic) {
+        // Its shard applies the marker before anybody is told that it is written (KAFKA-17507).
+        return Ok(coordinator.end_transaction(index, marker).map(|code| match code {
+            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::CoordinatorLoadInProgress => {
+                ErrorCode::NotLeaderOrFollower
+            }
+            other => other,
+        }));
+    }
+    let now_ms = now_ms();
+    let mut batch = marker.to_batch(now_ms).map_err(|_| ErrorCode::UnknownServerError)?;
+    let appended = partition.append_admitted(&mut batch, ProduceOrigin::Coordinator, &marker.admission(), true, now_ms);
+    let appended = appended.map_err(|error| error.code)?;
+    if appended.info.needs_fsync {
+        // The high watermark follows the flush.
+        partition.flush_then(appended.required_offset, |_| {});
+    }
+    let required = (appended.required_offset, appended.leader_epoch);
+    if matches!(partition.is_committed(required.0, required.1), Ok(true)) {
+        return Ok(Reply::Ready(ErrorCode::None));
+    }
+    let deadline = Instant::now() + MARKER_TIMEOUT;
+    Ok(Reply::Later(Box::pin(async move {
+        partition.replicated(required, None, deadline).await.map_or_else(|error| error.code, |()| ErrorCode::None)
+    })))
+}

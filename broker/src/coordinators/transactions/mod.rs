@@ -1,0 +1,49 @@
+//! Transactions as a broker takes part in them, as a partition's leader and on behalf of its coordinator.
+//! [`weir_coordinator::transaction`] has the protocol and its invariants.
+//!
+//! - `enlistment`: a partition's leader asks the coordinator before a transaction begins there.
+//! - `finisher`: brings the markers of each decided transaction to its partitions; `markers`: appends them.
+//! - `hanging`: a partition's leader aborts the transactions that no coordinator knows, after a log has lost its end.
+//! - `disk_threads`: keep a disk that does not answer from the finisher's thread.
+
+mod disk_threads;
+mod enlistment;
+mod finisher;
+mod hanging;
+mod markers;
+
+use std::sync::Arc;
+
+use weir_controller::image::MetadataImage;
+use weir_controller::quorum::Controller;
+use weir_coordinator::transaction::TransactionCoordinator;
+use weir_protocol::ids::BrokerId;
+use weir_storage::manager::LogManager;
+
+use super::{Coordinators, ProducerIds};
+use crate::partition::PartitionTable;
+use crate::peers::Peers;
+pub(crate) use disk_threads::DiskThreads;
+pub(crate) use enlistment::Enlistment;
+pub(crate) use finisher::finish_transactions;
+pub(crate) use hanging::{abort_hanging_transactions, claims};
+pub(crate) use markers::append_marker;
+
+/// The parts of a broker that transactions use.
+pub(crate) struct Transactions {
+    pub(crate) id: BrokerId,
+    pub(crate) coordinator: TransactionCoordinator,
+    pub(crate) producer_ids: ProducerIds,
+    pub(crate) controller: Arc<Controller>,
+    pub(crate) logs: Arc<LogManager>,
+    pub(crate) partitions: Arc<PartitionTable>,
+    /// A marker for an internal topic goes through that topic's coordinator.
+    pub(crate) coordinators: Arc<Coordinators>,
+    pub(crate) peers: Peers,
+}
+
+impl Transactions {
+    fn image(&self) -> Arc<MetadataImage> {
+        self.controller.image()
+    }
+}

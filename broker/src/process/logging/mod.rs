@@ -1,0 +1,92 @@
+//! Structured logs, on standard error.
+//!
+//! `WEIR_LOG` filters them (`info` by default, `weir_broker=debug` and the like). The format is text for people, or
+//! JSON. Clients cause many of the lines. So [`line_limit`] bounds the lines from each place in the code, and
+//! [`MAX_LINE_BYTES`] the length of a line: a hostile client cannot fill a disk with them.
+
+mod capped_writer;
+mod limited_format;
+pub mod line_limit;
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use tracing::Dispatch;
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::format::Format;
+
+use capped_writer::CappedWriter;
+pub use capped_writer::MAX_LINE_BYTES;
+use limited_format::LimitedFormat;
+use line_limit::LineLimits;
+
+/// The environment variable that filters the log.
+pub const FILTER_VARIABLE: &str = "WEIR_LOG";
+/// The default filter. Two of openraft's modules are off, because they log errors that the caller gets as well, in
+/// ordinary situations: a call reaches a node that is stopping, or a new leader refuses a membership change until it
+/// has committed the previous one.
+const FILTER: &str = "info,openraft=error,openraft::raft::raft_inner=off,openraft::raft::api::management=off";
+
+/// Number of lines that the limits have omitted since the process began.
+static LINES_LEFT_OUT: AtomicU64 = AtomicU64::new(0);
+
+/// The format of log lines.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LogFormat {
+    /// Text for people.
+    #[default]
+    Text,
+    /// One JSON object a line.
+    Json,
+}
+
+/// Sets up the process's log, with colours if standard error shows them. A second call has no effect.
+pub fn init(format: LogFormat, has_colors: bool) {
+    let given =
+        std::env::var(FILTER_VARIABLE).ok().and_then(|given| EnvFilter::try_new(with_coordinators(&given)).ok());
+    let filter = given.unwrap_or_else(|| EnvFilter::new(FILTER));
+    // Only the first subscriber of a process counts; tests start several brokers in one.
+    let _ = tracing::dispatcher::set_global_default(dispatch(format, filter, has_colors, io::stderr));
+}
+
+/// Extends a filter's level for `weir_broker` to the coordinators, which are a part of the broker to an operator. Their own
+/// directive, if the filter has one, comes later and wins.
+fn with_coordinators(filter: &str) -> String {
+    let level = filter.split(',').filter_map(|directive| directive.trim().strip_prefix("weir_broker"));
+    match level.rev().find(|level| level.is_empty() || level.starts_with('=')) {
+        Some(level) => format!("weir_coordinator{level},{filter}"),
+        None => filter.to_owned(),
+    }
+}
+
+/// Number of lines that the limits have omitted.
+pub fn lines_left_out() -> u64 {
+    LINES_LEFT_OUT.load(Ordering::Relaxed)
+}
+
+fn dispatch<W, S>(format: LogFormat, filter: EnvFilter, ansi: bool, sink: S) -> Dispatch
+where
+    W: io::Write + 'static,
+    S: Fn() -> W + Send + Sync + 'static,
+{
+    let writer = move || CappedWriter::new(sink(), format);
+    let limits = Arc::new(LineLimits::default());
+    let started = Instant::now();
+    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_ansi(ansi);
+    match format {
+        LogFormat::Text => {
+            let event_format = LimitedFormat { inner: Format::default().with_ansi(ansi), format, limits, started };
+            Dispatch::new(builder.event_format(event_format).with_writer(writer).finish())
+        }
+        LogFormat::Json => {
+            let inner = Format::default().json().flatten_event(true);
+            let event_format = LimitedFormat { inner, format, limits, started };
+            Dispatch::new(builder.json().event_format(event_format).with_writer(writer).finish())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

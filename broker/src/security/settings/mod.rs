@@ -1,0 +1,130 @@
+//! Builds a node's [`Security`] from its settings, and refuses settings that cannot work.
+//!
+//! | file | settings |
+//! |---|---|
+//! | `authoriser` | `authorizer.class.name`, `super.users`; the check that nodes do not lock each other out |
+//! | `listener` | the mechanisms of one listener, for its clients and for dialling it |
+//! | `keys` | the names under which a `sasl.*` key counts for a listener |
+//! | `tokens` | `sasl.oauthbearer.*` |
+//! | `jaas_file` | the part of a JAAS file for one listener and mechanism |
+//! | `unused_jaas` | JAAS lines and users that no listener takes |
+//! | `first_credentials` | `sasl.scram.first.credentials` |
+//!
+//! All of them are read once, at the start.
+
+mod authoriser;
+mod first_credentials;
+mod jaas_file;
+mod keys;
+mod listener;
+mod tokens;
+mod unused_jaas;
+
+use std::io::Read;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::mpsc::Receiver;
+use weir_controller::decide::check_topic_name;
+use weir_protocol::sasl::Secret;
+
+use crate::config::definition::list;
+use crate::config::{BrokerConfig, ConfigError, Settings, secrets};
+use crate::process::troubles::Troubles;
+use crate::security::audit::{Audit, AuditSettings, Kind};
+use crate::security::sasl::{Credentials, Logins};
+use crate::security::{DelegationTokens, SealingKey, Security};
+pub(crate) use authoriser::{
+    check_broker_principal, check_changed_setting, check_controller_principal, check_stored_settings,
+    has_rights_of_a_node,
+};
+pub(crate) use first_credentials::{KEY as FIRST_CREDENTIALS_KEY, parse_credential};
+pub(crate) use listener::{Dialled, own_login};
+use weir_coordinator::is_internal;
+
+/// The longest key file that is read.
+const MAX_KEY_FILE_BYTES: u64 = 1024;
+
+/// The security of a node, and the audit events that its broker writes to a topic.
+pub(crate) fn security(
+    config: &BrokerConfig,
+    troubles: &Troubles,
+) -> Result<(Security, Option<Receiver<Bytes>>), ConfigError> {
+    let settings = &config.settings;
+    let sealing_key = sealing_key(settings)?;
+    let decoy_key = sealing_key.as_ref().map(|key| key.derived("salts of unknown users"));
+    let with_sasl = config.all_listeners().filter(|listener| listener.protocol.uses_sasl());
+    let listeners =
+        with_sasl.map(|it| Ok((it.name.clone(), listener::logins(config, &it.name, sealing_key.is_some(), troubles)?)));
+    let logins = Logins {
+        node: config.node_id,
+        listeners: listeners.collect::<Result<_, ConfigError>>()?,
+        credentials: Credentials::new(first_credentials::read(config)?, decoy_key),
+        delegation_tokens: delegation_tokens(settings),
+        sealing_key,
+        failure_delay: Duration::from_millis(
+            settings.number("connection.failed.authentication.delay.ms").unsigned_abs(),
+        ),
+    };
+    unused_jaas::warnings(settings, &logins).iter().for_each(|warning| tracing::warn!("{warning}"));
+    let authoriser = authoriser::read(config, troubles)?;
+    let (audit, events) = audit(config)?;
+    Ok((Security { authoriser, logins, audit, counters: Default::default() }, events))
+}
+
+fn sealing_key(settings: &Settings) -> Result<Option<SealingKey>, ConfigError> {
+    const KEY: &str = "secrets.key.file";
+    let Some(path) = non_empty(settings, KEY) else { return Ok(None) };
+    let mut content = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_KEY_FILE_BYTES).read_to_end(&mut content));
+    read.map_err(|error| wrong(settings, KEY, format!("The file cannot be read: {error}")))?;
+    let reason =
+        "The file must hold 32 bytes in base64, as `weir security init` or `openssl rand -base64 32` writes them";
+    SealingKey::from_file_content(&content).map(Some).ok_or_else(|| wrong(settings, KEY, reason))
+}
+
+fn delegation_tokens(settings: &Settings) -> Option<DelegationTokens> {
+    Some(DelegationTokens {
+        key: Secret::new(non_empty(settings, "delegation.token.secret.key")?),
+        max_lifetime_ms: settings.number("delegation.token.max.lifetime.ms"),
+        renew_period_ms: settings.number("delegation.token.expiry.time.ms"),
+        kept_after_expiry_ms: settings.number("delegation.token.expiry.check.interval.ms"),
+    })
+}
+
+fn audit(config: &BrokerConfig) -> Result<(Audit, Option<Receiver<Bytes>>), ConfigError> {
+    let settings = &config.settings;
+    let kinds = list(settings.text("audit.log.events")).map(|name| {
+        let found = Kind::ALL.into_iter().find(|(_, known)| known.eq_ignore_ascii_case(name));
+        let reason = "The kinds of event are login, denied, change and access";
+        found.map(|(kind, _)| kind).ok_or_else(|| wrong(settings, "audit.log.events", reason))
+    });
+    let topic = non_empty(settings, "audit.log.topic");
+    if topic.is_some_and(|name| check_topic_name(name).is_err() || is_internal(name)) {
+        return Err(wrong(settings, "audit.log.topic", "It must be the name of an ordinary topic"));
+    }
+    let max_bytes = settings.number("audit.log.file.max.bytes").unsigned_abs();
+    let audit = AuditSettings {
+        node: config.node_id,
+        kinds: kinds.collect::<Result<_, _>>()?,
+        max_events_per_second: settings.number("audit.log.max.events.per.second") as u32,
+        file: non_empty(settings, "audit.log.file").map(|path| (path.into(), max_bytes)),
+        topic: topic.map(str::to_owned),
+        writes_topic: config.roles.broker,
+    };
+    Audit::open(audit).map_err(|error| wrong(settings, "audit.log.file", format!("The file cannot be opened: {error}")))
+}
+
+fn non_empty<'a>(settings: &'a Settings, key: &str) -> Option<&'a str> {
+    settings.value(key).map(str::trim).filter(|value| !value.is_empty())
+}
+
+/// The error of a setting. The value of a secret one is hidden.
+fn wrong(settings: &Settings, key: &str, reason: impl Into<String>) -> ConfigError {
+    let value = secrets::shown_value(key, settings.text(key));
+    let value = if key.ends_with(".url") { secrets::shown_url(value) } else { value };
+    ConfigError { key: key.to_owned(), value: value.to_owned(), reason: reason.into() }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,236 @@
+//! Makes the parts of a broker, and joins them.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, mpsc};
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::UnboundedReceiver;
+use weir_controller::quorum::Controller;
+use weir_coordinator::transaction::Decided;
+use weir_storage::manager::LogManager;
+
+use super::controller::RunningController;
+use super::coordinators;
+use super::disks::Disks;
+use super::security::start_security;
+use crate::broker::{Broker, Randomness};
+use crate::cluster::administration::Administration;
+use crate::cluster::client_address::ClientAddresses;
+use crate::cluster::departures::Departures;
+use crate::cluster::lifecycle::{self, Lifecycle};
+use crate::cluster::publisher::Publisher;
+use crate::cluster::reconfigure::Reconfigurer;
+use crate::cluster::survey::{Leaders, Surveyor, Surveys};
+use crate::config::effective::Layers;
+use crate::config::{BrokerConfig, serverless};
+use crate::coordinators::ProducerIds;
+use crate::coordinators::transactions::Transactions;
+use crate::metering::quota::Quotas;
+use crate::metering::request_metrics::RequestMetrics;
+use crate::net::BoundNetwork;
+use crate::partition::fetch_session::FetchSessionCache;
+use crate::partition::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
+use crate::partition::{LeaderWorkers, LocalBroker, PartitionTable, Throttles};
+use crate::peers::Peers;
+use crate::process::troubles::Troubles;
+use crate::process::{StartError, StartInterrupt};
+use crate::replication::files::FileTask;
+use crate::replication::{ImageSource, OtherReplicas, ReplicaDependencies, ReplicaSettings, Replicas};
+use crate::security::Security;
+use crate::security::settings::{self as security_settings, Dialled};
+use crate::security::tls::Certificates;
+
+/// The most fetch sessions of followers. Each follower keeps `num.replica.fetchers` of them for each of its log
+/// directories.
+const MAX_FOLLOWER_SESSIONS: usize = 4000;
+
+/// The parts of a node that exist before its broker.
+pub(super) struct Foundation<'a> {
+    pub(super) config: &'a BrokerConfig,
+    pub(super) interrupt: &'a StartInterrupt,
+    pub(super) troubles: &'a Troubles,
+    pub(super) security: &'a Arc<Security>,
+    pub(super) certificates: &'a Arc<Certificates>,
+    pub(super) network: &'a BoundNetwork,
+    pub(super) disks: &'a Disks,
+    pub(super) quorum: &'a RunningController,
+    pub(super) side: &'a Handle,
+    pub(super) survey: &'a Handle,
+}
+
+/// A broker that is registered, and the queues that its tasks must read.
+pub(super) struct Assembled {
+    pub(super) broker: Arc<Broker>,
+    pub(super) decisions: UnboundedReceiver<Decided>,
+    pub(super) file_tasks: mpsc::Receiver<FileTask>,
+    pub(super) replica_settings: ReplicaSettings,
+}
+
+/// Makes the broker, and registers it.
+pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
+    let (config, controller, logs) = (node.config, &node.quorum.controller, &node.disks.logs);
+    let replica_settings = replica_settings(config, node.certificates)?;
+    let client = |purpose| replica_settings.client(format!("broker-{}-{purpose}", config.node_id));
+    let partitions = node.partitions(&replica_settings);
+    let coordinators::Started { groups, transactions, decisions, coordinators } =
+        coordinators::start(config.node_id, &config.settings, controller, &partitions, node.side);
+    let transactions = Arc::new(Transactions {
+        id: config.node_id,
+        coordinator: transactions,
+        producer_ids: ProducerIds::new(config.node_id, controller.clone(), node.quorum.client.clone()),
+        controller: controller.clone(),
+        logs: logs.clone(),
+        partitions: partitions.clone(),
+        coordinators: coordinators.clone(),
+        peers: Peers::new(controller.clone(), replica_settings.listener.clone(), client("transactions")),
+    });
+    let leader_workers = Arc::new(LeaderWorkers(vec![coordinators.clone()]));
+    let (files, file_tasks) = mpsc::channel();
+    let replicas = node.replicas(replica_settings.clone(), &partitions, &leader_workers, &files)?;
+    let lifecycle = node.register(&replicas)?;
+    let moves = Arc::new(LogDirMoves::new(logs.clone(), copy_bytes_per_second(Layers::of_settings(&config.settings))));
+    let departures = Arc::new(Departures::new(config.node_id, lifecycle.epoch(), Instant::now()));
+    let reconfigurer = node.reconfigurer(&partitions);
+    controller.subscribe(Box::new(Publisher {
+        id: config.node_id,
+        settings: config.settings.clone(),
+        partitions: partitions.clone(),
+        reconfigurer: reconfigurer.clone(),
+        files,
+        replicas: replicas.clone(),
+        departures: departures.clone(),
+        moves: moves.clone(),
+    }));
+    let administration = node.administration(reconfigurer);
+    let leaders = Leaders::new(replica_settings.listener.clone(), client("lag"));
+    let surveyor = Surveyor::new(administration.clone(), logs.clone(), groups.clone(), partitions.clone(), leaders);
+    let broker = Arc::new(Broker {
+        administration,
+        surveys: Surveys::new(node.survey.clone(), surveyor),
+        lifecycle,
+        logs: logs.clone(),
+        arrivals: partitions.local().committed().clone(),
+        partitions,
+        sessions: FetchSessionCache::new(config.settings.number("max.incremental.fetch.session.cache.slots") as usize),
+        follower_sessions: FetchSessionCache::new(MAX_FOLLOWER_SESSIONS),
+        replicas,
+        moves,
+        departures,
+        coordinators,
+        groups,
+        transactions,
+        leader_workers,
+        auto_create_topics: config.settings.flag("auto.create.topics.enable"),
+        fetch_max_bytes: config.settings.number("fetch.max.bytes") as usize,
+        random: Randomness::new(),
+        loaded: AtomicBool::new(false),
+    });
+    Ok(Assembled { broker, decisions, file_tasks, replica_settings })
+}
+
+impl Foundation<'_> {
+    fn partitions(&self, settings: &ReplicaSettings) -> Arc<PartitionTable> {
+        let partitions = Arc::new(PartitionTable::new(local_broker(self.config, settings, &self.disks.logs)));
+        let image = image_source(&self.quorum.controller);
+        self.disks.other_replicas.get_or_init(|| OtherReplicas::new(&partitions, image, settings, self.survey.clone()));
+        partitions
+    }
+
+    fn replicas(
+        &self,
+        settings: ReplicaSettings,
+        partitions: &Arc<PartitionTable>,
+        workers: &Arc<LeaderWorkers>,
+        files: &mpsc::Sender<FileTask>,
+    ) -> Result<Arc<Replicas>, StartError> {
+        let replicas = Replicas::start(ReplicaDependencies {
+            settings,
+            partitions: partitions.clone(),
+            image: image_source(&self.quorum.controller),
+            controller: self.quorum.client.clone(),
+            workers: Arc::downgrade(workers),
+            files: files.clone(),
+            runtime: self.side.clone(),
+        });
+        Ok(Arc::new(replicas.map_err(StartError::Thread)?))
+    }
+
+    /// Registers the broker, and starts its heartbeats.
+    fn register(&self, replicas: &Arc<Replicas>) -> Result<Lifecycle, StartError> {
+        Lifecycle::start(lifecycle::Parts {
+            config: self.config,
+            controller: self.quorum.controller.clone(),
+            client: self.quorum.client.clone(),
+            logs: self.disks.logs.clone(),
+            addresses: &self.network.local_addresses(),
+            interrupt: self.interrupt,
+            replicas: replicas.clone(),
+            changed: self.disks.failed.clone(),
+        })
+    }
+
+    fn reconfigurer(&self, partitions: &Arc<PartitionTable>) -> Arc<Reconfigurer> {
+        Arc::new(Reconfigurer {
+            id: self.config.node_id,
+            settings: self.config.settings.clone(),
+            quota: self.network.connection_quota(),
+            logs: self.disks.logs.clone(),
+            partitions: partitions.clone(),
+            hosts: Mutex::default(),
+        })
+    }
+
+    /// Makes the part that administration APIs use, and applies the settings that were changed in an earlier run: they
+    /// must hold before the first connection is accepted.
+    fn administration(&self, reconfigurer: Arc<Reconfigurer>) -> Arc<Administration> {
+        let (config, controller) = (self.config, &self.quorum.controller);
+        reconfigurer.apply_limits(&controller.image());
+        if reconfigurer.must_look_up_hosts(&controller.image()) {
+            reconfigurer.look_up_hosts(&controller.image());
+        }
+        self.certificates.join(controller);
+        let administration = Arc::new(Administration {
+            quotas: Quotas::follow(controller, config.node_id, &config.settings),
+            id: config.node_id,
+            settings: config.settings.clone(),
+            controller: controller.clone(),
+            controller_client: self.quorum.client.clone(),
+            reconfigurer: Some(reconfigurer),
+            certificates: self.certificates.clone(),
+            requests: RequestMetrics::default(),
+            client_addresses: ClientAddresses::new(config),
+            security: self.security.clone(),
+            troubles: self.troubles.clone(),
+        });
+        start_security(&administration);
+        self.network.connection_quota().limit_addresses(administration.quotas.clone());
+        administration
+    }
+}
+
+/// This broker, as its partitions see it.
+fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc<LogManager>) -> LocalBroker {
+    let burst_seconds = config.settings.number("replication.quota.window.size.seconds").max(1) as u64;
+    let throttles =
+        Throttles::new(burst_seconds.saturating_mul(1_000)).for_moves(config.settings.flag(serverless::ENABLE));
+    LocalBroker::new(config.node_id, logs.clone(), replication.max_lag_ms, throttles)
+}
+
+/// Settings of replication, and of the connections between brokers.
+fn replica_settings(config: &BrokerConfig, certificates: &Arc<Certificates>) -> Result<ReplicaSettings, StartError> {
+    let settings = &config.settings;
+    let name = &config.inter_broker_listener;
+    // A node that is a cluster by itself dials no other node, and needs no trust store.
+    let encrypted = Dialled::Brokers.listener(config).filter(|(_, protocol)| protocol.uses_tls());
+    let tls = encrypted.map(|(name, protocol)| certificates.dialling(name, protocol)).transpose()?;
+    Ok(ReplicaSettings::new(settings, name.clone(), tls, security_settings::own_login(config, Dialled::Brokers)?))
+}
+
+/// Access to the metadata, for parts that the controller holds through its publisher: a strong reference would be a
+/// cycle.
+fn image_source(controller: &Arc<Controller>) -> ImageSource {
+    let controller = Arc::downgrade(controller);
+    Arc::new(move || controller.upgrade().map_or_else(Arc::default, |controller| controller.image()))
+}

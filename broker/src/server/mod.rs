@@ -1,0 +1,185 @@
+//! Assembles a broker from its parts, and takes it down again.
+//!
+//! `Server::start` and `Server::shutdown` list the steps. Listeners are bound first, so that a taken port is found before
+//! anything is changed. Logs are recovered while connections are served, and each partition serves as soon as its own log
+//! is ready. A stop goes the other way, and ends with every log flushed and marked clean.
+//!
+//! A feature that works in the background gets a row in `tasks`.
+
+mod assemble;
+mod controller;
+mod controller_node;
+mod coordinators;
+mod data_dirs;
+mod disks;
+mod formatted;
+mod listeners;
+mod metadata_dir;
+mod node;
+mod recovery;
+mod security;
+mod sole_voter;
+mod tasks;
+#[cfg(test)]
+mod tests;
+mod without_zookeeper;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use weir_controller::record::BrokerEndpoint;
+
+use crate::api::{Apis, ControllerApis};
+use crate::broker::Broker;
+use crate::cluster::lifecycle;
+use crate::config::{BrokerConfig, serverless};
+use crate::net::Network;
+use crate::observe::http::HttpServer;
+use crate::observe::metrics::Exposition;
+use crate::peers::quorum::ControllerListener;
+use crate::process::runtime_thread::RuntimeThread;
+use crate::process::troubles::Troubles;
+use crate::process::{StartError, StartInterrupt};
+use crate::security::gate::Gate;
+use crate::security::tls::Certificates;
+use crate::security::{Security, settings as security_settings};
+
+use assemble::{Assembled, Foundation};
+use disks::Disks;
+pub use formatted::{Formatted, FormattedError};
+use listeners::Listeners;
+pub use node::Node;
+pub use sole_voter::{RecoverQuorumError, recover_quorum};
+use tasks::{Stage, TaskInputs, Tasks};
+
+/// A running broker.
+pub struct Server {
+    broker: Arc<Broker>,
+    network: Network<Gate<Apis>>,
+    /// Network of the controller listeners, on a node with other controllers.
+    controller_network: Option<Network<Gate<ControllerListener>>>,
+    addresses: Vec<(Arc<str>, SocketAddr)>,
+    /// Registered for the client listeners. A node with other controllers may learn of its own registration later.
+    endpoints: Vec<BrokerEndpoint>,
+    http: HttpServer,
+    disks: Disks,
+    /// Runs requests to the controller, and tasks that wait for replicas.
+    side: RuntimeThread,
+    /// Looks at disks and asks other brokers, for metrics.
+    survey: RuntimeThread,
+    tasks: Tasks,
+}
+
+impl Server {
+    /// Starts a broker. Returns once it is registered and answers.
+    fn start(
+        config: &BrokerConfig,
+        interrupt: &StartInterrupt,
+        adapt: impl FnOnce(&mut Security),
+    ) -> Result<Self, StartError> {
+        let troubles = Troubles::default();
+        without_zookeeper::check(config, &troubles)?;
+        let (mut security, audit_events) = security_settings::security(config, &troubles)?;
+        adapt(&mut security);
+        let security = Arc::new(security);
+        let certificates = Certificates::new(config, &security, &troubles);
+
+        let Listeners { network, controllers, http, addresses } = Listeners::bind(config, &security, &certificates)?;
+        let disks = Disks::open(config)?;
+        let http = HttpServer::start(http).map_err(StartError::Thread)?;
+        let side = RuntimeThread::spawn("weir-side").map_err(StartError::Thread)?;
+        let survey = RuntimeThread::spawn("weir-survey").map_err(StartError::Thread)?;
+
+        let quorum = controller::start(config, &security, disks.metadata(), controllers, &certificates, interrupt)?;
+        disks.record_cluster_id(quorum.controller.cluster_id())?;
+        security_settings::check_stored_settings(config, &quorum.controller.image())?;
+        security_settings::check_broker_principal(config, &security, &quorum.controller.image())?;
+
+        let Assembled { broker, decisions, file_tasks, replica_settings } = assemble::broker(&Foundation {
+            config,
+            interrupt,
+            troubles: &troubles,
+            security: &security,
+            certificates: &certificates,
+            network: &network,
+            disks: &disks,
+            quorum: &quorum,
+            side: side.handle(),
+            survey: survey.handle(),
+        })?;
+        http.has_started(Arc::new(Exposition::new(broker.clone(), network.metrics())));
+        if let Some(controllers) = &quorum.network {
+            controllers.handler().inner.set_apis(Arc::new(ControllerApis::new(broker.administration.clone())));
+        }
+        let tasks = Tasks::start(TaskInputs {
+            config,
+            broker: &broker,
+            network: network.metrics(),
+            replica_settings,
+            decisions: Some(decisions),
+            file_tasks: Some(file_tasks),
+            audit_events,
+        })?;
+
+        broker.coordinators.expect_loads(&broker.partitions);
+        if serverless::is_only_node(config) {
+            broker.lifecycle.enter_service(broker.controller());
+        }
+        let endpoints = lifecycle::endpoints(config, &network.local_addresses());
+        let gate = Arc::new(Gate { inner: Apis::new(broker.clone()), security });
+        let network = network.start(gate).map_err(StartError::Thread)?;
+        broker.lifecycle.set_ready(&network.supervisor());
+        let controller_network = quorum.network;
+        Ok(Self { broker, network, controller_network, addresses, endpoints, http, disks, side, survey, tasks })
+    }
+
+    /// Stops the broker: hands leaderships over, answers waiting requests, ends the controller, flushes every log and
+    /// marks the directories clean.
+    fn shutdown(mut self) {
+        let broker = self.broker;
+        self.tasks.stop(Stage::InService);
+        recovery::end_doubt(&broker);
+        broker.lifecycle.stop();
+        broker.coordinators.shutdown();
+        self.network.shutdown();
+
+        self.tasks.stop(Stage::WithoutClients);
+        self.http.stop();
+        self.side.stop();
+        self.survey.abandon();
+
+        // An active controller hands over before it stops, and must stay reachable for that.
+        broker.controller().shutdown();
+        if let Some(network) = self.controller_network {
+            network.shutdown();
+        }
+
+        broker.administration.security.audit.flush();
+        broker.replicas.stop();
+        broker.moves.stop();
+        self.disks.close(broker.lifecycle.epoch());
+        drop(broker);
+        self.tasks.stop(Stage::Closed);
+    }
+
+    /// Each listener's name and the address it is bound to.
+    fn addresses(&self) -> &[(Arc<str>, SocketAddr)] {
+        &self.addresses
+    }
+
+    /// The address of this broker that the clients of a listener are told, in words.
+    fn advertised(&self, listener: &str) -> Option<String> {
+        let endpoint = self.endpoints.iter().find(|endpoint| *endpoint.name == *listener)?;
+        Some(self.broker.administration.client_addresses.describe(endpoint))
+    }
+
+    /// The address that serves metrics and health.
+    fn http_address(&self) -> Option<SocketAddr> {
+        self.http.address()
+    }
+
+    /// The cluster's id.
+    fn cluster_id(&self) -> Arc<str> {
+        self.broker.controller().cluster_id().clone()
+    }
+}

@@ -1,0 +1,154 @@
+//! The list of a broker's background tasks: how each starts, and at which stage of a stop it ends.
+//!
+//! A task whose feature is off returns `None`, and costs nothing.
+
+use std::io;
+use std::sync::{Arc, mpsc};
+
+use bytes::Bytes;
+use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
+use weir_coordinator::transaction::Decided;
+
+use super::recovery::spawn_files_thread;
+use crate::broker::Broker;
+use crate::config::BrokerConfig;
+use crate::coordinators::transactions::{DiskThreads, abort_hanging_transactions, finish_transactions};
+use crate::net::NetworkMetrics;
+use crate::observe::audit_topic::write_audit_topic;
+use crate::peers::Peers;
+use crate::process::StartError;
+use crate::process::runtime_thread::RuntimeThread;
+use crate::replication::ReplicaSettings;
+use crate::replication::files::FileTask;
+use crate::serverless::usage::UsageWriter;
+use crate::serverless::{Scaling, Sensor};
+
+/// The tasks, in the order of their start. Within a stage they end in the reverse order.
+const TASKS: &[Task] = &[
+    // A timer may wait for a log, so the thread is joined only when no log is in use.
+    Task { name: "timers", ends: Stage::Closed, start: timers },
+    // These two append, so they end before the logs are closed.
+    Task { name: "markers", ends: Stage::WithoutClients, start: markers },
+    Task { name: "hanging transactions", ends: Stage::WithoutClients, start: hanging_transactions },
+    // Events that are still queued for the topic are lost; the file gets all.
+    Task { name: "audit topic", ends: Stage::InService, start: audit_topic },
+    Task { name: "usage", ends: Stage::WithoutClients, start: usage },
+    Task { name: "files", ends: Stage::Closed, start: files },
+    Task { name: "load sensor", ends: Stage::InService, start: sensor },
+    // Added processes stop while the controller can still let them go.
+    Task { name: "scaling", ends: Stage::InService, start: scaling },
+];
+
+struct Task {
+    name: &'static str,
+    ends: Stage,
+    start: fn(&mut TaskInputs<'_>) -> Started,
+}
+
+/// The stages of a stop, in their order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// The broker still leads its partitions and answers clients.
+    InService,
+    /// Client connections are closed. Logs and controller still work.
+    WithoutClients,
+    /// The logs are closed.
+    Closed,
+}
+
+/// Ends a task in an orderly way. Dropping it, as a start that fails does, ends the task too.
+type Stop = Box<dyn FnOnce() + Send>;
+type Started = Result<Option<Stop>, StartError>;
+
+/// The parts that tasks start from. Each queue is taken by the one task that reads it.
+pub(super) struct TaskInputs<'a> {
+    pub(super) config: &'a BrokerConfig,
+    pub(super) broker: &'a Arc<Broker>,
+    pub(super) network: Arc<NetworkMetrics>,
+    pub(super) replica_settings: ReplicaSettings,
+    pub(super) decisions: Option<UnboundedReceiver<Decided>>,
+    pub(super) file_tasks: Option<mpsc::Receiver<FileTask>>,
+    pub(super) audit_events: Option<Receiver<Bytes>>,
+}
+
+impl TaskInputs<'_> {
+    fn peers(&self, purpose: &str) -> Peers {
+        let client = self.replica_settings.client(format!("broker-{}-{purpose}", self.config.node_id));
+        Peers::new(self.broker.administration.controller.clone(), self.replica_settings.listener.clone(), client)
+    }
+}
+
+/// The tasks that run.
+pub(super) struct Tasks(Vec<(&'static Task, Stop)>);
+
+impl Tasks {
+    pub(super) fn start(mut inputs: TaskInputs<'_>) -> Result<Self, StartError> {
+        let mut running = Vec::new();
+        for task in TASKS {
+            running.extend((task.start)(&mut inputs)?.map(|stop| (task, stop)));
+        }
+        running.reverse();
+        Ok(Self(running))
+    }
+
+    /// Ends the tasks of a stage.
+    pub(super) fn stop(&mut self, stage: Stage) {
+        for (task, stop) in self.0.extract_if(.., |(task, _)| task.ends == stage) {
+            tracing::debug!(task = task.name, "a task stops");
+            stop();
+        }
+    }
+}
+
+/// The stop of a task that ends when it is dropped.
+fn dropping(task: impl Send + 'static) -> Stop {
+    Box::new(|| drop(task))
+}
+
+/// Runs `task` on a thread of its own.
+fn on_thread(name: &'static str, task: impl Future<Output = ()> + Send + 'static) -> Started {
+    let thread = RuntimeThread::spawn(name).map_err(StartError::Thread)?;
+    thread.handle().spawn(task);
+    Ok(Some(dropping(thread)))
+}
+
+fn timers(inputs: &mut TaskInputs<'_>) -> Started {
+    let thread = RuntimeThread::spawn("weir-timers").map_err(StartError::Thread)?;
+    inputs.broker.coordinators.spawn_timers(thread.handle());
+    Ok(Some(dropping(thread)))
+}
+
+fn markers(inputs: &mut TaskInputs<'_>) -> Started {
+    let Some(decisions) = inputs.decisions.take() else { return Ok(None) };
+    let disks = DiskThreads::spawn(&inputs.broker.logs).map_err(StartError::Thread)?;
+    on_thread("weir-markers", finish_transactions(inputs.broker.transactions.clone(), disks, decisions))
+}
+
+fn hanging_transactions(inputs: &mut TaskInputs<'_>) -> Started {
+    on_thread("weir-hanging", abort_hanging_transactions(inputs.broker.transactions.clone()))
+}
+
+fn audit_topic(inputs: &mut TaskInputs<'_>) -> Started {
+    let topic = inputs.broker.administration.security.audit.topic();
+    let Some((topic, events)) = topic.zip(inputs.audit_events.take()) else { return Ok(None) };
+    on_thread("weir-audit", write_audit_topic(inputs.broker.clone(), inputs.peers("audit"), topic.to_owned(), events))
+}
+
+fn usage(inputs: &mut TaskInputs<'_>) -> Started {
+    let writer = UsageWriter::start(inputs.broker, inputs.peers("usage"), &inputs.config.log_dirs);
+    Ok(writer.map_err(StartError::Thread)?.map(|writer| Box::new(|| writer.finish()) as Stop))
+}
+
+fn files(inputs: &mut TaskInputs<'_>) -> Started {
+    let spawned: io::Result<()> =
+        inputs.file_tasks.take().map_or(Ok(()), |tasks| spawn_files_thread(inputs.broker.clone(), tasks));
+    spawned.map(|()| None).map_err(StartError::Thread)
+}
+
+fn sensor(inputs: &mut TaskInputs<'_>) -> Started {
+    Ok(Sensor::start(inputs.broker, inputs.network.clone()).map_err(StartError::Thread)?.map(dropping))
+}
+
+fn scaling(inputs: &mut TaskInputs<'_>) -> Started {
+    Ok(Scaling::start(inputs.config, &inputs.broker.administration)?.map(dropping))
+}

@@ -1,0 +1,6 @@
+//! Writes the usage that `metering` counts to the topic `__weir_usage`.
+
+mod unsent;
+mod writer;
+
+pub(crate) use writer::UsageWriter;

@@ -1,0 +1,149 @@
+//! Writes a broker's usage to `__weir_usage`, on the thread `weir-usage`.
+//!
+//! It wakes at each multiple of `serverless.usage.interval.ms` on the wall clock. A batch is repeated until it is
+//! acknowledged. Meanwhile the open interval grows, so nothing piles up and nothing is dropped. The last interval is
+//! written when clients are served no more; what the topic does not take then waits in a file for the next start.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+use uuid::Uuid;
+use weir_coordinator::clock::now_ms;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::PartitionIndex;
+use weir_protocol::usage::USAGE_TOPIC;
+
+use super::unsent::Unsent;
+use crate::broker::Broker;
+use crate::metering::limits::Limits;
+use crate::observe::own_batch;
+use crate::peers::Peers;
+use crate::process::runtime_thread::RuntimeThread;
+
+/// The file of unsent records, in the first log directory.
+const UNSENT_FILE: &str = "unsent-usage";
+/// Pause before the first repetition of a batch. It doubles up to the interval.
+const FIRST_PAUSE: Duration = Duration::from_millis(50);
+/// Failed attempts in a row after which the log says so.
+const ATTEMPTS_BEFORE_WARNING: u32 = 8;
+/// Time for which a broker that stops tries to write.
+const LAST_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time for which it waits for that and for the file, whose disk may not answer.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The thread, as the server sees it.
+pub(crate) struct UsageWriter {
+    thread: RuntimeThread,
+    stop: oneshot::Sender<()>,
+    /// Is closed when the task has ended.
+    ended: mpsc::Receiver<()>,
+}
+
+impl UsageWriter {
+    /// Starts the thread, in serverless mode.
+    pub(crate) fn start(broker: &Arc<Broker>, peers: Peers, log_dirs: &[PathBuf]) -> io::Result<Option<Self>> {
+        let Some((limits, dir)) = broker.administration.quotas.limits.clone().zip(log_dirs.first()) else {
+            return Ok(None);
+        };
+        let unsent = Unsent::new(broker.id().get(), Uuid::new_v4());
+        let task = Task { broker: broker.clone(), limits, peers, unsent, file: dir.join(UNSENT_FILE), has_file: false };
+        let thread = RuntimeThread::spawn("weir-usage")?;
+        let ((stop, stopped), (running, ended)) = (oneshot::channel(), mpsc::channel());
+        thread.handle().spawn(async move {
+            task.run(stopped).await;
+            drop(running);
+        });
+        Ok(Some(Self { thread, stop, ended }))
+    }
+
+    /// Writes the last interval, and ends the thread.
+    pub(crate) fn finish(self) {
+        drop(self.stop);
+        if self.ended.recv_timeout(STOP_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
+            self.thread.abandon();
+        }
+    }
+}
+
+struct Task {
+    broker: Arc<Broker>,
+    limits: Arc<Limits>,
+    peers: Peers,
+    unsent: Unsent,
+    file: PathBuf,
+    /// Whether the file has records that the topic may lack.
+    has_file: bool,
+}
+
+impl Task {
+    async fn run(mut self, stopped: oneshot::Receiver<()>) {
+        if let Err(error) = self.unsent.load(&self.file) {
+            tracing::warn!(file = %self.file.display(), %error, "the usage of the last run cannot be read");
+        }
+        self.has_file = !self.unsent.is_empty();
+        tokio::select! {
+            () = self.write_intervals() => {}
+            _ = stopped => {}
+        }
+        self.end_interval();
+        let image = self.broker.image();
+        // The last broker of a cluster is out of service by now, so a missing topic cannot be created.
+        let can_write = image.topic_by_name(USAGE_TOPIC).is_some() || image.brokers().any(|broker| broker.is_active());
+        if self.unsent.is_empty() || (can_write && timeout(LAST_WRITE_TIMEOUT, self.send()).await.is_ok()) {
+            return;
+        }
+        let file = self.file.display();
+        match self.unsent.save(&self.file) {
+            Ok(()) => tracing::info!(%file, "{USAGE_TOPIC} takes no records now; the next start writes the last usage"),
+            Err(error) => {
+                tracing::error!(%file, %error, "the last usage is lost: neither {USAGE_TOPIC} nor the file took it")
+            }
+        }
+    }
+
+    async fn write_intervals(&mut self) {
+        loop {
+            self.send().await;
+            let interval_ms = self.interval().as_millis() as i64;
+            sleep(Duration::from_millis((interval_ms - now_ms().rem_euclid(interval_ms)) as u64)).await;
+            self.end_interval();
+        }
+    }
+
+    fn interval(&self) -> Duration {
+        Duration::from_millis(self.broker.settings().number("serverless.usage.interval.ms").unsigned_abs())
+    }
+
+    fn end_interval(&mut self) {
+        self.unsent.extend(self.limits.usage.end_interval(&self.broker.stored(), now_ms()));
+    }
+
+    /// Writes until every record is acknowledged.
+    async fn send(&mut self) {
+        let (mut attempts, mut pause) = (0, FIRST_PAUSE);
+        while !self.unsent.is_empty() {
+            let Err(code) = self.send_batch().await else { continue };
+            attempts += 1;
+            if attempts == ATTEMPTS_BEFORE_WARNING {
+                tracing::warn!(error = code.name(), "{USAGE_TOPIC} takes no records; the usage is kept until it does");
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(self.interval());
+        }
+        // A file that stays is written again, with the same keys.
+        if std::mem::take(&mut self.has_file) {
+            let _ = std::fs::remove_file(&self.file);
+        }
+    }
+
+    async fn send_batch(&mut self) -> Result<(), ErrorCode> {
+        let (batch, count) = self.unsent.batch().map_err(|_| ErrorCode::InvalidRecord)?;
+        own_batch::write(&self.broker, &self.peers, USAGE_TOPIC, |_| PartitionIndex(0), batch).await?;
+        self.unsent.acknowledge(count);
+        Ok(())
+    }
+}

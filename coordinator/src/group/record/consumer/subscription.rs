@@ -1,0 +1,119 @@
+//! A member's subscription, and everything else that the member tells about itself.
+//!
+//! ```text
+//! instance_id string?  rack_id string?  client_id string  client_host string  topics [string]  pattern string?
+//! rebalance_timeout i32  assignor string?
+//! tags: { 0: is_classic i8, and if that is 1: session_timeout i32  protocols [name string  metadata bytes  tags]  tags }
+//! ```
+//!
+//! Tag 0 is always written: without it, Kafka reads a classic member that has no protocols.
+
+use bytes::{BufMut, BytesMut};
+use weir_protocol::messages::StrBytes;
+
+use super::{Value, put_names, read_names};
+use crate::fields::{self, Reader, RecordError};
+use crate::group::classic::Protocol;
+use crate::group::ids::InstanceId;
+
+const TAG_CLASSIC: u32 = 0;
+
+/// The description that a member of a consumer group gives of itself.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct MemberSubscription {
+    /// Its instance id, if it is static.
+    pub instance_id: Option<InstanceId>,
+    /// Its `client.rack`.
+    pub rack: Option<StrBytes>,
+    /// Its client id.
+    pub client_id: StrBytes,
+    /// Its host, as `/127.0.0.1`.
+    pub client_host: StrBytes,
+    /// The topics that it names, sorted, each once.
+    pub topics: Vec<StrBytes>,
+    /// The regular expression for further topics; never empty.
+    pub pattern: Option<StrBytes>,
+    /// Time that the member may take to give up partitions.
+    pub rebalance_timeout_ms: i32,
+    /// The assignor that it asks for.
+    pub assignor: Option<StrBytes>,
+    /// Set if the member speaks the classic protocol.
+    pub classic: Option<ClassicMembership>,
+}
+
+/// The data of a member that speaks the classic protocol in a consumer group.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ClassicMembership {
+    /// Time that the member may be silent.
+    pub session_timeout_ms: i32,
+    /// The protocols of its JoinGroup, in the order of its preference.
+    pub protocols: Vec<Protocol>,
+}
+
+impl MemberSubscription {
+    /// Names in the order of [`MemberSubscription::topics`].
+    pub(crate) fn sorted(mut names: Vec<StrBytes>) -> Vec<StrBytes> {
+        names.sort_unstable();
+        names.dedup();
+        names.shrink_to_fit();
+        names
+    }
+}
+
+impl Value for MemberSubscription {
+    const NAME: &'static str = "ConsumerGroupMemberMetadataValue";
+
+    fn put(&self, out: &mut BytesMut) {
+        fields::put_compact_nullable_string(out, self.instance_id.as_deref());
+        fields::put_compact_nullable_string(out, self.rack.as_deref());
+        fields::put_compact_string(out, &self.client_id);
+        fields::put_compact_string(out, &self.client_host);
+        put_names(out, &self.topics);
+        fields::put_compact_string(out, self.pattern.as_deref().unwrap_or_default());
+        out.put_i32(self.rebalance_timeout_ms);
+        fields::put_compact_nullable_string(out, self.assignor.as_deref());
+        fields::put_tags(out).with(TAG_CLASSIC, Some(self.classic.as_ref()), put_classic);
+    }
+
+    fn read(reader: &mut Reader) -> Result<Self, RecordError> {
+        let mut value = Self {
+            instance_id: reader.nullable_string("MemberMetadata.instanceId")?.as_deref().map(InstanceId::from),
+            rack: reader.nullable_string("MemberMetadata.rackId")?,
+            client_id: reader.string("MemberMetadata.clientId")?,
+            client_host: reader.string("MemberMetadata.clientHost")?,
+            topics: read_names(reader, "MemberMetadata.subscribedTopicNames")?,
+            pattern: reader.nullable_string("MemberMetadata.subscribedTopicRegex")?.filter(|it| !it.is_empty()),
+            rebalance_timeout_ms: reader.i32()?,
+            assignor: reader.nullable_string("MemberMetadata.serverAssignor")?,
+            classic: None,
+        };
+        reader.tagged_fields(|tag, field| {
+            if tag == TAG_CLASSIC && field.i8()? > 0 {
+                value.classic = Some(read_classic(field)?);
+            }
+            Ok(())
+        })?;
+        Ok(value)
+    }
+}
+
+fn put_classic(out: &mut BytesMut, classic: Option<&ClassicMembership>) {
+    out.put_i8(classic.is_some().into());
+    let Some(classic) = classic else { return };
+    out.put_i32(classic.session_timeout_ms);
+    fields::put_compact_array(out, &classic.protocols, |out, protocol| {
+        fields::put_compact_string(out, &protocol.name);
+        fields::put_compact_bytes(out, &protocol.metadata);
+        fields::put_tags(out);
+    });
+    fields::put_tags(out);
+}
+
+fn read_classic(reader: &mut Reader) -> Result<ClassicMembership, RecordError> {
+    let session_timeout_ms = reader.i32()?;
+    let protocols = reader.array("ClassicMemberMetadata.supportedProtocols", |reader| {
+        let (name, metadata) = (reader.string("ClassicProtocol.name")?, reader.bytes("ClassicProtocol.metadata")?);
+        reader.skip_tags().map(|()| Protocol { name, metadata })
+    })?;
+    reader.skip_tags().map(|()| ClassicMembership { session_timeout_ms, protocols })
+}

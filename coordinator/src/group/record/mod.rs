@@ -1,0 +1,130 @@
+//! The records of `__consumer_offsets`, byte for byte as Kafka writes them.
+//!
+//! A key starts with its type, a value with its version; an absent value is a tombstone. Types that this broker does
+//! not implement (share groups and streams groups) are read as [`CoordinatorRecord::Unknown`]: replay
+//! skips them, and the log keeps them. A *known* type that cannot be read is an error: a load sets the record aside and
+//! logs it.
+
+mod consumer;
+mod embedded;
+mod group_metadata;
+mod offset_commit;
+
+use bytes::Bytes;
+
+pub use consumer::{
+    ClassicMembership, ConsumerRecord, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription,
+    Partitions, ResolvedPattern, TargetEpoch, TopicIdPartition,
+};
+pub(crate) use embedded::{EmbeddedAssignment, EmbeddedSubscription, NamedPartitions, subscribed_topics};
+pub use group_metadata::{GroupMetadataValue, MemberMetadata};
+pub use offset_commit::{OffsetCommitKey, OffsetCommitValue};
+
+use super::ids::GroupId;
+use crate::LogRecord;
+use crate::fields::Reader;
+pub use crate::fields::RecordError;
+
+/// One record of `__consumer_offsets`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum CoordinatorRecord {
+    /// An offset was committed, or removed (`None`).
+    OffsetCommit {
+        /// The group, the topic and the partition.
+        key: OffsetCommitKey,
+        /// The offset; absent in a tombstone.
+        value: Option<OffsetCommitValue>,
+    },
+    /// A classic group's generation was stored, or the group removed (`None`).
+    GroupMetadata {
+        /// The group.
+        group: GroupId,
+        /// The generation; absent in a tombstone.
+        value: Option<GroupMetadataValue>,
+    },
+    /// A part of a consumer group (KIP-848) was stored or removed.
+    Consumer {
+        /// The group.
+        group: GroupId,
+        /// The part.
+        record: Box<ConsumerRecord>,
+    },
+    /// A type that this broker does not know; it never writes one.
+    Unknown {
+        /// The key's type.
+        key_type: i16,
+    },
+}
+
+impl LogRecord for CoordinatorRecord {
+    type Error = RecordError;
+
+    fn encode_key(&self) -> Option<Bytes> {
+        match self {
+            CoordinatorRecord::OffsetCommit { key, .. } => Some(key.encode()),
+            CoordinatorRecord::GroupMetadata { group, .. } => Some(group_metadata::encode_key(group)),
+            CoordinatorRecord::Consumer { group, record } => Some(record.encode_key(group)),
+            CoordinatorRecord::Unknown { .. } => None,
+        }
+    }
+
+    fn encode_value(&self) -> Option<Bytes> {
+        match self {
+            CoordinatorRecord::OffsetCommit { value, .. } => value.as_ref().map(OffsetCommitValue::encode),
+            CoordinatorRecord::GroupMetadata { value, .. } => value.as_ref().map(GroupMetadataValue::encode),
+            CoordinatorRecord::Consumer { record, .. } => record.encode_value(),
+            CoordinatorRecord::Unknown { .. } => None,
+        }
+    }
+
+    fn size_bound_bytes(&self) -> usize {
+        match self {
+            CoordinatorRecord::OffsetCommit { key, value } => {
+                key.size_bytes() + value.as_ref().map_or(0, OffsetCommitValue::size_bound_bytes)
+            }
+            CoordinatorRecord::GroupMetadata { group, value } => {
+                group_metadata::key_size_bytes(group) + value.as_ref().map_or(0, GroupMetadataValue::size_bound_bytes)
+            }
+            CoordinatorRecord::Consumer { group, record } => {
+                record.encode_key(group).len() + record.encode_value().map_or(0, |value| value.len())
+            }
+            CoordinatorRecord::Unknown { .. } => 0,
+        }
+    }
+
+    fn decode(key: Option<Bytes>, value: Option<Bytes>) -> Result<Self, RecordError> {
+        let mut reader = Reader::new(key.ok_or(RecordError::NoKey)?);
+        match reader.i16()? {
+            OffsetCommitKey::TYPE | OffsetCommitKey::LEGACY_TYPE => Ok(CoordinatorRecord::OffsetCommit {
+                key: OffsetCommitKey::decode(&mut reader)?,
+                value: value.map(OffsetCommitValue::decode).transpose()?,
+            }),
+            group_metadata::KEY_TYPE => Ok(CoordinatorRecord::GroupMetadata {
+                group: group_metadata::decode_key(&mut reader)?,
+                value: value.map(GroupMetadataValue::decode).transpose()?,
+            }),
+            key_type => Ok(match ConsumerRecord::decode(key_type, &mut reader, value)? {
+                Some((group, record)) => CoordinatorRecord::Consumer { group, record: Box::new(record) },
+                None => CoordinatorRecord::Unknown { key_type },
+            }),
+        }
+    }
+
+    fn unknown_type(&self) -> Option<i16> {
+        match self {
+            CoordinatorRecord::Unknown { key_type } => Some(*key_type),
+            _ => None,
+        }
+    }
+}
+
+impl CoordinatorRecord {
+    /// The tombstone of one committed offset.
+    pub(crate) fn offset_tombstone(group: &GroupId, topic: &str, partition: i32) -> Self {
+        let topic = weir_protocol::messages::StrBytes::from_string(topic.to_owned());
+        CoordinatorRecord::OffsetCommit { key: OffsetCommitKey { group: group.clone(), topic, partition }, value: None }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,79 @@
+//! The cluster around a shard: topics that a test creates, grows and deletes, and the settings of its groups.
+
+use std::sync::{Arc, Mutex};
+
+use uuid::Uuid;
+use weir_controller::image::{MetadataDelta, MetadataImage};
+use weir_controller::record::{LeaderRecoveryState, MetadataRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
+use weir_coordinator::group::{ClusterView, ConsumerTiming};
+use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex};
+
+#[derive(Debug, Default)]
+pub(crate) struct Cluster(Mutex<(Arc<MetadataImage>, ConsumerTiming)>);
+
+impl ClusterView for Cluster {
+    fn image(&self) -> Arc<MetadataImage> {
+        self.0.lock().expect("unpoisoned").0.clone()
+    }
+
+    fn timing(&self, _: &MetadataImage, _: &str) -> ConsumerTiming {
+        self.0.lock().expect("unpoisoned").1
+    }
+}
+
+impl Cluster {
+    /// Applies records as one entry of the metadata log.
+    fn change(&self, records: impl IntoIterator<Item = MetadataRecord>) {
+        let offset = self.next_offset();
+        let mut locked = self.0.lock().expect("unpoisoned");
+        let image = Arc::make_mut(&mut locked.0);
+        for record in records {
+            MetadataDelta::default().apply(image, &record).expect("a record that fits");
+        }
+        image.set_applied(Offset(offset), LeaderEpoch(1));
+    }
+
+    fn next_offset(&self) -> i64 {
+        self.image().applied().map_or(1, |applied| applied.offset.get() + 1)
+    }
+
+    pub(crate) fn id(&self, topic: &str) -> Uuid {
+        self.image().topic_id(topic).expect("the topic exists")
+    }
+
+    /// Creates the topic if it is missing, and gives it this many partitions.
+    pub(crate) fn grow(&self, topic: &str, partitions: i32) {
+        if self.image().topic_id(topic).is_none() {
+            let topic_id = Uuid::from_u128(1_000 + self.next_offset() as u128);
+            self.change([TopicRecord { name: topic.into(), topic_id }.into()]);
+        }
+        let (topic_id, count) =
+            (self.id(topic), self.image().topic_by_name(topic).map_or(0, |it| it.partition_count()));
+        self.change((count as i32..partitions).map(|index| {
+            MetadataRecord::from(PartitionRecord {
+                partition: PartitionIndex(index),
+                topic_id,
+                replicas: vec![BrokerId(1)],
+                isr: vec![BrokerId(1)],
+                removing_replicas: Vec::new(),
+                adding_replicas: Vec::new(),
+                leader: BrokerId(1),
+                leader_epoch: LeaderEpoch(0),
+                partition_epoch: PartitionEpoch(0),
+                directories: Vec::new(),
+                leader_recovery_state: LeaderRecoveryState::Recovered,
+                eligible_leader_replicas: None,
+                last_known_elr: None,
+            })
+        }));
+    }
+
+    pub(crate) fn delete(&self, topic: &str) {
+        self.change([RemoveTopicRecord { topic_id: self.id(topic) }.into()]);
+    }
+
+    pub(crate) fn set_timing(&self, timing: ConsumerTiming) {
+        self.0.lock().expect("unpoisoned").1 = timing;
+        self.change([]);
+    }
+}
