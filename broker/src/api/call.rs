@@ -8,6 +8,7 @@ use weir_controller::image::{BrokerRegistration, MetadataImage};
 use weir_controller::record::BrokerEndpoint;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::answer::Answer;
+use weir_protocol::api::ApiKey;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::request::RequestHeader;
 use weir_protocol::response::{self, ResponseError};
@@ -102,7 +103,11 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     fn assert_listed(&self, operation: Operation, resource: Resource<'_>) {
-        debug_assert!(
+        // A release does not pay for this on the path of a record.
+        if !cfg!(debug_assertions) && matches!(self.header.api_key, ApiKey::Produce | ApiKey::Fetch) {
+            return;
+        }
+        assert!(
             table::find(self.header.api_key)
                 .is_some_and(|api| api.authorised().any(|it| it == (operation, resource.resource_type()))),
             "the row of {:?} does not list {operation:?} on {resource:?}",

@@ -427,6 +427,7 @@ impl LeaderState {
         }
         let moved = everyone_has > self.high_watermark;
         if moved {
+            debug_assert!(everyone_has <= self.log_end, "the high watermark stays within the log");
             self.high_watermark = everyone_has;
         }
         moved.then_some(everyone_has)

@@ -117,6 +117,11 @@ impl TakenRole {
             (_, Role::Idle) => RoleChange::Idles,
             _ => next.since_idle(),
         };
+        assert!(next.registration.partition_epoch >= self.registration.partition_epoch, "the newer registration holds");
+        assert!(
+            change.ends_role() || next.role == Role::Idle || self.is_same_term(&next),
+            "a role ends with its epochs"
+        );
         (next, change)
     }
 

@@ -36,11 +36,14 @@ impl Reconciliation<'_> {
             MemberState::Unrevoked => self.may_own_any(&current.revoking),
             MemberState::Unreleased => false,
         };
-        let next = match stays {
-            true if self.has_resubscribed => self.without_unsubscribed()?,
-            true => return None,
-            false => self.towards_target(),
-        };
+        if stays && !self.has_resubscribed {
+            return None;
+        }
+        let next = if stays { self.without_unsubscribed()? } else { self.towards_target() };
+        for gained in next.assigned.keys().filter(|partition| !current.assigned.contains_key(partition)) {
+            assert!(!self.group.is_held_by_other(self.member, *gained), "no partition is assigned to two members");
+            assert!(next.revoking.is_empty(), "a member that must give up partitions gets none");
+        }
         (next != *current).then_some(next)
     }
 

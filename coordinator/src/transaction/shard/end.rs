@@ -53,6 +53,7 @@ impl TransactionShard {
         if before.state != Ongoing && (request.committed || !raises_epoch) {
             return Err(ErrorCode::InvalidTxnState.into());
         }
+        assert!(!before.state.is_ending(), "a decision is never changed");
         let mut after = Transaction {
             state: if request.committed { PrepareCommit } else { PrepareAbort },
             updated_ms: now.wall_ms,

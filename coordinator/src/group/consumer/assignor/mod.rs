@@ -88,8 +88,9 @@ impl Assignor {
             Self::Uniform => uniform_mixed::assign(spec),
         };
         let mut targets = vec![Partitions::new(); spec.members.len()];
-        for (topic, owners) in spec.topics.iter().zip(owners) {
+        for (place, (topic, owners)) in spec.topics.iter().zip(owners).enumerate() {
             for (index, owner) in (0..).zip(owners).filter_map(|(index, owner)| Some((index, owner?))) {
+                assert!(spec.members[owner].topics.binary_search(&place).is_ok(), "only a subscriber gets a partition");
                 targets[owner].insert(TopicIdPartition { topic: topic.id, index });
             }
         }
