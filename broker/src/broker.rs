@@ -18,14 +18,14 @@ use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::LogManager;
 
 use weir_coordinator::group::GroupCoordinator;
-use weir_coordinator::{internal_topic, is_internal};
+use weir_coordinator::is_internal;
 
 use crate::cluster::administration::Administration;
 use crate::cluster::departures::Departures;
 use crate::cluster::lifecycle::Lifecycle;
 use crate::cluster::survey::Surveys;
 use crate::config::in_metadata::topic_config;
-use crate::config::internal_topics::{creation, usage_topic};
+use crate::config::internal_topics::{coordinator_topic, usage_topic};
 use crate::config::{Settings, TopicConfig};
 use crate::coordinators::Coordinators;
 use crate::coordinators::transactions::Transactions;
@@ -184,8 +184,8 @@ impl Broker {
     /// The request that creates these topics with the defaults.
     pub(crate) fn automatic_creation(&self, names: Vec<String>) -> CreateTopicsRequest {
         let brokers = self.image().broker_count();
-        let topics = names.into_iter().map(|name| match internal_topic(&name) {
-            Some(topic) => creation(topic, self.settings(), brokers),
+        let topics = names.into_iter().map(|name| match coordinator_topic(&name, self.settings(), brokers) {
+            Some(topic) => topic,
             None if name == USAGE_TOPIC => usage_topic(self.settings(), &self.image()),
             None => NewTopic {
                 name: name.into(),

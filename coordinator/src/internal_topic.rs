@@ -1,4 +1,4 @@
-//! The internal topics: their names, how they are created, and the requests that find their coordinators.
+//! The internal topics: their names, their fixed settings, and the requests that find their coordinators.
 //!
 //! Clients read internal topics; only the coordinators write to them or delete from them. This is the one place that
 //! defines them. It needs no running coordinator, for a node that is only a controller has none.
@@ -15,26 +15,18 @@ const WITHOUT_COORDINATOR: &[&str] = &["__share_group_state"];
 pub const CONSUMER_OFFSETS: &InternalTopic = &InternalTopic {
     name: "__consumer_offsets",
     key_type: 0,
-    partitions: "offsets.topic.num.partitions",
-    replication_factor: "offsets.topic.replication.factor",
     configs: &[("cleanup.policy", "compact"), ("compression.type", "producer")],
-    configs_from_broker: &[("segment.bytes", "offsets.topic.segment.bytes")],
-    min_insync_replicas: None,
 };
 
 /// Transactional ids and their transactions.
 pub const TRANSACTION_STATE: &InternalTopic = &InternalTopic {
     name: "__transaction_state",
     key_type: 1,
-    partitions: "transaction.state.log.num.partitions",
-    replication_factor: "transaction.state.log.replication.factor",
     configs: &[
         ("cleanup.policy", "compact"),
         ("compression.type", "uncompressed"),
         ("unclean.leader.election.enable", "false"),
     ],
-    configs_from_broker: &[("segment.bytes", "transaction.state.log.segment.bytes")],
-    min_insync_replicas: Some("transaction.state.log.min.isr"),
 };
 
 /// The definition of an internal topic.
@@ -44,17 +36,8 @@ pub struct InternalTopic {
     pub name: &'static str,
     /// The type of its keys in FindCoordinator requests.
     pub key_type: i8,
-    /// The broker setting for the number of partitions.
-    pub partitions: &'static str,
-    /// The broker setting for the replication factor.
-    pub replication_factor: &'static str,
     /// Topic settings, and their values.
     pub configs: &'static [(&'static str, &'static str)],
-    /// Topic settings, and the broker settings that have their values.
-    pub configs_from_broker: &'static [(&'static str, &'static str)],
-    /// The broker setting for `min.insync.replicas`. Unless it is set, the topic has the default of all topics, which
-    /// lets a cluster of two brokers go on without one.
-    pub min_insync_replicas: Option<&'static str>,
 }
 
 /// The internal topic with this name, if it has a coordinator in this broker.

@@ -8,7 +8,7 @@
 //!                                └───► answers ─► held until the records are replicated ─► client
 //! ```
 //!
-//! - `shard`: the traits of a pure core, its records and its answers; `effects`: what its operations return;
+//! - `shard`: the traits of a pure core, its records and its answers, and the effects that its operations return;
 //!   `fields`: the types that records are made of; `transactional`: writes for a producer's transaction.
 //! - `runtime`: the shell around the shards of one topic. It loads, appends, replays, answers, runs timers and unloads.
 //! - `log`: the partitions as the runtime needs them. The broker implements it; this crate has no socket and no file.
@@ -27,7 +27,6 @@
 //! the broker's `server::coordinators`. The rest of the broker asks its registry and names no internal topic.
 
 pub mod clock;
-mod effects;
 pub(crate) mod fields;
 pub mod group;
 mod internal_topic;
@@ -41,12 +40,11 @@ pub(crate) mod tests;
 pub mod transaction;
 mod transactional;
 
-pub use effects::Effects;
 pub use internal_topic::{
     CONSUMER_OFFSETS, INTERNAL_TOPICS, InternalTopic, TRANSACTION_STATE, internal_topic, is_internal,
 };
 pub use log::{CoordinatorLog, ReplicatedCallback};
 pub use reply::{Awaited, Pending, Reply};
 pub use runtime::{CoordinatorRuntime, LoadError, LoadSummary};
-pub use shard::{CoordinatorShard, DeletedTopic, LogRecord, ParkedAnswer, Ticket};
+pub use shard::{CoordinatorShard, DeletedTopic, Effects, LogRecord, ParkedAnswer, Ticket};
 pub use transactional::{Marker, Producer};

@@ -11,6 +11,7 @@ use super::call::Call;
 use super::metadata::PartitionView;
 use super::topics::{is_internal, is_valid_topic_name};
 use super::wire::{broker_ids, topic_name};
+use crate::config::key;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
@@ -35,7 +36,7 @@ pub(super) fn handle(call: Call, request: DescribeTopicPartitionsRequest) -> Dis
     // A client that asks for all topics does not learn of those that it may not describe.
     let denied: Vec<_> = denied.filter(|_| !request.topics.is_empty()).collect();
     // The most partitions on one page, whatever the client asks for.
-    let most = call.node.settings().number("max.request.partition.size.limit") as usize;
+    let most = call.node.settings().get::<usize>(key!("max.request.partition.size.limit"));
     let limit = (request.response_partition_limit.max(1) as usize).min(most);
     let mut page =
         Page { call: &call, image: &image, left: limit, response: DescribeTopicPartitionsResponse::default() };

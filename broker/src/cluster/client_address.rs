@@ -22,8 +22,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use weir_controller::record::BrokerEndpoint;
 
-use crate::config::BrokerConfig;
 use crate::config::serverless::lacks_published_ports;
+use crate::config::{BrokerConfig, key};
 use crate::net::ConnectionContext;
 
 /// Decides on the address that each client is told.
@@ -44,7 +44,7 @@ impl ClientAddresses {
         let without_host = config.listeners.iter().filter(|listener| listener.needs_host());
         Self {
             without_host: without_host.map(|listener| listener.name.clone()).collect(),
-            per_client: config.settings.flag("advertised.address.per.client"),
+            per_client: config.settings.flag(key!("advertised.address.per.client")),
             has_published_ports: !is_on_hosts_network() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_none(),
             has_client_behind_port: lacks_published_ports(config).then(AtomicBool::default),
         }

@@ -10,9 +10,9 @@ use weir_controller::image::MetadataImage;
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::LogManager;
 
-use crate::config::Settings;
 use crate::config::definition::list;
 use crate::config::in_metadata::layers;
+use crate::config::{Settings, key};
 
 /// Stands for every directory.
 const ALL: &str = "*";
@@ -41,7 +41,7 @@ impl Cordon {
 
     /// Reads the configuration again. Returns true if the cordoned directories have changed.
     pub(crate) fn look(&mut self, image: &MetadataImage) -> bool {
-        let value = layers(self.broker, &self.settings, image).text("cordoned.log.dirs");
+        let value = layers(self.broker, &self.settings, image).text(key!("cordoned.log.dirs"));
         if value == self.value {
             return false;
         }

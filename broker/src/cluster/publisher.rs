@@ -16,8 +16,8 @@ use weir_protocol::messages::StrBytes;
 
 use crate::cluster::departures::Departures;
 use crate::cluster::reconfigure::Reconfigurer;
-use crate::config::Settings;
 use crate::config::in_metadata::{layers, topic_config};
+use crate::config::{Settings, key};
 use crate::partition::PartitionTable;
 use crate::partition::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
 use crate::replication::Replicas;
@@ -81,7 +81,7 @@ impl Publisher {
 
     fn apply_to_broker(&self, image: &Arc<MetadataImage>) {
         self.reconfigurer.apply_limits(image);
-        if let Ok(count) = layers(self.id, &self.settings, image).text("num.replica.fetchers").parse() {
+        if let Ok(count) = layers(self.id, &self.settings, image).text(key!("num.replica.fetchers")).parse() {
             self.replicas.set_fetchers(count);
         }
         self.moves.set_bytes_per_second(copy_bytes_per_second(layers(self.id, &self.settings, image)));

@@ -12,7 +12,6 @@ use weir_protocol::ids::BrokerId;
 use weir_storage::manager::LogManager;
 
 use crate::cluster::cordon::check_cordon;
-use crate::config::Settings;
 use crate::config::broker_keys::{STORE_KEYS, broker_key};
 use crate::config::cleaner::{self, cleaner_config};
 use crate::config::connection_limits::{Host, MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
@@ -20,6 +19,7 @@ use crate::config::effective::Layers;
 use crate::config::in_metadata::layers;
 use crate::config::serverless;
 use crate::config::settings::listener_key;
+use crate::config::{Settings, key};
 use crate::net::ConnectionQuota;
 use crate::partition::{PartitionTable, ReplicaSide};
 
@@ -45,7 +45,7 @@ impl Reconfigurer {
             Ok(limits) => self.quota.set_limits(limits),
             Err(error) => tracing::warn!(%error, "the limits of connections stay as they are"),
         }
-        if let Ok(expiration_ms) = layers.text("producer.id.expiration.ms").parse() {
+        if let Ok(expiration_ms) = layers.text(key!("producer.id.expiration.ms")).parse() {
             self.logs.set_producer_id_expiration_ms(expiration_ms);
         }
         match cleaner_config(layers) {
@@ -53,11 +53,11 @@ impl Reconfigurer {
             Err(error) => tracing::warn!(%error, "the settings of the log cleaner stay as they are"),
         }
         let local = self.partitions.local();
-        let of_moves = layers.text("serverless.move.bytes.per.second").parse().ok();
+        let of_moves = layers.text(key!("serverless.move.bytes.per.second")).parse().ok();
         let of_moves = of_moves.filter(|_| self.settings.flag(serverless::ENABLE));
         for (side, key) in [
-            (ReplicaSide::Leader, "leader.replication.throttled.rate"),
-            (ReplicaSide::Follower, "follower.replication.throttled.rate"),
+            (ReplicaSide::Leader, key!("leader.replication.throttled.rate")),
+            (ReplicaSide::Follower, key!("follower.replication.throttled.rate")),
         ] {
             // Without a rate there is no limit.
             local.throttles().of(side).set_limit(local.now_ms(), layers.text(key).parse().ok().or(of_moves));
@@ -125,7 +125,7 @@ const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
 /// Whether only the broker itself can check a value of `key`.
 pub(crate) fn is_judged_by_the_broker(key: &str) -> bool {
-    matches!(key, CORDONED_LOG_DIRS | MAX_PER_IP_KEY | OVERRIDES_KEY)
+    [CORDONED_LOG_DIRS, MAX_PER_IP_KEY.name(), OVERRIDES_KEY.name()].contains(&key)
         || key.starts_with(cleaner::PREFIX)
         || is_about_certificates(key)
 }

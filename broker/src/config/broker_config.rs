@@ -10,6 +10,7 @@ use weir_storage::manager::CleanerConfig;
 use super::cleaner::cleaner_config;
 use super::definition::{ConfigError, list};
 use super::effective::Layers;
+use super::key;
 use super::listener::{ListenerConfig, Listeners, listeners};
 use super::quorum::QuorumConfig;
 use super::roles::Roles;
@@ -61,14 +62,15 @@ impl BrokerConfig {
 
     /// Converts checked settings to their typed form.
     pub fn new(settings: Settings) -> Result<Self, ConfigError> {
-        let log_dirs: Vec<PathBuf> =
-            list(settings.value("log.dirs").unwrap_or_else(|| settings.text("log.dir"))).map(PathBuf::from).collect();
+        let log_dirs: Vec<PathBuf> = list(settings.value("log.dirs").unwrap_or_else(|| settings.text(key!("log.dir"))))
+            .map(PathBuf::from)
+            .collect();
         let Some(first_dir) = log_dirs.first() else {
             let reason = "At least one log directory is needed".to_owned();
-            return Err(ConfigError { key: "log.dirs".into(), value: settings.text("log.dirs").into(), reason });
+            return Err(ConfigError { key: "log.dirs".into(), value: settings.text(key!("log.dirs")).into(), reason });
         };
-        let idle_ms = settings.number("connections.max.idle.ms");
-        let http_listener = settings.text("http.listener").trim();
+        let idle_ms = settings.number(key!("connections.max.idle.ms"));
+        let http_listener = settings.text(key!("http.listener")).trim();
         let (node_id, roles) = (node_id(&settings)?, Roles::of(&settings));
         let Listeners { broker, controller, inter_broker } = listeners(&settings, roles)?;
         let quorum = QuorumConfig::new(&settings, node_id, roles, &controller)?;
@@ -86,8 +88,8 @@ impl BrokerConfig {
             listeners: broker,
             inter_broker_listener: inter_broker,
             http_listener: (!http_listener.is_empty()).then(|| http_listener.to_owned()),
-            network_threads: settings.number("num.network.threads") as usize,
-            max_request_bytes: settings.number("socket.request.max.bytes") as usize,
+            network_threads: settings.get(key!("num.network.threads")),
+            max_request_bytes: settings.get(key!("socket.request.max.bytes")),
             connections_max_idle: u64::try_from(idle_ms).ok().map(Duration::from_millis),
             cleaner: cleaner_config(Layers::of_settings(&settings))?,
 
@@ -114,7 +116,7 @@ impl BrokerConfig {
 
 /// `node.id` and `broker.id` are two names of one setting. Either one sets the other; both may be given if they agree.
 fn node_id(settings: &Settings) -> Result<BrokerId, ConfigError> {
-    let (id, older) = (settings.number("node.id"), settings.number("broker.id"));
+    let (id, older) = (settings.number(key!("node.id")), settings.number(key!("broker.id")));
     if older >= 0 && older != id {
         let reason = format!("broker.id is {older}; the two name the same thing and must agree");
         return Err(ConfigError { key: "node.id".into(), value: id.to_string(), reason });

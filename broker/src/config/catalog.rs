@@ -45,7 +45,7 @@ impl Catalog {
         configs: &ResourceConfigs,
         existing: &ResourceConfigs,
     ) -> Result<(), ApiError> {
-        if [MAX_PER_IP_KEY, OVERRIDES_KEY].iter().all(|key| configs.get(*key) == existing.get(*key)) {
+        if [MAX_PER_IP_KEY, OVERRIDES_KEY].iter().all(|key| configs.get(key.name()) == existing.get(key.name())) {
             return Ok(());
         }
         let layers = Layers { cluster: configs, ..Layers::of_settings(&self.settings) };
@@ -197,7 +197,7 @@ fn validate_broker(
                 "No client could connect to that listener: {name} must be at least 1"
             )));
         }
-        if definition.name == OVERRIDES_KEY {
+        if definition.name == OVERRIDES_KEY.name() {
             overrides(value).map_err(invalid_request)?;
         }
     }
@@ -267,7 +267,7 @@ mod tests {
     fn limits_that_would_shut_every_client_out_are_refused() {
         let none = ("max.connections.per.ip", "0");
         refused(ConfigResource::default_broker(), &[none], ErrorCode::InvalidRequest, "No client could connect");
-        let some = configs(&[none, (OVERRIDES_KEY, "10.0.0.1:5")]);
+        let some = configs(&[none, (&OVERRIDES_KEY, "10.0.0.1:5")]);
         let catalog = Catalog::new(Settings::default());
         catalog.validate(&ConfigResource::default_broker(), &some, &configs(&[])).unwrap();
         let left = catalog.validate(&ConfigResource::default_broker(), &configs(&[none]), &some);

@@ -9,14 +9,15 @@ use weir_storage::manager::CleanerConfig;
 
 use super::definition::ConfigError;
 use super::effective::Layers;
+use super::{Key, Text, key};
 
 /// The prefix of the cleaner's keys.
 pub(crate) const PREFIX: &str = "log.cleaner.";
 
-const THREADS_KEY: &str = "log.cleaner.threads";
-const DEDUPE_BUFFER_SIZE_KEY: &str = "log.cleaner.dedupe.buffer.size";
-const MIN_LAG_KEY: &str = "log.cleaner.min.compaction.lag.ms";
-const MAX_LAG_KEY: &str = "log.cleaner.max.compaction.lag.ms";
+const THREADS_KEY: Key<Text> = key!("log.cleaner.threads");
+const DEDUPE_BUFFER_SIZE_KEY: Key<Text> = key!("log.cleaner.dedupe.buffer.size");
+const MIN_LAG_KEY: Key<Text> = key!("log.cleaner.min.compaction.lag.ms");
+const MAX_LAG_KEY: Key<Text> = key!("log.cleaner.max.compaction.lag.ms");
 /// Least memory for keys that each thread needs.
 const MIN_DEDUPE_BYTES_PER_THREAD: u64 = 1 << 20;
 
@@ -24,7 +25,7 @@ const MIN_DEDUPE_BYTES_PER_THREAD: u64 = 1 << 20;
 pub(crate) fn cleaner_config(layers: Layers<'_>) -> Result<CleanerConfig, ConfigError> {
     let threads: usize = value(layers, THREADS_KEY)?;
     let dedupe_buffer_size: i64 = value(layers, DEDUPE_BUFFER_SIZE_KEY)?;
-    let wrong = |key: &str, reason: String| ConfigError { key: key.to_owned(), value: layers.text(key), reason };
+    let wrong = |key: Key<Text>, reason: String| ConfigError { key: key.to_string(), value: layers.text(key), reason };
     let needed = MIN_DEDUPE_BYTES_PER_THREAD.saturating_mul(threads as u64);
     let enough = u64::try_from(dedupe_buffer_size).ok().filter(|size| *size >= needed);
     let Some(dedupe_buffer_size) = enough else {
@@ -36,11 +37,11 @@ pub(crate) fn cleaner_config(layers: Layers<'_>) -> Result<CleanerConfig, Config
         return Err(wrong(MIN_LAG_KEY, format!("It is larger than {MAX_LAG_KEY}, {max_lag_ms}")));
     }
     Ok(CleanerConfig {
-        enable: layers.text("log.cleaner.enable").eq_ignore_ascii_case("true"),
+        enable: layers.text(key!("log.cleaner.enable")).eq_ignore_ascii_case("true"),
         threads,
         dedupe_buffer_size,
-        io_max_bytes_per_second: value(layers, "log.cleaner.io.max.bytes.per.second")?,
-        backoff_ms: value(layers, "log.cleaner.backoff.ms")?,
+        io_max_bytes_per_second: value(layers, key!("log.cleaner.io.max.bytes.per.second"))?,
+        backoff_ms: value(layers, key!("log.cleaner.backoff.ms"))?,
     })
 }
 
@@ -60,13 +61,13 @@ pub(crate) fn check_change(current: Layers<'_>, new: Layers<'_>) -> Result<(), C
         }
         _ => return Ok(()),
     };
-    Err(ConfigError { key: THREADS_KEY.to_owned(), value: threads.to_string(), reason })
+    Err(ConfigError { key: THREADS_KEY.to_string(), value: threads.to_string(), reason })
 }
 
 /// A number. It was checked when it was set, but perhaps by another release.
-fn value<T: FromStr>(layers: Layers<'_>, key: &str) -> Result<T, ConfigError> {
+fn value<T: FromStr>(layers: Layers<'_>, key: Key<Text>) -> Result<T, ConfigError> {
     let value = layers.text(key);
-    value.parse().map_err(|_| ConfigError { key: key.to_owned(), value, reason: "Not a valid number".to_owned() })
+    value.parse().map_err(|_| ConfigError { key: key.to_string(), value, reason: "Not a valid number".to_owned() })
 }
 
 #[cfg(test)]

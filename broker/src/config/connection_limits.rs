@@ -6,34 +6,35 @@ use std::time::Duration;
 
 use super::definition::{ConfigError, list};
 use super::effective::Layers;
+use super::{Key, Text, key};
 use crate::net::{ConnectionLimits, ListenerLimits};
 
 /// The key that limits the open connections.
-const MAX_KEY: &str = "max.connections";
+const MAX_KEY: Key<Text> = key!("max.connections");
 
 /// The key that limits the new connections of a second.
-const RATE_KEY: &str = "max.connection.creation.rate";
+const RATE_KEY: Key<Text> = key!("max.connection.creation.rate");
 
 /// The limits that a listener can have of its own.
-pub const LISTENER_LIMIT_KEYS: [&str; 2] = [MAX_KEY, RATE_KEY];
+pub const LISTENER_LIMIT_KEYS: [&str; 2] = [MAX_KEY.name(), RATE_KEY.name()];
 
 /// The key that limits the connections of one address.
-pub const MAX_PER_IP_KEY: &str = "max.connections.per.ip";
+pub const MAX_PER_IP_KEY: Key<Text> = key!("max.connections.per.ip");
 
 /// The key that sets other limits for single hosts.
-pub const OVERRIDES_KEY: &str = "max.connections.per.ip.overrides";
+pub const OVERRIDES_KEY: Key<Text> = key!("max.connections.per.ip.overrides");
 
 /// The limits that the layers set. `look_up` returns every address of a host that [`OVERRIDES_KEY`] names.
 pub fn connection_limits(
     layers: Layers<'_>,
     look_up: impl Fn(&str) -> Vec<IpAddr>,
 ) -> Result<ConnectionLimits, ConfigError> {
-    let number = |key: &str| layers.text(key).parse().unwrap_or(i32::MAX as u32);
+    let number = |key| layers.text(key).parse().unwrap_or(i32::MAX as u32);
     let max_per_ip = number(MAX_PER_IP_KEY) as usize;
     let overrides = overrides(&layers.text(OVERRIDES_KEY))?;
     if max_per_ip == 0 && overrides.is_empty() {
         let reason = format!("No client could connect: it can be zero only if {OVERRIDES_KEY} names some");
-        return Err(ConfigError { key: MAX_PER_IP_KEY.to_owned(), value: "0".to_owned(), reason });
+        return Err(ConfigError { key: MAX_PER_IP_KEY.to_string(), value: "0".to_owned(), reason });
     }
     let addresses = |host| match host {
         Host::Address(address) => vec![address],
@@ -57,11 +58,11 @@ pub fn listener_limits(layers: Layers<'_>) -> ConnectionLimits {
     let names: BTreeSet<_> = names.filter(|(_, key)| LISTENER_LIMIT_KEYS.contains(key)).map(|(name, _)| name).collect();
     let of_listener = |name: &str| {
         let own = |key| layers.text_with_prefix_of(name, key).and_then(|it| it.parse().ok()).unwrap_or(i32::MAX as u32);
-        (name.to_owned(), ListenerLimits { max: own(MAX_KEY) as usize, creation_rate: own(RATE_KEY) })
+        (name.to_owned(), ListenerLimits { max: own(&MAX_KEY) as usize, creation_rate: own(&RATE_KEY) })
     };
     // Kafka measures a rate over all samples but one at least.
     let number = |key| layers.settings.number(key) as u64;
-    let burst_seconds = (number("quota.window.num") - 1).max(1) * number("quota.window.size.seconds");
+    let burst_seconds = (number(key!("quota.window.num")) - 1).max(1) * number(key!("quota.window.size.seconds"));
     ConnectionLimits {
         creation_burst: Duration::from_secs(burst_seconds),
         listeners: names.into_iter().map(of_listener).collect(),
@@ -94,7 +95,7 @@ pub fn overrides(value: &str) -> Result<Vec<(Host, usize)>, ConfigError> {
         Some((host, count.trim().parse().ok()?))
     };
     let wrong = |pair: &str| ConfigError {
-        key: OVERRIDES_KEY.to_owned(),
+        key: OVERRIDES_KEY.to_string(),
         value: value.to_owned(),
         reason: format!("\"{pair}\" is not of the form host:count"),
     };

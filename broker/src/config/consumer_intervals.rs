@@ -8,23 +8,41 @@
 //! 3. Bounds widen until they include their interval.
 
 use super::settings::Settings;
+use super::{Key, key};
 
-const INTERVALS: [&str; 3] = ["heartbeat.interval.ms", "session.timeout.ms", "assignment.interval.ms"];
+/// The keys of the heartbeat interval: its value, its lower bound and its upper bound.
+pub(crate) const HEARTBEAT: [Key<i64>; 3] = [
+    key!("group.consumer.heartbeat.interval.ms"),
+    key!("group.consumer.min.heartbeat.interval.ms"),
+    key!("group.consumer.max.heartbeat.interval.ms"),
+];
+/// The keys of the session timeout: its value, its lower bound and its upper bound.
+pub(crate) const SESSION: [Key<i64>; 3] = [
+    key!("group.consumer.session.timeout.ms"),
+    key!("group.consumer.min.session.timeout.ms"),
+    key!("group.consumer.max.session.timeout.ms"),
+];
+/// The keys of the assignment interval: its value, its lower bound and its upper bound.
+pub(crate) const ASSIGNMENT: [Key<i64>; 3] = [
+    key!("group.consumer.assignment.interval.ms"),
+    key!("group.consumer.min.assignment.interval.ms"),
+    key!("group.consumer.max.assignment.interval.ms"),
+];
 
 /// The keys that need another value, each with that value.
 pub(super) fn corrections(settings: &Settings) -> Vec<(String, i64)> {
-    let keys = INTERVALS.map(|name| ["", "min.", "max."].map(|bound| format!("group.consumer.{bound}{name}")));
-    let [heartbeat_ms, session_ms, assignment_ms] = keys.each_ref().map(|[key, min, max]| match settings.set(key) {
+    let keys = [HEARTBEAT, SESSION, ASSIGNMENT];
+    let [heartbeat_ms, session_ms, assignment_ms] = keys.map(|[key, min, max]| match settings.set(&key) {
         Some(_) => settings.number(key),
         None => settings.number(key).max(settings.number(min)).min(settings.number(max)),
     });
     let (heartbeat_ms, session_ms) = heartbeat_within_session(heartbeat_ms, session_ms);
     let corrected =
         keys.into_iter().zip([heartbeat_ms, session_ms, assignment_ms]).flat_map(|([key, min, max], ms)| {
-            let (min_ms, max_ms) = (settings.number(&min).min(ms), settings.number(&max).max(ms));
+            let (min_ms, max_ms) = (settings.number(min).min(ms), settings.number(max).max(ms));
             [(key, ms), (min, min_ms), (max, max_ms)]
         });
-    corrected.filter(|(key, ms)| settings.number(key) != *ms).collect()
+    corrected.filter(|(key, ms)| settings.number(*key) != *ms).map(|(key, ms)| (key.to_string(), ms)).collect()
 }
 
 /// A heartbeat interval and a session timeout of which the first is the shorter, and at least 1.

@@ -12,6 +12,7 @@ use super::definition::Definition;
 use super::group_keys::{GROUP_KEYS, broker_synonym};
 use super::settings::{Settings, listener_key};
 use super::topic_keys::{TOPIC_KEYS, TopicKey, UNLISTED_TOPIC_KEYS};
+use super::{Key, Text};
 
 /// The layer that a value comes from, with the protocol's number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,12 +171,8 @@ impl Layers<'_> {
     }
 
     /// The value of a broker's key as text, for the broker's own use.
-    ///
-    /// # Panics
-    /// If there is no such key: names are literals of this crate.
-    pub fn text(&self, name: &str) -> String {
-        let definition = broker_key(name).unwrap_or_else(|| panic!("no configuration key {name}"));
-        self.broker_value(definition).value.unwrap_or_default()
+    pub fn text(&self, key: Key<Text>) -> String {
+        self.broker_value(key.definition()).value.unwrap_or_default()
     }
 
     /// The value of a topic key; `None` is Kafka's null. Allocates only if a unit is converted, because every new topic

@@ -11,6 +11,7 @@ use weir_protocol::error_code::ErrorCode;
 use super::broker_keys::why::{SHARE, STREAMS};
 use super::definition::Kind::{self, Boolean, Int, List, OneOf};
 use super::definition::{Definition, Update};
+use super::key;
 use super::settings::Settings;
 
 const MAX_INT: i64 = i32::MAX as i64;
@@ -107,9 +108,12 @@ pub fn validate(configs: &ResourceConfigs, settings: &Settings) -> Result<(), Ap
         let key = group_key(name).ok_or_else(|| invalid(format!("Unknown group config name: {name}")))?;
         key.check(value).map_err(|error| invalid(error.to_string()))?;
     }
+    // The table of group keys gives these names.
+    let of_broker =
+        |name: String| settings.value(&name).and_then(|value| value.parse::<i64>().ok()).unwrap_or_default();
     let worth = |name: &str| match configs.get(name) {
         Some(value) => value.trim().parse().unwrap_or_default(),
-        None => settings.number(&format!("group.{name}")),
+        None => of_broker(format!("group.{name}")),
     };
     let is_set = |name: &str| configs.contains_key(name);
     for (protocol, rest) in BOUNDED {
@@ -117,13 +121,13 @@ pub fn validate(configs: &ResourceConfigs, settings: &Settings) -> Result<(), Ap
         if !is_set(&name) {
             continue;
         }
-        let [min, max] = ["min", "max"].map(|bound| settings.number(&format!("group.{protocol}.{bound}.{rest}")));
+        let [min, max] = ["min", "max"].map(|bound| of_broker(format!("group.{protocol}.{bound}.{rest}")));
         if !(min..=max).contains(&worth(&name)) {
             return Err(invalid(format!("{name} must be in the range {min} to {max} inclusive.")));
         }
     }
     let standby = "streams.num.standby.replicas";
-    let most_standby = settings.number("group.streams.max.standby.replicas");
+    let most_standby = settings.number(key!("group.streams.max.standby.replicas"));
     if is_set(standby) && worth(standby) > most_standby {
         return Err(invalid(format!("{standby} must be less than or equal to {most_standby}")));
     }

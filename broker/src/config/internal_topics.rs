@@ -2,33 +2,61 @@
 
 use weir_controller::decide::NewTopic;
 use weir_controller::image::MetadataImage;
-use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic};
+use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
 use weir_protocol::usage::USAGE_TOPIC;
 
-use super::Settings;
+use super::{Key, Settings, Text, key};
 
 /// `retention.ms` of a new usage topic: 93 days.
 const USAGE_RETENTION_MS: &str = "8035200000";
 
-/// Replication factor of the topic, once that many brokers are in service.
-pub(crate) fn replication_factor(topic: &InternalTopic, settings: &Settings) -> i16 {
-    settings.number(topic.replication_factor) as i16
+/// A coordinator's topic, and the broker keys that it is created by.
+pub(crate) struct TopicKeys {
+    pub(crate) topic: &'static InternalTopic,
+    partitions: Key<i32>,
+    /// The factor once that many brokers are in service.
+    pub(crate) replication_factor: Key<i16>,
+    segment_bytes: Key<Text>,
+    /// Unless this key is set, the topic has the `min.insync.replicas` of all topics, which lets a cluster of two brokers
+    /// go on without one.
+    min_insync_replicas: Option<Key<Text>>,
 }
 
-/// The request to create the topic in a cluster of `brokers`, which limit its replication factor.
-pub(crate) fn creation(topic: &InternalTopic, settings: &Settings, brokers: usize) -> NewTopic {
+/// The keys of every topic that has a coordinator.
+pub(crate) const TOPIC_KEYS: [TopicKeys; 2] = [OFFSETS_KEYS, TRANSACTIONS_KEYS];
+
+/// The keys of `__consumer_offsets`.
+pub(crate) const OFFSETS_KEYS: TopicKeys = TopicKeys {
+    topic: CONSUMER_OFFSETS,
+    partitions: key!("offsets.topic.num.partitions"),
+    replication_factor: key!("offsets.topic.replication.factor"),
+    segment_bytes: key!("offsets.topic.segment.bytes"),
+    min_insync_replicas: None,
+};
+
+const TRANSACTIONS_KEYS: TopicKeys = TopicKeys {
+    topic: TRANSACTION_STATE,
+    partitions: key!("transaction.state.log.num.partitions"),
+    replication_factor: key!("transaction.state.log.replication.factor"),
+    segment_bytes: key!("transaction.state.log.segment.bytes"),
+    min_insync_replicas: Some(key!("transaction.state.log.min.isr")),
+};
+
+/// The request to create a coordinator's topic in a cluster of `brokers`, which limit its replication factor. `None` if no
+/// coordinator has a topic of this name.
+pub(crate) fn coordinator_topic(name: &str, settings: &Settings, brokers: usize) -> Option<NewTopic> {
+    let keys = TOPIC_KEYS.into_iter().find(|keys| keys.topic.name == name)?;
     let brokers = i16::try_from(brokers.max(1)).unwrap_or(i16::MAX);
-    let configs = topic.configs.iter().copied();
-    let from_broker = topic.configs_from_broker.iter().map(|(config, setting)| (*config, settings.text(setting)));
-    let min_insync = topic.min_insync_replicas.and_then(|key| Some(("min.insync.replicas", settings.set(key)?)));
-    let configs = configs.chain(min_insync);
-    NewTopic {
-        name: topic.name.into(),
-        num_partitions: settings.number(topic.partitions) as i32,
-        replication_factor: replication_factor(topic, settings).min(brokers),
+    let min_insync = keys.min_insync_replicas.and_then(|key| Some(("min.insync.replicas", settings.set(&key)?)));
+    let segment_bytes = ("segment.bytes", settings.text(keys.segment_bytes));
+    let configs = keys.topic.configs.iter().copied().chain(min_insync).chain([segment_bytes]);
+    Some(NewTopic {
+        name: name.into(),
+        num_partitions: settings.get(keys.partitions),
+        replication_factor: settings.get(keys.replication_factor).min(brokers),
         assignments: Vec::new(),
-        configs: configs.chain(from_broker).map(|(name, value)| (name.into(), Some(value.into()))).collect(),
-    }
+        configs: configs.map(|(name, value)| (name.into(), Some(value.into()))).collect(),
+    })
 }
 
 /// The request to create the usage topic. It gets more replicas as the offsets topic does.
@@ -46,7 +74,7 @@ pub(crate) fn usage_topic(settings: &Settings, image: &MetadataImage) -> NewTopi
     NewTopic {
         name: USAGE_TOPIC.into(),
         num_partitions: 1,
-        replication_factor: replication_factor(CONSUMER_OFFSETS, settings).min(brokers.try_into().unwrap_or(i16::MAX)),
+        replication_factor: settings.get(OFFSETS_KEYS.replication_factor).min(brokers.try_into().unwrap_or(i16::MAX)),
         assignments: Vec::new(),
         configs: configs.map(|(name, value)| (name.into(), Some(value.into()))).into(),
     }
@@ -54,20 +82,26 @@ pub(crate) fn usage_topic(settings: &Settings, image: &MetadataImage) -> NewTopi
 
 #[cfg(test)]
 mod tests {
-    use weir_coordinator::internal_topic;
+    use weir_coordinator::INTERNAL_TOPICS;
 
     use super::*;
+
+    #[test]
+    fn every_coordinators_topic_has_its_keys() {
+        assert!(INTERNAL_TOPICS.iter().map(|topic| topic.name).eq(TOPIC_KEYS.map(|keys| keys.topic.name)));
+    }
 
     #[test]
     fn the_offsets_topic_is_created_from_the_settings_with_no_more_replicas_than_brokers() {
         let overrides = ["offsets.topic.num.partitions=7".to_owned(), "offsets.topic.segment.bytes=2048".to_owned()];
         let (settings, _) = Settings::load(None, std::iter::empty(), &overrides).expect("valid settings");
-        let topic = internal_topic("__consumer_offsets").expect("it has a coordinator");
-        let created = creation(topic, &settings, 1);
+        let creation =
+            |brokers| coordinator_topic("__consumer_offsets", &settings, brokers).expect("it has a coordinator");
+        let created = creation(1);
         assert_eq!((&*created.name, created.num_partitions, created.replication_factor), ("__consumer_offsets", 7, 1));
         let configs = created.configs.iter().map(|(name, value)| (&**name, value.as_deref().unwrap_or_default()));
         let expected = [("cleanup.policy", "compact"), ("compression.type", "producer"), ("segment.bytes", "2048")];
         assert!(configs.eq(expected), "{:?}", created.configs);
-        assert_eq!(creation(topic, &settings, 5).replication_factor, 3);
+        assert_eq!(creation(5).replication_factor, 3);
     }
 }

@@ -3,6 +3,7 @@
 use super::definition::{ConfigError, list};
 use super::roles::Roles;
 use super::settings::Settings;
+use super::{Key, Text, key};
 use crate::net::SecurityProtocol;
 
 /// A listener of this broker.
@@ -49,10 +50,11 @@ pub struct Listeners {
 
 /// Reads the listeners of a node, with the same checks as Kafka.
 pub fn listeners(settings: &Settings, roles: Roles) -> Result<Listeners, ConfigError> {
-    let names: Vec<String> = list(settings.text("controller.listener.names")).map(str::to_ascii_uppercase).collect();
-    let advertised = endpoints(settings, "advertised.listeners")?;
+    let names: Vec<String> =
+        list(settings.text(key!("controller.listener.names"))).map(str::to_ascii_uppercase).collect();
+    let advertised = endpoints(settings, key!("advertised.listeners"))?;
     let mut found: Vec<ListenerConfig> = Vec::new();
-    for endpoint in endpoints(settings, "listeners")? {
+    for endpoint in endpoints(settings, key!("listeners"))? {
         let Endpoint { name, host, port } = endpoint;
         if found.iter().any(|other| other.name == name) {
             return Err(wrong(
@@ -158,11 +160,11 @@ struct Endpoint {
     port: u16,
 }
 
-fn endpoints(settings: &Settings, key: &'static str) -> Result<Vec<Endpoint>, ConfigError> {
+fn endpoints(settings: &Settings, key: Key<Text>) -> Result<Vec<Endpoint>, ConfigError> {
     list(settings.text(key))
         .map(|text| {
             endpoint(text)
-                .ok_or_else(|| wrong(settings, key, format!("\"{text}\" is not of the form NAME://host:port")))
+                .ok_or_else(|| wrong(settings, key.name(), format!("\"{text}\" is not of the form NAME://host:port")))
         })
         .collect()
 }
@@ -182,14 +184,14 @@ pub(super) fn security_protocol(
     name: &str,
     is_controllers: bool,
 ) -> Result<SecurityProtocol, ConfigError> {
-    const KEY: &str = "listener.security.protocol.map";
+    const KEY: Key<Text> = key!("listener.security.protocol.map");
     let mapped = list(settings.text(KEY)).find_map(|pair| {
         let (listener, protocol) = pair.split_once(':')?;
         listener.trim().eq_ignore_ascii_case(name).then(|| protocol.trim().to_ascii_uppercase())
     });
     if mapped.is_none()
         && is_controllers
-        && settings.set(KEY).is_none()
+        && settings.set(&KEY).is_none()
         && !matches!(name, "SSL" | "SASL_SSL" | "SASL_PLAINTEXT")
     {
         return Ok(SecurityProtocol::Plaintext);
@@ -201,7 +203,7 @@ pub(super) fn security_protocol(
         "SASL_SSL" => Ok(SecurityProtocol::SaslSsl),
         _ => Err(wrong(
             settings,
-            KEY,
+            &KEY,
             format!(
                 "No security protocol is defined for listener {name}; add {name}:PLAINTEXT or {name}:SSL, or one with SASL_ before it"
             ),
@@ -210,7 +212,7 @@ pub(super) fn security_protocol(
 }
 
 fn wrong(settings: &Settings, key: &'static str, reason: String) -> ConfigError {
-    ConfigError { key: key.to_owned(), value: settings.text(key).to_owned(), reason }
+    ConfigError { key: key.to_owned(), value: settings.value(key).unwrap_or_default().to_owned(), reason }
 }
 
 #[cfg(test)]

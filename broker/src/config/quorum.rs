@@ -14,6 +14,7 @@ use super::definition::{ConfigError, list};
 use super::listener::{ListenerConfig, security_protocol};
 use super::roles::Roles;
 use super::settings::Settings;
+use super::{Key, Text, key};
 use crate::net::SecurityProtocol;
 
 /// Settings of a node that belongs to a quorum of several.
@@ -42,7 +43,7 @@ impl QuorumConfig {
         controller_listeners: &[ListenerConfig],
     ) -> Result<Option<Self>, ConfigError> {
         let names: Vec<String> =
-            list(settings.text("controller.listener.names")).map(str::to_ascii_uppercase).collect();
+            list(settings.text(key!("controller.listener.names"))).map(str::to_ascii_uppercase).collect();
         let Some(voters) = configured_voters(settings, names.first().map_or("CONTROLLER", |name| name))? else {
             if roles.broker && roles.controller {
                 return Ok(None);
@@ -102,8 +103,8 @@ impl QuorumConfig {
 }
 
 fn configured_voters(settings: &Settings, listener: &str) -> Result<Option<ConfiguredVoters>, ConfigError> {
-    const VOTERS: &str = "controller.quorum.voters";
-    const SERVERS: &str = "controller.quorum.bootstrap.servers";
+    const VOTERS: Key<Text> = key!("controller.quorum.voters");
+    const SERVERS: Key<Text> = key!("controller.quorum.bootstrap.servers");
     let endpoint = |text: &str| {
         let (host, port) = text.rsplit_once(':')?;
         let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
@@ -114,10 +115,10 @@ fn configured_voters(settings: &Settings, listener: &str) -> Result<Option<Confi
     for text in list(settings.text(VOTERS)) {
         let entry = text.split_once('@').and_then(|(id, at)| Some((id.parse::<i32>().ok()?, endpoint(at)?)));
         let Some((id, endpoint)) = entry.filter(|(id, _)| *id >= 0) else {
-            return Err(wrong(settings, VOTERS, &format!("\"{text}\" is not of the form id@host:port")));
+            return Err(wrong(settings, &VOTERS, &format!("\"{text}\" is not of the form id@host:port")));
         };
         if voters.insert(BrokerId(id), vec![endpoint]).is_some() {
-            return Err(wrong(settings, VOTERS, &format!("Voter {id} is given twice")));
+            return Err(wrong(settings, &VOTERS, &format!("Voter {id} is given twice")));
         }
     }
     if !voters.is_empty() {
@@ -125,7 +126,7 @@ fn configured_voters(settings: &Settings, listener: &str) -> Result<Option<Confi
     }
     let mut servers = Vec::new();
     for text in list(settings.text(SERVERS)) {
-        let not_an_address = || wrong(settings, SERVERS, &format!("\"{text}\" is not of the form host:port"));
+        let not_an_address = || wrong(settings, &SERVERS, &format!("\"{text}\" is not of the form host:port"));
         servers.push(endpoint(text).ok_or_else(not_an_address)?);
     }
     Ok((!servers.is_empty()).then_some(ConfiguredVoters::Bootstrap(servers)))
@@ -138,7 +139,7 @@ fn check_own_id(
     voters: &ConfiguredVoters,
 ) -> Result<(), ConfigError> {
     let ConfiguredVoters::Named(voters) = voters else { return Ok(()) };
-    let listed = settings.text("controller.quorum.voters");
+    let listed = settings.text(key!("controller.quorum.voters"));
     let reason = match (roles.controller, voters.contains_key(&node_id)) {
         (true, false) => format!(
             "If process.roles contains the 'controller' role, the node id {node_id} must be included in the set of \
@@ -160,7 +161,7 @@ fn timing(settings: &Settings) -> Result<QuorumTiming, ConfigError> {
     const HEARTBEATS_WITHIN_PATIENCE: f64 = 2.1;
     let millis = |key| Duration::from_millis(settings.number(key).unsigned_abs());
     let (patience, random_part) =
-        (millis("controller.quorum.fetch.timeout.ms"), millis("controller.quorum.election.timeout.ms"));
+        (millis(key!("controller.quorum.fetch.timeout.ms")), millis(key!("controller.quorum.election.timeout.ms")));
     if patience < MIN_PATIENCE {
         let reason = format!("Value must be at least {}", MIN_PATIENCE.as_millis());
         return Err(wrong(settings, "controller.quorum.fetch.timeout.ms", &reason));
@@ -179,7 +180,11 @@ fn timing(settings: &Settings) -> Result<QuorumTiming, ConfigError> {
 const MIN_PATIENCE: Duration = Duration::from_millis(50);
 
 fn wrong(settings: &Settings, key: &str, reason: &str) -> ConfigError {
-    ConfigError { key: key.to_owned(), value: settings.text(key).to_owned(), reason: reason.to_owned() }
+    ConfigError {
+        key: key.to_owned(),
+        value: settings.value(key).unwrap_or_default().to_owned(),
+        reason: reason.to_owned(),
+    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! `process.roles`: the roles of a node (KIP-631).
 
 use super::definition::list;
+use super::key;
 use super::settings::Settings;
 
 /// The roles of a node: broker, controller, or both.
@@ -15,7 +16,7 @@ pub struct Roles {
 impl Roles {
     /// The configured roles; both if none is configured.
     pub fn of(settings: &Settings) -> Self {
-        let has = |role| list(settings.text("process.roles")).any(|word| word == role);
+        let has = |role| list(settings.text(key!("process.roles"))).any(|word| word == role);
         match (has("broker"), has("controller")) {
             (false, false) => Self { broker: true, controller: true },
             (broker, controller) => Self { broker, controller },

@@ -9,15 +9,16 @@ use super::BrokerConfig;
 use super::definition::{ConfigError, list};
 use super::effective::Layers;
 use super::listener::{ListenerConfig, Listeners, listeners};
+use super::{Key, Text, key};
 use super::{Roles, Settings};
 use crate::config::host_name;
 
 /// The key that turns the mode on.
-pub const ENABLE: &str = "serverless.enable";
+pub const ENABLE: Key<bool> = key!("serverless.enable");
 
-const FLOOR: &str = "serverless.brokers.min";
-const CEILING: &str = "serverless.brokers.max";
-const SCHEDULE: &str = "serverless.schedule";
+const FLOOR: Key<Text> = key!("serverless.brokers.min");
+const CEILING: Key<Text> = key!("serverless.brokers.max");
+const SCHEDULE: Key<Text> = key!("serverless.schedule");
 /// The name of the controller listener that a single node gets.
 const CONTROLLER: &str = "CONTROLLER";
 /// Replicas that a cluster with enough brokers gives its topics.
@@ -25,7 +26,7 @@ const USUAL_REPLICAS: usize = 3;
 
 /// The policy by these settings; an error if they contradict each other.
 pub(crate) fn checked_policy(layers: Layers<'_>) -> Result<Policy, ConfigError> {
-    let wrong = |key: &str, reason: String| ConfigError { key: key.to_owned(), value: layers.text(key), reason };
+    let wrong = |key: Key<Text>, reason: String| ConfigError { key: key.to_string(), value: layers.text(key), reason };
     let schedule = layers.text(SCHEDULE).parse().map_err(|error| wrong(SCHEDULE, format!("{error}")))?;
     let policy = Policy { schedule, ..policy(layers, false) };
     if policy.floor > policy.ceiling {
@@ -39,11 +40,11 @@ pub fn policy(layers: Layers<'_>, adds_disks: bool) -> Policy {
     let number = |key| layers.text(key).parse::<i64>().unwrap_or(0);
     let amount = |key| number(key).max(1).unsigned_abs();
     let capacity = Capacity {
-        written_bytes_per_s: amount("serverless.broker.bytes.in"),
-        consumed_bytes_per_s: amount("serverless.broker.bytes.out"),
-        requests_per_s: amount("serverless.broker.requests"),
-        cpu_percent: amount("serverless.broker.cpu.percent"),
-        replicas: amount("serverless.broker.replicas"),
+        written_bytes_per_s: amount(key!("serverless.broker.bytes.in")),
+        consumed_bytes_per_s: amount(key!("serverless.broker.bytes.out")),
+        requests_per_s: amount(key!("serverless.broker.requests")),
+        cpu_percent: amount(key!("serverless.broker.cpu.percent")),
+        replicas: amount(key!("serverless.broker.replicas")),
     };
     // A partition has one leader, so a broker's capacity limits it in any case.
     let limit = |key, capacity: u64| u64::try_from(number(key)).map_or(capacity, |limit| limit.min(capacity));
@@ -51,18 +52,18 @@ pub fn policy(layers: Layers<'_>, adds_disks: bool) -> Policy {
         floor: amount(FLOOR) as usize,
         ceiling: amount(CEILING) as usize,
         schedule: layers.text(SCHEDULE).parse().unwrap_or_default(),
-        headroom: number("serverless.headroom.percent") as f64 / 100.0,
-        scale_in_after_ms: number("serverless.scale.in.after.ms"),
-        sleep_after_ms: number("serverless.sleep.after.ms"),
-        lost_after_ms: number("serverless.broker.lost.ms"),
-        first_id: BrokerId(number("serverless.broker.id.base") as i32),
-        zones: list(&layers.text("serverless.zones")).map(Arc::from).collect(),
-        partition_in_bytes_per_s: limit("serverless.limit.partition.bytes.in", capacity.written_bytes_per_s),
-        partition_out_bytes_per_s: limit("serverless.limit.partition.bytes.out", capacity.consumed_bytes_per_s),
-        max_partitions: usize::try_from(number("serverless.limit.partitions")).unwrap_or(usize::MAX),
+        headroom: number(key!("serverless.headroom.percent")) as f64 / 100.0,
+        scale_in_after_ms: number(key!("serverless.scale.in.after.ms")),
+        sleep_after_ms: number(key!("serverless.sleep.after.ms")),
+        lost_after_ms: number(key!("serverless.broker.lost.ms")),
+        first_id: BrokerId(number(key!("serverless.broker.id.base")) as i32),
+        zones: list(&layers.text(key!("serverless.zones"))).map(Arc::from).collect(),
+        partition_in_bytes_per_s: limit(key!("serverless.limit.partition.bytes.in"), capacity.written_bytes_per_s),
+        partition_out_bytes_per_s: limit(key!("serverless.limit.partition.bytes.out"), capacity.consumed_bytes_per_s),
+        max_partitions: usize::try_from(number(key!("serverless.limit.partitions"))).unwrap_or(usize::MAX),
         capacity,
         adds_disks,
-        is_stacked: layers.text("serverless.provisioner") == "kubernetes",
+        is_stacked: layers.text(key!("serverless.provisioner")) == "kubernetes",
     }
 }
 
@@ -79,7 +80,7 @@ pub(super) fn derived(settings: &Settings) -> Vec<(String, String)> {
     let controllers = controllers(settings);
     let mut values = if controllers == 0 { own_quorum(settings).unwrap_or_default() } else { Vec::new() };
     // More replicas than the floor has brokers would keep the cluster from shrinking to it.
-    let replicas = controllers.max(settings.number(FLOOR) as usize);
+    let replicas = controllers.max(settings.get(key!("serverless.brokers.min")));
     if replicas < USUAL_REPLICAS {
         let keys = ["default", "offsets.topic", "transaction.state.log"].map(|it| format!("{it}.replication.factor"));
         values
@@ -96,13 +97,13 @@ pub(crate) fn is_only_node(config: &super::BrokerConfig) -> bool {
 /// The number of controllers that the settings name.
 fn controllers(settings: &Settings) -> usize {
     let named = |key| list(settings.text(key)).count();
-    named("controller.quorum.voters").max(named("controller.quorum.bootstrap.servers"))
+    named(key!("controller.quorum.voters")).max(named(key!("controller.quorum.bootstrap.servers")))
 }
 
 /// Checks that a node can run in serverless mode.
 pub(super) fn check(settings: &Settings, roles: Roles) -> Result<(), ConfigError> {
     policy_at_start(settings)?;
-    let starts_processes = roles.controller && settings.text("serverless.provisioner") == "process";
+    let starts_processes = roles.controller && settings.text(key!("serverless.provisioner")) == "process";
     let reason = match controllers(settings) {
         0 => "Added brokers must find this node: give its listener a port, or set controller.quorum.voters",
         // The next active controller would start them with empty disks.
@@ -112,7 +113,7 @@ pub(super) fn check(settings: &Settings, roles: Roles) -> Result<(), ConfigError
         }
         _ => return Ok(()),
     };
-    Err(ConfigError { key: ENABLE.into(), value: "true".into(), reason: reason.into() })
+    Err(ConfigError { key: ENABLE.to_string(), value: "true".into(), reason: reason.into() })
 }
 
 /// Makes a single node a quorum that added brokers can join. Its controller listener is secured like the listener
@@ -120,7 +121,7 @@ pub(super) fn check(settings: &Settings, roles: Roles) -> Result<(), ConfigError
 fn own_quorum(settings: &Settings) -> Option<Vec<(String, String)>> {
     let Listeners { broker, controller, inter_broker } = listeners(settings, Roles::of(settings)).ok()?;
     let voters = |listener: &ListenerConfig| {
-        let voter = format!("{}@{}", settings.number("node.id"), address(&dialled_host(listener), listener.port));
+        let voter = format!("{}@{}", settings.number(key!("node.id")), address(&dialled_host(listener), listener.port));
         ("controller.quorum.voters".to_owned(), voter)
     };
     if let Some(listener) = controller.first() {
@@ -130,18 +131,18 @@ fn own_quorum(settings: &Settings) -> Option<Vec<(String, String)>> {
     let port = (model.port..=u16::MAX).find(|port| broker.iter().all(|listener| listener.port != *port))?;
     let mut listener = ListenerConfig { port, ..model.clone() };
     // A certificate names hosts; without one, processes of this machine need no more than the loopback.
-    if settings.text("serverless.provisioner") == "process" && !model.protocol.uses_tls() {
+    if settings.text(key!("serverless.provisioner")) == "process" && !model.protocol.uses_tls() {
         (listener.host, listener.advertised) = ("127.0.0.1".to_owned(), None);
     }
-    let with = |key: &str, entry: String| (key.to_owned(), format!("{},{entry}", settings.text(key)));
+    let with = |key: Key<Text>, entry: String| (key.to_string(), format!("{},{entry}", settings.text(key)));
     let mut values = vec![
         voters(&listener),
         ("controller.listener.names".to_owned(), CONTROLLER.to_owned()),
-        with("listeners", format!("{CONTROLLER}://{}", address(&listener.host, port))),
-        with("listener.security.protocol.map", format!("{CONTROLLER}:{}", model.protocol.name())),
+        with(key!("listeners"), format!("{CONTROLLER}://{}", address(&listener.host, port))),
+        with(key!("listener.security.protocol.map"), format!("{CONTROLLER}:{}", model.protocol.name())),
     ];
     if model.protocol.uses_sasl() {
-        let mechanism = settings.text("sasl.mechanism.inter.broker.protocol");
+        let mechanism = settings.text(key!("sasl.mechanism.inter.broker.protocol"));
         values.push(("sasl.mechanism.controller.protocol".to_owned(), mechanism.to_owned()));
     }
     let prefix = format!("listener.name.{}.", model.name.to_ascii_lowercase());
@@ -169,14 +170,14 @@ pub(crate) fn address(host: &str, port: u16) -> String {
 /// Whether this node would add processes that only its container's network reaches, if it is in a container.
 pub(crate) fn lacks_published_ports(config: &BrokerConfig) -> bool {
     let settings = &config.settings;
-    let adds_processes = settings.flag(ENABLE) && settings.text("serverless.provisioner") == "process";
+    let adds_processes = settings.flag(ENABLE) && settings.text(key!("serverless.provisioner")) == "process";
     let has_host = config.listeners.iter().any(|listener| !listener.needs_host());
     // The image turns this key on.
-    let is_in_image = settings.flag("advertised.address.per.client");
+    let is_in_image = settings.flag(key!("advertised.address.per.client"));
     config.roles.controller
         && adds_processes
         && is_in_image
-        && (settings.number("serverless.port.base") == 0 || !has_host)
+        && (settings.number(key!("serverless.port.base")) == 0 || !has_host)
 }
 
 #[cfg(test)]
@@ -192,7 +193,7 @@ mod tests {
     #[test]
     fn a_single_node_gets_a_controller_listener_on_the_loopback_and_the_next_free_port() {
         let config = config(&["listeners=PLAINTEXT://:7000,SSL://:7001"]).unwrap();
-        assert_eq!(config.settings.text("controller.quorum.voters"), "1@127.0.0.1:7002");
+        assert_eq!(config.settings.text(key!("controller.quorum.voters")), "1@127.0.0.1:7002");
         let listener = &config.quorum.unwrap().listeners[0];
         assert_eq!((&*listener.host, listener.port), ("127.0.0.1", 7002));
     }
@@ -207,8 +208,8 @@ mod tests {
         ]);
         let BrokerConfig { settings, quorum, .. } = config.unwrap();
         assert_eq!(quorum.unwrap().protocol.name(), "SASL_SSL");
-        assert_eq!(settings.text("controller.quorum.voters"), "1@one.example:7001");
-        assert_eq!(settings.text("sasl.mechanism.controller.protocol"), "PLAIN");
+        assert_eq!(settings.text(key!("controller.quorum.voters")), "1@one.example:7001");
+        assert_eq!(settings.text(key!("sasl.mechanism.controller.protocol")), "PLAIN");
         assert_eq!(settings.set("listener.name.controller.ssl.client.auth"), Some("required"));
     }
 

@@ -15,6 +15,7 @@ use super::kafka_images::{self, FormerDataDir, ImageSettings};
 use super::properties::{self, Property};
 use super::providers::{self, LookupError, Providers};
 use super::zookeeper::ZooKeeperSettings;
+use super::{Key, Number, Text, key};
 use super::{secrets, serverless};
 
 /// The prefix of environment variables that set keys: `WEIR_LOG_RETENTION_MS` sets `log.retention.ms`.
@@ -326,7 +327,7 @@ impl Settings {
     fn derive_min_insync_replicas(&mut self) {
         let several = |key| self.set(key).is_some_and(|nodes| nodes.contains(','));
         let replicated = match self.set("default.replication.factor") {
-            Some(_) => self.number("default.replication.factor") >= 3,
+            Some(_) => self.number(key!("default.replication.factor")) >= 3,
             // With a lower floor, serverless mode sets the factor.
             None if self.flag(serverless::ENABLE) => true,
             None => several("controller.quorum.voters") || several("controller.quorum.bootstrap.servers"),
@@ -377,28 +378,30 @@ impl Settings {
         &self.providers
     }
 
-    /// The key's value, or its default.
-    ///
-    /// # Panics
-    /// If there is no such key: names are literals of this crate.
-    pub fn value(&self, key: &str) -> Option<&str> {
-        self.set(key).or_else(|| definition_of(key).unwrap_or_else(|| panic!("no configuration key {key}")).default)
+    /// The value or the default of a key whose name is computed, such as one with a listener's prefix. `None` if it has
+    /// neither, or if there is no such key.
+    pub fn value(&self, name: &str) -> Option<&str> {
+        self.set(name).or_else(|| definition_of(name)?.default)
     }
 
-    /// A value that has a default, as text.
-    pub fn text(&self, key: &str) -> &str {
-        self.value(key).unwrap_or_default()
+    /// The key's value or its default; empty if it has neither.
+    pub fn text(&self, key: Key<Text>) -> &str {
+        key.text(self.set(&key))
     }
 
-    /// A number that has a default.
-    pub fn number(&self, key: &str) -> i64 {
-        let value = self.value(key).unwrap_or_else(|| panic!("configuration key {key} has no default"));
-        value.parse().expect("values are checked when they are set")
+    /// The key's value or its default.
+    pub fn get<T: Number>(&self, key: Key<T>) -> T {
+        key.number(self.set(&key))
     }
 
-    /// A switch that has a default.
-    pub fn flag(&self, key: &str) -> bool {
-        self.text(key).eq_ignore_ascii_case("true")
+    /// [`Self::get`] for the widest type.
+    pub fn number(&self, key: Key<i64>) -> i64 {
+        self.get(key)
+    }
+
+    /// The key's value or its default.
+    pub fn flag(&self, key: Key<bool>) -> bool {
+        key.flag(self.set(&key))
     }
 }
 
@@ -529,13 +532,13 @@ mod tests {
     fn the_command_line_wins_over_the_environment() {
         let (settings, warnings) =
             load(&[("WEIR_NUM_PARTITIONS", "3"), ("WEIR_NODE_ID", "7"), ("PATH", "/")], &["num.partitions=5"]).unwrap();
-        assert_eq!((settings.number("num.partitions"), settings.number("node.id")), (5, 7));
+        assert_eq!((settings.number(key!("num.partitions")), settings.number(key!("node.id"))), (5, 7));
         assert_eq!(warnings, []);
     }
 
     #[test]
     fn two_replicas_must_have_a_record_where_topics_get_three() {
-        let required = |overrides: &[&str]| load(&[], overrides).unwrap().0.number("min.insync.replicas");
+        let required = |overrides: &[&str]| load(&[], overrides).unwrap().0.number(key!("min.insync.replicas"));
         let voters = "controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093";
         assert_eq!(required(&[]), 1);
         assert_eq!(required(&["default.replication.factor=3"]), 2);
@@ -598,7 +601,7 @@ mod tests {
             "sasl.jaas.config=a ${env:N};",
         ];
         let (settings, warnings) = load(&[("N", "7")], &overrides).unwrap();
-        assert_eq!((settings.number("num.partitions"), settings.text("sasl.jaas.config")), (7, "a 7;"));
+        assert_eq!((settings.number(key!("num.partitions")), settings.text(key!("sasl.jaas.config"))), (7, "a 7;"));
         assert_eq!((settings.passed_on("sasl.jaas.config"), warnings), (Some("a ${env:N};"), Vec::new()));
         assert!(load(&[], &overrides).unwrap_err().to_string().contains("the variable N is not set"));
     }
@@ -623,7 +626,7 @@ mod tests {
         std::fs::write(file.path(), b"config.providers=env\nlog.dirs=${env:DATA}\nlog.drs=/Gr\xf6\xdfe\n").unwrap();
         let environment = [("WEIR_LOG_DIRS".to_owned(), "/data".to_owned())].into_iter();
         let (settings, warnings) = Settings::load(Some(file.path()), environment, &[]).unwrap();
-        assert_eq!(settings.text("log.dirs"), "/data");
+        assert_eq!(settings.text(key!("log.dirs")), "/data");
         let unknown = SettingsWarning::Unknown { key: "log.drs".into(), nearest: Some("log.dirs") };
         assert!(warnings.contains(&unknown), "its value is in an older encoding: {warnings:?}");
     }

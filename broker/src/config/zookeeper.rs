@@ -36,7 +36,7 @@ impl ZooKeeperSettings {
     ) -> Option<Self> {
         let given = |key: &str| values.get(key).map(|value| value.trim()).filter(|value| !value.is_empty());
         let named_by = variable.or_else(|| given(CONNECT).map(|_| CONNECT.to_owned()))?;
-        let adds_brokers = given(serverless::ENABLE).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let adds_brokers = given(&serverless::ENABLE).is_some_and(|value| value.eq_ignore_ascii_case("true"));
         if adds_brokers || QUORUM_KEYS.into_iter().any(|key| given(key).is_some()) {
             return None;
         }

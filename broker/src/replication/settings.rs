@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use weir_client::{ClientConfig, Login, TlsConfig};
 
-use crate::config::Settings;
+use crate::config::{Settings, key};
 
 /// How followers fetch, and how leaders judge them.
 #[derive(Clone, Debug)]
@@ -42,14 +42,14 @@ impl ReplicaSettings {
             listener,
             tls,
             login,
-            fetchers: number("num.replica.fetchers").max(1) as usize,
-            max_partition_bytes: number("replica.fetch.max.bytes") as i32,
-            max_response_bytes: number("replica.fetch.response.max.bytes") as i32,
-            min_bytes: number("replica.fetch.min.bytes") as i32,
-            max_wait: duration("replica.fetch.wait.max.ms"),
-            max_backoff_ms: number("replica.fetch.backoff.ms"),
-            socket_timeout: duration("replica.socket.timeout.ms"),
-            max_lag_ms: number("replica.lag.time.max.ms"),
+            fetchers: number(key!("num.replica.fetchers")).max(1) as usize,
+            max_partition_bytes: number(key!("replica.fetch.max.bytes")) as i32,
+            max_response_bytes: number(key!("replica.fetch.response.max.bytes")) as i32,
+            min_bytes: number(key!("replica.fetch.min.bytes")) as i32,
+            max_wait: duration(key!("replica.fetch.wait.max.ms")),
+            max_backoff_ms: number(key!("replica.fetch.backoff.ms")),
+            socket_timeout: duration(key!("replica.socket.timeout.ms")),
+            max_lag_ms: number(key!("replica.lag.time.max.ms")),
         }
     }
 

@@ -24,7 +24,7 @@ use crate::cluster::publisher::Publisher;
 use crate::cluster::reconfigure::Reconfigurer;
 use crate::cluster::survey::{Leaders, Surveyor, Surveys};
 use crate::config::effective::Layers;
-use crate::config::{BrokerConfig, serverless};
+use crate::config::{BrokerConfig, key, serverless};
 use crate::coordinators::ProducerIds;
 use crate::coordinators::transactions::Transactions;
 use crate::metering::quota::Quotas;
@@ -113,7 +113,9 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         logs: logs.clone(),
         arrivals: partitions.local().committed().clone(),
         partitions,
-        sessions: FetchSessionCache::new(config.settings.number("max.incremental.fetch.session.cache.slots") as usize),
+        sessions: FetchSessionCache::new(
+            config.settings.get::<usize>(key!("max.incremental.fetch.session.cache.slots")),
+        ),
         follower_sessions: FetchSessionCache::new(MAX_FOLLOWER_SESSIONS),
         replicas,
         moves,
@@ -122,8 +124,8 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         groups,
         transactions,
         leader_workers,
-        auto_create_topics: config.settings.flag("auto.create.topics.enable"),
-        fetch_max_bytes: config.settings.number("fetch.max.bytes") as usize,
+        auto_create_topics: config.settings.flag(key!("auto.create.topics.enable")),
+        fetch_max_bytes: config.settings.get(key!("fetch.max.bytes")),
         random: Randomness::new(),
         loaded: AtomicBool::new(false),
     });
@@ -212,7 +214,7 @@ impl Foundation<'_> {
 
 /// This broker, as its partitions see it.
 fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc<LogManager>) -> LocalBroker {
-    let burst_seconds = config.settings.number("replication.quota.window.size.seconds").max(1) as u64;
+    let burst_seconds = config.settings.number(key!("replication.quota.window.size.seconds")).max(1) as u64;
     let throttles =
         Throttles::new(burst_seconds.saturating_mul(1_000)).for_moves(config.settings.flag(serverless::ENABLE));
     LocalBroker::new(config.node_id, logs.clone(), replication.max_lag_ms, throttles)

@@ -16,7 +16,6 @@ use weir_controller::quorum::{
     ConfiguredVoters, Controller, ControllerConfig, ControllerEndpoint, MAX_PEER_RPC_BYTES, MemberRecord, PeerConfig,
     StartError as ControllerError,
 };
-use weir_coordinator::{CONSUMER_OFFSETS, INTERNAL_TOPICS};
 use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
@@ -27,8 +26,8 @@ use crate::config::catalog::Catalog;
 use crate::config::connection_limits::listener_limits;
 use crate::config::effective::Layers;
 use crate::config::host_name;
-use crate::config::internal_topics::replication_factor;
-use crate::config::{BrokerConfig, QuorumConfig, Settings};
+use crate::config::internal_topics::{OFFSETS_KEYS, TOPIC_KEYS};
+use crate::config::{BrokerConfig, QuorumConfig, Settings, key};
 use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig, SecurityProtocol};
 use crate::peers::controller_client::ControllerClient;
 use crate::peers::load_exchange::LoadExchange;
@@ -112,7 +111,7 @@ pub(super) fn start(
             transport: transport.clone(),
             voters: quorum.voters.clone(),
             may_vote: config.roles.controller,
-            auto_join: config.settings.flag("controller.quorum.auto.join.enable"),
+            auto_join: config.settings.flag(key!("controller.quorum.auto.join.enable")),
             timing: quorum.timing,
             liveness: config.roles.controller.then(|| liveness_config(&config.settings)),
             leader_rebalance_interval: leader_rebalance_interval(&config.settings),
@@ -170,7 +169,7 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
     let dirs = logs.dirs();
     let metadata_dir = dirs.iter().find(|dir| dir.path == config.metadata_log_dir).unwrap_or(&dirs[0]);
     let default_replication =
-        settings.set("default.replication.factor").map(|_| settings.number("default.replication.factor") as i16);
+        settings.set("default.replication.factor").map(|_| settings.get::<i16>(key!("default.replication.factor")));
     let supported = FEATURES.iter().map(|feature| (Arc::from(feature.name), (feature.min, feature.max)));
     let automatic = FEATURES.iter().filter(|feature| feature.is_automatic).map(|feature| Arc::from(feature.name));
     ControllerConfig {
@@ -183,15 +182,19 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
         peers: None,
         catalog: Arc::new(Catalog::new(settings.clone()).checking(check_changed_setting)),
         defaults: Defaults {
-            num_partitions: settings.number("num.partitions") as i32,
+            num_partitions: settings.get(key!("num.partitions")),
             replication_factor: default_replication.unwrap_or(DEFAULT_REPLICATION_FACTOR),
             replication_follows_brokers: default_replication.is_none(),
             internal_replication: internal_replication(settings),
-            delete_topic_enable: settings.flag("delete.topic.enable"),
+            delete_topic_enable: settings.flag(key!("delete.topic.enable")),
             supported_features: supported.collect(),
             automatic_features: automatic.collect(),
-            auto_finalize_features: settings.flag("auto.finalize.features.enable"),
-            mutation_window: crate::metering::quota::window(settings, "controller.quota.window"),
+            auto_finalize_features: settings.flag(key!("auto.finalize.features.enable")),
+            mutation_window: crate::metering::quota::window(
+                settings,
+                key!("controller.quota.window.num"),
+                key!("controller.quota.window.size.seconds"),
+            ),
         },
     }
 }
@@ -226,14 +229,15 @@ impl MemberRecord for Recorded {
 
 /// Replication factor of internal topics, once that many brokers are in service.
 fn internal_replication(settings: &Settings) -> BTreeMap<Arc<str>, i16> {
-    let of_coordinators = INTERNAL_TOPICS.iter().map(|topic| (topic.name.into(), replication_factor(topic, settings)));
-    let of_usage = (USAGE_TOPIC.into(), replication_factor(CONSUMER_OFFSETS, settings));
+    let of_coordinators =
+        TOPIC_KEYS.into_iter().map(|keys| (keys.topic.name.into(), settings.get(keys.replication_factor)));
+    let of_usage = (USAGE_TOPIC.into(), settings.get(OFFSETS_KEYS.replication_factor));
     of_coordinators.chain([of_usage]).collect()
 }
 
 fn leader_rebalance_interval(settings: &Settings) -> Option<Duration> {
-    let seconds = settings.number("leader.imbalance.check.interval.seconds").unsigned_abs();
-    settings.flag("auto.leader.rebalance.enable").then(|| Duration::from_secs(seconds))
+    let seconds = settings.number(key!("leader.imbalance.check.interval.seconds")).unsigned_abs();
+    settings.flag(key!("auto.leader.rebalance.enable")).then(|| Duration::from_secs(seconds))
 }
 
 /// The connections to other controllers' listeners.

@@ -17,9 +17,9 @@ use weir_coordinator::transaction::{Decided, TransactionCoordinator};
 use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
 use weir_protocol::ids::BrokerId;
 
-use crate::config::Settings;
-use crate::config::consumer_intervals::heartbeat_within_session;
+use crate::config::consumer_intervals::{ASSIGNMENT, HEARTBEAT, SESSION, heartbeat_within_session};
 use crate::config::in_metadata::layers;
+use crate::config::{Key, Settings, key};
 use crate::coordinators::{Coordinators, PartitionLog};
 use crate::partition::PartitionTable;
 
@@ -57,23 +57,22 @@ pub(super) fn start(
 
 fn transaction_config(settings: &Settings) -> TransactionConfig {
     TransactionConfig {
-        max_timeout_ms: settings.number("transaction.max.timeout.ms") as i32,
-        id_expiration_ms: settings.number("transactional.id.expiration.ms"),
-        expiration_interval_ms: settings.number("transaction.remove.expired.transaction.cleanup.interval.ms"),
+        max_timeout_ms: settings.get(key!("transaction.max.timeout.ms")),
+        id_expiration_ms: settings.number(key!("transactional.id.expiration.ms")),
+        expiration_interval_ms: settings.number(key!("transaction.remove.expired.transaction.cleanup.interval.ms")),
     }
 }
 
 fn group_config(settings: &Settings) -> GroupConfig {
-    let number = |key| settings.number(key) as i32;
     GroupConfig {
-        min_session_timeout_ms: number("group.min.session.timeout.ms"),
-        max_session_timeout_ms: number("group.max.session.timeout.ms"),
-        initial_rebalance_delay_ms: number("group.initial.rebalance.delay.ms"),
-        max_size: settings.number("group.max.size") as usize,
-        offset_metadata_max_bytes: settings.number("offset.metadata.max.bytes") as usize,
-        offsets_retention_ms: settings.number("offsets.retention.minutes") * 60_000,
-        offsets_retention_check_interval_ms: settings.number("offsets.retention.check.interval.ms"),
-        offset_commit_timeout_ms: settings.number("offsets.commit.timeout.ms") as u64,
+        min_session_timeout_ms: settings.get(key!("group.min.session.timeout.ms")),
+        max_session_timeout_ms: settings.get(key!("group.max.session.timeout.ms")),
+        initial_rebalance_delay_ms: settings.get(key!("group.initial.rebalance.delay.ms")),
+        max_size: settings.get(key!("group.max.size")),
+        offset_metadata_max_bytes: settings.get(key!("offset.metadata.max.bytes")),
+        offsets_retention_ms: settings.number(key!("offsets.retention.minutes")) * 60_000,
+        offsets_retention_check_interval_ms: settings.number(key!("offsets.retention.check.interval.ms")),
+        offset_commit_timeout_ms: settings.get(key!("offsets.commit.timeout.ms")),
         consumer: consumer_config(settings),
         ..GroupConfig::default()
     }
@@ -92,12 +91,13 @@ fn consumer_config(settings: &Settings) -> ConsumerConfig {
         assignor
     };
     let (assignors, default) =
-        (list("group.consumer.assignors").filter_map(known).collect::<Vec<_>>(), ConsumerConfig::default());
+        (list(key!("group.consumer.assignors")).filter_map(known).collect::<Vec<_>>(), ConsumerConfig::default());
     ConsumerConfig {
-        is_offered: list("group.coordinator.rebalance.protocols").any(|name| name.eq_ignore_ascii_case("consumer")),
+        is_offered: list(key!("group.coordinator.rebalance.protocols"))
+            .any(|name| name.eq_ignore_ascii_case("consumer")),
         assignors: if assignors.is_empty() { default.assignors.clone() } else { assignors },
-        max_size: settings.number("group.consumer.max.size") as usize,
-        migration: MigrationPolicy::named(settings.text("group.consumer.migration.policy"))
+        max_size: settings.get(key!("group.consumer.max.size")),
+        migration: MigrationPolicy::named(settings.text(key!("group.consumer.migration.policy")))
             .unwrap_or(default.migration),
         ..default
     }
@@ -129,24 +129,22 @@ impl ClusterView for Cluster {
 /// A group's own intervals, or else the broker's.
 fn consumer_timing(id: BrokerId, settings: &Settings, image: &MetadataImage, group_id: &str) -> ConsumerTiming {
     let own = image.configs(&ConfigResource::new(ConfigResourceType::Group, group_id));
-    bounded_timing(settings, |name| {
-        let own = own.and_then(|own| own.get(&*format!("consumer.{name}"))?.trim().parse().ok());
-        own.or_else(|| layers(id, settings, image).text(&format!("group.consumer.{name}")).trim().parse().ok())
+    bounded_timing(settings, |key| {
+        let own = own.and_then(|own| own.get(key.strip_prefix("group.")?)?.trim().parse().ok());
+        own.or_else(|| layers(id, settings, image).text(key.as_text()).trim().parse().ok())
     })
 }
 
 /// A value counts within the broker's bounds, which may have changed since the value was set.
-fn bounded_timing(settings: &Settings, value: impl Fn(&str) -> Option<i64>) -> ConsumerTiming {
-    let bounded = |name: &str| {
-        let bound = |bound| settings.number(&format!("group.consumer.{bound}.{name}"));
-        value(name).unwrap_or_default().max(bound("min")).min(bound("max"))
+fn bounded_timing(settings: &Settings, value: impl Fn(Key<i64>) -> Option<i64>) -> ConsumerTiming {
+    let bounded = |[key, min, max]: [Key<i64>; 3]| {
+        value(key).unwrap_or_default().max(settings.number(min)).min(settings.number(max))
     };
-    let (heartbeat_ms, session_ms) =
-        heartbeat_within_session(bounded("heartbeat.interval.ms"), bounded("session.timeout.ms"));
+    let (heartbeat_ms, session_ms) = heartbeat_within_session(bounded(HEARTBEAT), bounded(SESSION));
     ConsumerTiming {
         heartbeat_interval_ms: heartbeat_ms as i32,
         session_timeout_ms: session_ms as i32,
-        assignment_interval_ms: bounded("assignment.interval.ms") as i32,
+        assignment_interval_ms: bounded(ASSIGNMENT) as i32,
     }
 }
 
@@ -158,7 +156,7 @@ mod tests {
     fn bounds_that_have_changed_leave_a_groups_heartbeat_below_its_session() {
         let given = ["group.consumer.session.timeout.ms=9000", "group.consumer.max.session.timeout.ms=9000"];
         let (settings, _) = Settings::load(None, std::iter::empty(), &given.map(str::to_owned)).unwrap();
-        let timing = bounded_timing(&settings, |name| Some(if name.starts_with("session") { 50_000 } else { 20_000 }));
+        let timing = bounded_timing(&settings, |name| Some(if name.contains("session") { 50_000 } else { 20_000 }));
         let expected =
             ConsumerTiming { heartbeat_interval_ms: 3_000, session_timeout_ms: 9_000, assignment_interval_ms: 15_000 };
         assert_eq!(timing, expected);

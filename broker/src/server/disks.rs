@@ -7,7 +7,7 @@ use weir_protocol::ids::BrokerEpoch;
 use weir_storage::manager::{CleanerConfig, LogManager, LogManagerConfig};
 
 use super::{data_dirs, metadata_dir};
-use crate::config::BrokerConfig;
+use crate::config::{BrokerConfig, key};
 use crate::process::StartError;
 use crate::replication::OtherReplicas;
 
@@ -61,12 +61,12 @@ pub(super) fn log_manager_config(config: &BrokerConfig) -> LogManagerConfig {
     let settings = &config.settings;
     LogManagerConfig {
         cleaner: CleanerConfig { enable: false, ..CleanerConfig::default() },
-        recovery_threads_per_dir: settings.number("num.recovery.threads.per.data.dir") as usize,
-        checkpoint_interval_ms: settings.number("log.flush.offset.checkpoint.interval.ms"),
-        high_watermark_checkpoint_interval_ms: settings.number("replica.high.watermark.checkpoint.interval.ms"),
-        retention_check_interval_ms: settings.number("log.retention.check.interval.ms"),
-        producer_id_expiration_ms: settings.number("producer.id.expiration.ms"),
-        file_delete_delay_ms: settings.number("log.segment.delete.delay.ms") as u64,
+        recovery_threads_per_dir: settings.get(key!("num.recovery.threads.per.data.dir")),
+        checkpoint_interval_ms: settings.number(key!("log.flush.offset.checkpoint.interval.ms")),
+        high_watermark_checkpoint_interval_ms: settings.number(key!("replica.high.watermark.checkpoint.interval.ms")),
+        retention_check_interval_ms: settings.number(key!("log.retention.check.interval.ms")),
+        producer_id_expiration_ms: settings.number(key!("producer.id.expiration.ms")),
+        file_delete_delay_ms: settings.get(key!("log.segment.delete.delay.ms")),
         ..LogManagerConfig::new(config.log_dirs.clone(), config.node_id)
     }
 }

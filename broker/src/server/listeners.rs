@@ -7,7 +7,7 @@ use super::controller;
 use super::security::login_max_bytes;
 use crate::config::connection_limits::connection_limits;
 use crate::config::effective::Layers;
-use crate::config::{BrokerConfig, ListenerConfig};
+use crate::config::{BrokerConfig, ListenerConfig, key};
 use crate::net::{self, BoundNetwork, ListenerSecurity, NetworkConfig};
 use crate::observe::http;
 use crate::process::StartError;
@@ -48,11 +48,11 @@ fn bind(config: &BrokerConfig, certificates: &Arc<Certificates>) -> Result<Bound
         // The host names in `max.connections.per.ip.overrides` are looked up before the first connection is accepted.
         connection_limits: connection_limits(Layers::of_settings(settings), |_| Vec::new())?,
         connections_max_idle: config.connections_max_idle,
-        socket_listen_backlog_size: settings.number("socket.listen.backlog.size") as i32,
-        socket_send_buffer_bytes: buffer("socket.send.buffer.bytes"),
-        socket_receive_buffer_bytes: buffer("socket.receive.buffer.bytes"),
+        socket_listen_backlog_size: settings.get(key!("socket.listen.backlog.size")),
+        socket_send_buffer_bytes: buffer(key!("socket.send.buffer.bytes")),
+        socket_receive_buffer_bytes: buffer(key!("socket.receive.buffer.bytes")),
         socket_request_max_bytes: config.max_request_bytes,
-        queued_max_request_bytes: match settings.number("queued.max.request.bytes") {
+        queued_max_request_bytes: match settings.number(key!("queued.max.request.bytes")) {
             0 => u64::MAX,
             bytes => u64::try_from(bytes).unwrap_or(NetworkConfig::DEFAULT_QUEUED_MAX_REQUEST_BYTES),
         },

@@ -7,7 +7,7 @@ use weir_controller::decide::{ControllerResponse, StoreFirstCredentialsRequest};
 use weir_controller::image::SECURITY_VERSION_FEATURE;
 
 use crate::cluster::administration::Administration;
-use crate::config::BrokerConfig;
+use crate::config::{BrokerConfig, key};
 use crate::security::settings::FIRST_CREDENTIALS_KEY;
 
 /// Interval between checks whether the cluster can store the first credentials yet.
@@ -15,7 +15,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The largest frame before a login.
 pub(super) fn login_max_bytes(config: &BrokerConfig) -> usize {
-    usize::try_from(config.settings.number("sasl.server.max.receive.size")).unwrap_or(usize::MAX)
+    usize::try_from(config.settings.number(key!("sasl.server.max.receive.size"))).unwrap_or(usize::MAX)
 }
 
 /// Stores the first credentials, and reads the keys of token providers. Both tasks end by themselves.

@@ -9,7 +9,7 @@ use weir_storage::manager::{LogManager, LogManagerConfig};
 
 use super::disks::log_manager_config;
 use super::{controller, metadata_dir};
-use crate::config::{BrokerConfig, ConfigError};
+use crate::config::{BrokerConfig, ConfigError, key};
 use crate::process::StartError;
 use crate::server::data_dirs;
 
@@ -29,7 +29,7 @@ pub enum RecoverQuorumError {
 pub fn recover_quorum(config: &BrokerConfig, lost: &BTreeSet<BrokerId>) -> Result<(), RecoverQuorumError> {
     if !config.roles.controller {
         let reason = "only a controller can lead a metadata quorum".to_owned();
-        let value = config.settings.text("process.roles").to_owned();
+        let value = config.settings.text(key!("process.roles")).to_owned();
         return Err(StartError::from(ConfigError { key: "process.roles".into(), value, reason }).into());
     }
     data_dirs::look_at(config)?;

@@ -23,8 +23,8 @@ use weir_controller::autoscale::Fleet;
 use weir_protocol::ids::BrokerId;
 
 use crate::cluster::administration::Administration;
-use crate::config::BrokerConfig;
 use crate::config::serverless::ENABLE;
+use crate::config::{BrokerConfig, key};
 use crate::process::StartError;
 use crate::process::runtime_thread::RuntimeThread;
 use driver::Driver;
@@ -50,7 +50,7 @@ impl Scaling {
             }
             return Ok(None);
         }
-        let first_id = BrokerId(config.settings.number("serverless.broker.id.base") as i32);
+        let first_id = BrokerId(config.settings.get::<i32>(key!("serverless.broker.id.base")));
         let customer = Customer { cluster_id: node.controller.cluster_id().clone(), first_id };
         let provisioner = provisioner::named_by(config, &customer)?;
         published_ports::warn(config, &node.client_addresses);

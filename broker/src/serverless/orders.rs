@@ -8,10 +8,10 @@ use std::sync::Arc;
 use weir_protocol::ids::BrokerId;
 
 use super::provisioner::Order;
-use crate::config::BrokerConfig;
 use crate::config::serverless::address;
+use crate::config::{BrokerConfig, Key, key};
 
-const PORT_BASE: &str = "serverless.port.base";
+const PORT_BASE: Key<i64> = key!("serverless.port.base");
 /// Ports that each added broker has from `serverless.port.base` on: the first for metrics, the others for listeners.
 const PORTS_PER_BROKER: usize = 10;
 
@@ -82,7 +82,7 @@ fn port(config: &BrokerConfig, broker: BrokerId, place: usize) -> Result<u16, St
     if base == 0 {
         return Ok(0);
     }
-    let slot = i64::from(broker.get()) - config.settings.number("serverless.broker.id.base");
+    let slot = i64::from(broker.get()) - config.settings.number(key!("serverless.broker.id.base"));
     let port = u16::try_from(base + slot * PORTS_PER_BROKER as i64 + place as i64).ok();
     port.filter(|_| place < PORTS_PER_BROKER).ok_or_else(|| format!("{PORT_BASE}={base} leaves it too few ports"))
 }
@@ -122,7 +122,7 @@ mod tests {
             "advertised.listeners=SSL://one.example:443",
         ]);
         assert_eq!(added.http_listener.as_deref(), Some("127.0.0.1:20010"));
-        assert_eq!(added.settings.text("listeners"), "PLAINTEXT://[::1]:20011,SSL://:20012");
-        assert_eq!(added.settings.text("advertised.listeners"), "SSL://one.example:20012");
+        assert_eq!(added.settings.text(key!("listeners")), "PLAINTEXT://[::1]:20011,SSL://:20012");
+        assert_eq!(added.settings.text(key!("advertised.listeners")), "SSL://one.example:20012");
     }
 }

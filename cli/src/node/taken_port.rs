@@ -3,7 +3,7 @@
 
 use std::net::{SocketAddr, TcpListener};
 
-use weir_broker::config::Settings;
+use weir_broker::config::{Settings, key};
 use weir_broker::net::BindError;
 use weir_broker::process::StartError;
 
@@ -23,7 +23,7 @@ pub(crate) fn remedy(error: &StartError, settings: &Settings) -> String {
     let is_free = |port: &u16| TcpListener::bind((address.ip(), *port)).is_ok();
     let ports = address.port().saturating_add(DISTANCE)..=u16::MAX;
     let Some(port) = ports.take(TRIED).find(is_free) else { return String::new() };
-    let listeners = with_port(settings.text("listeners"), listener, port);
+    let listeners = with_port(settings.text(key!("listeners")), listener, port);
     let bootstrap = match address.ip().is_unspecified() {
         true => format!("localhost:{port}"),
         false => SocketAddr::new(address.ip(), port).to_string(),

@@ -6,7 +6,7 @@ use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::{BatchBuilder, BuildError};
 
-use crate::effects::RECORD_OVERHEAD_BYTES;
+use crate::shard::RECORD_OVERHEAD_BYTES;
 use crate::{LogRecord, Producer};
 
 /// The base sequence in the batches of Kafka's coordinators, although they are not idempotent producers.

@@ -81,15 +81,7 @@ impl Counters {
 }
 
 impl CoordinatorShard for Counters {
-    const TOPIC: &'static InternalTopic = &InternalTopic {
-        name: "__counters",
-        key_type: 100,
-        partitions: "num.partitions",
-        replication_factor: "default.replication.factor",
-        configs: &[],
-        configs_from_broker: &[],
-        min_insync_replicas: None,
-    };
+    const TOPIC: &'static InternalTopic = &InternalTopic { name: "__counters", key_type: 100, configs: &[] };
 
     type Record = CounterRecord;
     type Answer = Reached;

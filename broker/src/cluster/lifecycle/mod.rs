@@ -35,7 +35,7 @@ use weir_storage::identity::LastStop;
 use weir_storage::manager::LogManager;
 
 use crate::cluster::cordon::Cordon;
-use crate::config::{BrokerConfig, Settings};
+use crate::config::{BrokerConfig, Key, Settings, key};
 use crate::net::SuperviseThreads;
 use crate::partition::presence::{Patience, Presence};
 use crate::peers::controller_client::ControllerClient;
@@ -101,8 +101,8 @@ impl Lifecycle {
         let millis = |key| Duration::from_millis(config.settings.number(key).try_into().unwrap_or(0));
         let incarnation = Uuid::new_v4();
         let (session_timeout, heartbeat_interval) =
-            (millis("broker.session.timeout.ms"), millis("broker.heartbeat.interval.ms"));
-        let patience = Patience::new(session_timeout, heartbeat_interval, millis("replica.fetch.wait.max.ms"));
+            (millis(key!("broker.session.timeout.ms")), millis(key!("broker.heartbeat.interval.ms")));
+        let patience = Patience::new(session_timeout, heartbeat_interval, millis(key!("replica.fetch.wait.max.ms")));
         let presence = Arc::new(Presence::new(controller.peer_service().map(|_| patience)));
         replicas.set_presence(Arc::clone(&presence));
         let shared = Arc::new(Shared {
@@ -144,7 +144,7 @@ impl Lifecycle {
         let runner = Runner {
             life: Life::new(Instant::now(), incarnation, heartbeat_interval),
             registration: request,
-            registration_timeout: millis("initial.broker.registration.timeout.ms"),
+            registration_timeout: millis(key!("initial.broker.registration.timeout.ms")),
             controller,
             client,
             cordon: Cordon::new(config.node_id, config.settings.clone(), &logs),
@@ -251,8 +251,8 @@ impl MetadataPublisher for Watcher {
 /// Logs how long writes stop after the loss of a host, if the configuration sets the timeout: Kafka's files set a
 /// longer one than Weir's default.
 fn tell_failover_time(settings: &Settings) {
-    const KEY: &str = "broker.session.timeout.ms";
-    if settings.set(KEY).is_some() {
+    const KEY: Key<i64> = key!("broker.session.timeout.ms");
+    if settings.set(&KEY).is_some() {
         let session_ms = settings.number(KEY);
         tracing::info!(
             "writes resume {session_ms} ms after a host is lost, as {KEY} says; a killed process is noticed at once"

@@ -28,24 +28,26 @@ use super::definition::Definition;
 use super::definition::Kind::{Boolean, List, Long, String};
 use super::definition::Update::{ClusterWide, ReadOnly};
 
+/// The tables of the listed keys.
+static FAMILIES: [&[Definition]; 13] = [
+    cluster::KEYS,
+    group::KEYS,
+    limits::KEYS,
+    log::KEYS,
+    network::KEYS,
+    provisioners::KEYS,
+    sasl::KEYS,
+    security::KEYS,
+    serverless::KEYS,
+    share::KEYS,
+    tiered::KEYS,
+    tls::KEYS,
+    transaction::KEYS,
+];
+
 /// Every broker key that is listed, by name.
 pub static BROKER_KEYS: LazyLock<Vec<&'static Definition>> = LazyLock::new(|| {
-    let families = [
-        cluster::KEYS,
-        group::KEYS,
-        limits::KEYS,
-        log::KEYS,
-        network::KEYS,
-        provisioners::KEYS,
-        sasl::KEYS,
-        security::KEYS,
-        serverless::KEYS,
-        share::KEYS,
-        tiered::KEYS,
-        tls::KEYS,
-        transaction::KEYS,
-    ];
-    let mut keys: Vec<_> = families.into_iter().flatten().collect();
+    let mut keys: Vec<_> = FAMILIES.into_iter().flatten().collect();
     keys.sort_unstable_by_key(|key| key.name);
     keys
 });
@@ -94,6 +96,39 @@ pub const STORE_KEYS: [&str; 13] = [
 pub fn broker_key(name: &str) -> Option<&'static Definition> {
     let listed = BROKER_KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|found| BROKER_KEYS[found]);
     listed.or_else(|| unlisted_key(name))
+}
+
+/// [`broker_key`] for compile time, when there is no sorted list.
+pub(super) const fn row_of(name: &str) -> Option<&'static Definition> {
+    let mut family = 0;
+    while family < FAMILIES.len() {
+        if let Some(row) = row_in(FAMILIES[family], name) {
+            return Some(row);
+        }
+        family += 1;
+    }
+    row_in(&UNLISTED_KEYS, name)
+}
+
+const fn row_in(mut rows: &'static [Definition], name: &str) -> Option<&'static Definition> {
+    while let [row, rest @ ..] = rows {
+        if is_same(row.name.as_bytes(), name.as_bytes()) {
+            return Some(row);
+        }
+        rows = rest;
+    }
+    None
+}
+
+const fn is_same(left: &[u8], right: &[u8]) -> bool {
+    if left.len() != right.len() {
+        return false;
+    }
+    let mut same = 0;
+    while same < left.len() && left[same] == right[same] {
+        same += 1;
+    }
+    same == left.len()
 }
 
 /// The key of that name, if it is one that is listed only if it is set.

@@ -227,5 +227,8 @@ fn in_an_image_each_layer_wins_over_those_below_it() {
     let environment = environment.map(|(name, value)| (name.to_owned(), value.to_owned()));
     let (settings, warnings) = Settings::load(Some(file.path()), environment.into_iter(), &[]).unwrap();
     let keys = ["fetch.max.bytes", "num.replica.fetchers", "num.network.threads", "num.partitions"];
-    assert_eq!((keys.map(|key| settings.number(key)), warnings), ([1111, 2, 3, 4], Vec::new()));
+    assert_eq!(
+        (keys.map(|key| settings.value(key).unwrap().parse::<i64>().unwrap()), warnings),
+        ([1111, 2, 3, 4], Vec::new())
+    );
 }

@@ -23,6 +23,7 @@ use weir_controller::record::ConfigResourceType;
 use weir_protocol::ids::BrokerId;
 
 use crate::config::Settings;
+use crate::config::broker_keys::broker_key;
 use crate::config::in_metadata::layers;
 use crate::config::serverless::ENABLE;
 use crate::metering::quota::Throttles;
@@ -110,7 +111,8 @@ impl Limits {
         let layers = layers(self.id, &self.settings, image);
         for (bound, value) in Bound::ALL.into_iter().zip(&self.values) {
             // A value that does not parse was set by another release: the previous value stays.
-            if let Ok(limit) = layers.text(bound.name()).trim().parse() {
+            let text = broker_key(bound.name()).and_then(|key| layers.broker_value(key).value);
+            if let Some(Ok(limit)) = text.map(|text| text.trim().parse()) {
                 value.store(limit, Ordering::Relaxed);
             }
         }

@@ -18,7 +18,7 @@ use weir_controller::quota::{Account, Accounts, QuotaWindow, throttle_time_ms};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::quota::QuotaKey;
 
-use crate::config::Settings;
+use crate::config::{Key, Settings, key};
 use crate::metering::limits::Limits;
 use crate::net::AddressRate;
 pub(crate) use connection::{ClientAccounts, ConnectionAccounts};
@@ -50,16 +50,15 @@ pub(crate) struct Throttles {
     pub(crate) time_ms: AtomicU64,
 }
 
-/// Reads the keys `{prefix}.num` and `{prefix}.size.seconds`.
-pub(crate) fn window(settings: &Settings, prefix: &str) -> QuotaWindow {
-    let samples = settings.number(&format!("{prefix}.num")) as u32;
-    QuotaWindow { samples, sample: Duration::from_secs(settings.number(&format!("{prefix}.size.seconds")) as u64) }
+/// The window with this number of samples, of so many seconds each.
+pub(crate) fn window(settings: &Settings, samples: Key<u32>, seconds: Key<u64>) -> QuotaWindow {
+    QuotaWindow { samples: settings.get(samples), sample: Duration::from_secs(settings.get(seconds)) }
 }
 
 impl Quotas {
     /// Quotas that follow the metadata of `controller`.
     pub(crate) fn follow(controller: &Controller, id: BrokerId, settings: &Settings) -> Arc<Self> {
-        let window = window(settings, "quota.window");
+        let window = window(settings, key!("quota.window.num"), key!("quota.window.size.seconds"));
         let limits = Limits::of(id, settings).inspect(|limits| limits.configure(&controller.image()));
         let first_generation = if limits.is_some() { NO_QUOTAS + 1 } else { NO_QUOTAS };
         let quotas = Arc::new(Self {

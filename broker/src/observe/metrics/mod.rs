@@ -34,6 +34,7 @@ use crate::broker::Broker;
 use crate::cluster::administration::Administration;
 use crate::cluster::survey::Survey;
 use crate::config::in_metadata::layers;
+use crate::config::key;
 use crate::metering::request_metrics::{Histogram, RequestMetrics};
 use crate::net::NetworkMetrics;
 use crate::observe::http::{Monitored, Text};
@@ -88,7 +89,8 @@ impl Monitored for Exposition {
     fn exposition(self: Arc<Self>) -> Text {
         Box::pin(async move {
             let broker = &self.broker;
-            let detail = Detail::of(&layers(broker.id(), broker.settings(), &broker.image()).text("metrics.detail"));
+            let detail =
+                Detail::of(&layers(broker.id(), broker.settings(), &broker.image()).text(key!("metrics.detail")));
             let survey = broker.surveys.latest(detail == Detail::Group).await;
             render(Gathered { exposition: self, detail, survey })
         })

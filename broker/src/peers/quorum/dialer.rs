@@ -8,11 +8,11 @@ use tokio::net::TcpStream;
 use weir_controller::liveness::DialOutcome;
 use weir_controller::quorum::{BrokerDialer, LivenessConfig, PeerFuture};
 
-use crate::config::Settings;
+use crate::config::{Settings, key};
 
 /// The controller's liveness settings.
 pub(crate) fn liveness_config(settings: &Settings) -> LivenessConfig {
-    let session_timeout_ms = settings.number("broker.session.timeout.ms").unsigned_abs();
+    let session_timeout_ms = settings.number(key!("broker.session.timeout.ms")).unsigned_abs();
     LivenessConfig {
         session_timeout: Duration::from_millis(session_timeout_ms),
         listener: settings.value("inter.broker.listener.name").map(Arc::from),

@@ -13,7 +13,7 @@ use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};
 use crate::config::effective::Layers;
 use crate::config::host_name;
-use crate::config::{BrokerConfig, ConfigError, ListenerConfig, Settings, in_metadata};
+use crate::config::{BrokerConfig, ConfigError, Key, ListenerConfig, Settings, Text, in_metadata, key};
 use crate::net::SecurityProtocol;
 use crate::process::StartError;
 use crate::process::troubles::Troubles;
@@ -21,8 +21,8 @@ use crate::security::tls as tls_settings;
 use crate::security::{AclAuthoriser, Asker, Authoriser, Operation, Principal, Resource, Security};
 
 const CLASS: &str = "authorizer.class.name";
-const SUPER_USERS: &str = "super.users";
-const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+const SUPER_USERS: Key<Text> = key!("super.users");
+const ALLOW_EVERYONE: Key<bool> = key!("allow.everyone.if.no.acl.found");
 const CLIENT_AUTH: &str = "ssl.client.auth";
 
 /// The rights of a node. The topic stands for all, whose offsets followers ask for.
@@ -52,7 +52,7 @@ pub(super) fn read(config: &BrokerConfig, troubles: &Troubles) -> Result<Option<
     if super_users(settings).any(|user| !user.contains(':')) {
         return Err(wrong(
             settings,
-            SUPER_USERS,
+            &SUPER_USERS,
             "Each super user is written as User:NAME, with semicolons between them",
         ));
     }
@@ -145,7 +145,7 @@ pub(crate) fn check_broker_principal(
         "{CLASS} is set, and without a super user or an ACL no client may do anything: set {SUPER_USERS}=User:NAME to an \
          administrator, or to User:ANONYMOUS for clients that do not log in"
     );
-    Err(wrong(settings, SUPER_USERS, reason).into())
+    Err(wrong(settings, &SUPER_USERS, reason).into())
 }
 
 fn check(
@@ -183,7 +183,7 @@ fn check(
     if principal == *Principal::ANONYMOUS {
         reason += " (then every client that does not log in may do everything; `weir security init` gives nodes certificates)";
     }
-    Err(wrong(settings, SUPER_USERS, reason).into())
+    Err(wrong(settings, &SUPER_USERS, reason).into())
 }
 
 /// Whether nodes with these settings would take the calls of `principal`. Without an `image` no ACL counts.

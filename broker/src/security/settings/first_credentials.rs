@@ -15,9 +15,9 @@ use weir_controller::record::UserScramCredentialRecord;
 use weir_protocol::sasl::{Mechanism, ScramCredential, ScramMechanism, Secret, scram};
 
 use super::wrong;
-use crate::config::{BrokerConfig, ConfigError, Settings};
+use crate::config::{BrokerConfig, ConfigError, Key, Settings, Text, key};
 
-pub(crate) const KEY: &str = "sasl.scram.first.credentials";
+pub(crate) const KEY: Key<Text> = key!("sasl.scram.first.credentials");
 const FORM: &str = "is not of the form SCRAM-SHA-512=[name=NAME,password=PASSWORD]";
 
 /// The credentials of the setting, and those of `kafka-storage format` for which the setting has none.
@@ -44,7 +44,7 @@ fn of_setting(settings: &Settings) -> Result<Vec<UserScramCredentialRecord>, Con
         }
         let number = credentials.len() + 1;
         let credential = next(&mut rest, |value| value.find([',', ']']));
-        credentials.push(credential.map_err(|reason| wrong(settings, KEY, format!("Credential {number} {reason}")))?);
+        credentials.push(credential.map_err(|reason| wrong(settings, &KEY, format!("Credential {number} {reason}")))?);
     }
 }
 

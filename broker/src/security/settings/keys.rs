@@ -9,9 +9,10 @@ use weir_protocol::sasl::{Mechanism, Secret};
 
 use super::{jaas_file, non_empty, wrong};
 use crate::config::{ConfigError, Settings};
+use crate::config::{Key, Text, key};
 
 pub(super) const JAAS: &str = "sasl.jaas.config";
-pub(super) const JAAS_FILE: &str = "sasl.jaas.location";
+pub(super) const JAAS_FILE: Key<Text> = key!("sasl.jaas.location");
 
 /// The keys of a listener, or of one of its mechanisms.
 pub(super) struct Keys<'a> {
@@ -36,17 +37,21 @@ impl<'a> Keys<'a> {
             .unwrap_or(key.to_owned())
     }
 
-    pub(super) fn text(&self, key: &str) -> Option<&'a str> {
-        non_empty(self.settings, &self.name(key))
+    pub(super) fn text(&self, key: Key<Text>) -> Option<&'a str> {
+        non_empty(self.settings, &self.name(&key))
     }
 
-    pub(super) fn flag(&self, key: &str) -> bool {
-        self.settings.flag(&self.name(key))
+    pub(super) fn flag(&self, key: Key<bool>) -> bool {
+        key.flag(self.settings.set(&self.name(&key)))
+    }
+
+    pub(super) fn number(&self, key: Key<i64>) -> i64 {
+        key.number(self.settings.set(&self.name(&key)))
     }
 
     /// A number of milliseconds; zero if it is negative.
-    pub(super) fn duration(&self, key: &str) -> Duration {
-        Duration::from_millis(self.settings.number(&self.name(key)).max(0).unsigned_abs())
+    pub(super) fn duration(&self, key: Key<i64>) -> Duration {
+        Duration::from_millis(self.number(key).max(0).unsigned_abs())
     }
 
     pub(super) fn wrong(&self, key: &str, reason: impl Into<String>) -> ConfigError {
@@ -68,8 +73,8 @@ impl<'a> Keys<'a> {
             return Ok(LoginModule::default());
         };
         let text = read_jaas_file(place);
-        let text = text.map_err(|error| self.wrong(JAAS_FILE, format!("The file cannot be read: {error}")))?;
-        jaas_file::module(&text, self.listener, mechanism).map_err(|reason| self.wrong(JAAS_FILE, reason))
+        let text = text.map_err(|error| self.wrong(&JAAS_FILE, format!("The file cannot be read: {error}")))?;
+        jaas_file::module(&text, self.listener, mechanism).map_err(|reason| self.wrong(&JAAS_FILE, reason))
     }
 
     pub(super) fn user_and_password(&self) -> Result<(String, Secret), ConfigError> {

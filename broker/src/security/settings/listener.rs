@@ -9,12 +9,12 @@ use super::keys::{JAAS, Keys, file_path};
 use super::tokens::{self, KEYS_URL};
 use super::wrong;
 use crate::config::definition::list;
-use crate::config::{BrokerConfig, ConfigError, Settings};
+use crate::config::{BrokerConfig, ConfigError, Key, Settings, Text, key};
 use crate::net::SecurityProtocol;
 use crate::process::troubles::Troubles;
 use crate::security::sasl::ListenerLogins;
 
-const MECHANISMS: &str = "sasl.enabled.mechanisms";
+const MECHANISMS: Key<Text> = key!("sasl.enabled.mechanisms");
 const ALTERNATIVES: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM";
 
 /// The listeners that a node dials on other nodes.
@@ -37,10 +37,10 @@ impl Dialled {
         }
     }
 
-    fn mechanism_key(self) -> &'static str {
+    fn mechanism_key(self) -> Key<Text> {
         match self {
-            Self::Brokers => "sasl.mechanism.inter.broker.protocol",
-            Self::Controllers => "sasl.mechanism.controller.protocol",
+            Self::Brokers => key!("sasl.mechanism.inter.broker.protocol"),
+            Self::Controllers => key!("sasl.mechanism.controller.protocol"),
         }
     }
 }
@@ -58,7 +58,7 @@ pub(super) fn logins(
         let keys = Keys { settings, listener: name, mechanism: Some(mechanism) };
         logins
             .mechanisms
-            .push((mechanism, Some(keys.duration("connections.max.reauth.ms")).filter(|it| !it.is_zero())));
+            .push((mechanism, Some(keys.duration(key!("connections.max.reauth.ms"))).filter(|it| !it.is_zero())));
         match mechanism {
             Mechanism::Plain => {
                 let options = keys.jaas()?.options;
@@ -81,10 +81,11 @@ pub(super) fn logins(
                 let reason = format!(
                     "OAUTHBEARER on the listener {name} needs the token provider's keys; unsigned tokens are never accepted"
                 );
-                return Err(keys.wrong(KEYS_URL, reason));
+                return Err(keys.wrong(&KEYS_URL, reason));
             }
             Mechanism::AwsMskIam if has_sealing_key => {
-                logins.iam_hosts = list(keys.text("sasl.iam.hosts").unwrap_or_default()).map(str::to_owned).collect();
+                logins.iam_hosts =
+                    list(keys.text(key!("sasl.iam.hosts")).unwrap_or_default()).map(str::to_owned).collect();
             }
             Mechanism::AwsMskIam => {
                 let reason = "AWS_MSK_IAM needs the key that encrypts access keys; `weir security init` makes one";
@@ -98,7 +99,7 @@ pub(super) fn logins(
             let Some(mechanism) = keys.mechanism.filter(|it| logins.offers(*it)) else {
                 let reason =
                     format!("Nodes use the listener {name} among themselves, so this must be one of its {MECHANISMS}");
-                return Err(wrong(settings, dialled.mechanism_key(), reason));
+                return Err(wrong(settings, &dialled.mechanism_key(), reason));
             };
             if let Mechanism::Scram(scram) = mechanism {
                 let (user, password) = keys.user_and_password()?;
@@ -112,7 +113,7 @@ pub(super) fn logins(
 
 /// The login with which this node dials other nodes; `None` if their listener has no SASL.
 pub(crate) fn own_login(config: &BrokerConfig, dialled: Dialled) -> Result<Option<Login>, ConfigError> {
-    const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+    const TOKEN_URL: Key<Text> = key!("sasl.oauthbearer.token.endpoint.url");
     let Some((listener, _)) = dialled.listener(config).filter(|(_, protocol)| protocol.uses_sasl()) else {
         return Ok(None);
     };
@@ -122,14 +123,15 @@ pub(crate) fn own_login(config: &BrokerConfig, dialled: Dialled) -> Result<Optio
         Some(Mechanism::Scram(scram)) => {
             keys.user_and_password().map(|(user, password)| Login::scram(scram, user, password))
         }
-        Some(Mechanism::OAuthBearer) => (keys
-            .text(TOKEN_URL)
-            .and_then(file_path)
-            .map(|it| Login::token_file(it.into())))
-        .ok_or_else(|| {
-            keys.wrong(TOKEN_URL, "A node reads its own token from a file that another program renews: set a file: URL")
-        }),
-        _ => Err(wrong(&config.settings, dialled.mechanism_key(), "Nodes log in with SCRAM, PLAIN or OAUTHBEARER")),
+        Some(Mechanism::OAuthBearer) => {
+            (keys.text(TOKEN_URL).and_then(file_path).map(|it| Login::token_file(it.into()))).ok_or_else(|| {
+                keys.wrong(
+                    &TOKEN_URL,
+                    "A node reads its own token from a file that another program renews: set a file: URL",
+                )
+            })
+        }
+        _ => Err(wrong(&config.settings, &dialled.mechanism_key(), "Nodes log in with SCRAM, PLAIN or OAUTHBEARER")),
     }
     .map(Some)
 }
@@ -138,11 +140,11 @@ fn enabled(settings: &Settings, listener: &str) -> Result<Vec<Mechanism>, Config
     let keys = Keys { settings, listener, mechanism: None };
     let mut mechanisms = Vec::new();
     for name in list(keys.text(MECHANISMS).unwrap_or_default()) {
-        let mechanism = mechanism(name).map_err(|reason| keys.wrong(MECHANISMS, reason))?;
+        let mechanism = mechanism(name).map_err(|reason| keys.wrong(&MECHANISMS, reason))?;
         mechanisms.extend((!mechanisms.contains(&mechanism)).then_some(mechanism));
     }
     match mechanisms.is_empty() {
-        true => Err(keys.wrong(MECHANISMS, format!("The listener {listener} needs at least one of {ALTERNATIVES}"))),
+        true => Err(keys.wrong(&MECHANISMS, format!("The listener {listener} needs at least one of {ALTERNATIVES}"))),
         false => Ok(mechanisms),
     }
 }
@@ -159,6 +161,6 @@ fn mechanism(name: &str) -> Result<Mechanism, String> {
 /// The keys of the mechanism with which nodes log in at `listener`.
 fn dialled_keys<'a>(settings: &'a Settings, listener: &'a str, dialled: Dialled) -> Result<Keys<'a>, ConfigError> {
     let key = dialled.mechanism_key();
-    let mechanism = mechanism(settings.text(key).trim()).map_err(|reason| wrong(settings, key, reason))?;
+    let mechanism = mechanism(settings.text(key).trim()).map_err(|reason| wrong(settings, &key, reason))?;
     Ok(Keys { settings, listener, mechanism: Some(mechanism) })
 }

@@ -29,7 +29,7 @@ use weir_controller::decide::check_topic_name;
 use weir_protocol::sasl::Secret;
 
 use crate::config::definition::list;
-use crate::config::{BrokerConfig, ConfigError, Settings, secrets};
+use crate::config::{BrokerConfig, ConfigError, Settings, key, secrets};
 use crate::process::troubles::Troubles;
 use crate::security::audit::{Audit, AuditSettings, Kind};
 use crate::security::sasl::{Credentials, Logins};
@@ -63,7 +63,7 @@ pub(crate) fn security(
         delegation_tokens: delegation_tokens(settings),
         sealing_key,
         failure_delay: Duration::from_millis(
-            settings.number("connection.failed.authentication.delay.ms").unsigned_abs(),
+            settings.number(key!("connection.failed.authentication.delay.ms")).unsigned_abs(),
         ),
     };
     unused_jaas::warnings(settings, &logins).iter().for_each(|warning| tracing::warn!("{warning}"));
@@ -86,15 +86,15 @@ fn sealing_key(settings: &Settings) -> Result<Option<SealingKey>, ConfigError> {
 fn delegation_tokens(settings: &Settings) -> Option<DelegationTokens> {
     Some(DelegationTokens {
         key: Secret::new(non_empty(settings, "delegation.token.secret.key")?),
-        max_lifetime_ms: settings.number("delegation.token.max.lifetime.ms"),
-        renew_period_ms: settings.number("delegation.token.expiry.time.ms"),
-        kept_after_expiry_ms: settings.number("delegation.token.expiry.check.interval.ms"),
+        max_lifetime_ms: settings.number(key!("delegation.token.max.lifetime.ms")),
+        renew_period_ms: settings.number(key!("delegation.token.expiry.time.ms")),
+        kept_after_expiry_ms: settings.number(key!("delegation.token.expiry.check.interval.ms")),
     })
 }
 
 fn audit(config: &BrokerConfig) -> Result<(Audit, Option<Receiver<Bytes>>), ConfigError> {
     let settings = &config.settings;
-    let kinds = list(settings.text("audit.log.events")).map(|name| {
+    let kinds = list(settings.text(key!("audit.log.events"))).map(|name| {
         let found = Kind::ALL.into_iter().find(|(_, known)| known.eq_ignore_ascii_case(name));
         let reason = "The kinds of event are login, denied, change and access";
         found.map(|(kind, _)| kind).ok_or_else(|| wrong(settings, "audit.log.events", reason))
@@ -103,11 +103,11 @@ fn audit(config: &BrokerConfig) -> Result<(Audit, Option<Receiver<Bytes>>), Conf
     if topic.is_some_and(|name| check_topic_name(name).is_err() || is_internal(name)) {
         return Err(wrong(settings, "audit.log.topic", "It must be the name of an ordinary topic"));
     }
-    let max_bytes = settings.number("audit.log.file.max.bytes").unsigned_abs();
+    let max_bytes = settings.number(key!("audit.log.file.max.bytes")).unsigned_abs();
     let audit = AuditSettings {
         node: config.node_id,
         kinds: kinds.collect::<Result<_, _>>()?,
-        max_events_per_second: settings.number("audit.log.max.events.per.second") as u32,
+        max_events_per_second: settings.get(key!("audit.log.max.events.per.second")),
         file: non_empty(settings, "audit.log.file").map(|path| (path.into(), max_bytes)),
         topic: topic.map(str::to_owned),
         writes_topic: config.roles.broker,
@@ -121,7 +121,7 @@ fn non_empty<'a>(settings: &'a Settings, key: &str) -> Option<&'a str> {
 
 /// The error of a setting. The value of a secret one is hidden.
 fn wrong(settings: &Settings, key: &str, reason: impl Into<String>) -> ConfigError {
-    let value = secrets::shown_value(key, settings.text(key));
+    let value = secrets::shown_value(key, settings.value(key).unwrap_or_default());
     let value = if key.ends_with(".url") { secrets::shown_url(value) } else { value };
     ConfigError { key: key.to_owned(), value: value.to_owned(), reason: reason.into() }
 }

@@ -9,31 +9,31 @@ use weir_client::{SslKeys, TlsConfig};
 use weir_protocol::troubles::{Severity, Trouble};
 
 use super::keys::{JAAS, Keys, file_path};
-use crate::config::ConfigError;
 use crate::config::definition::list;
+use crate::config::{ConfigError, Key, Text, key};
 use crate::http_client::{Proxies, http_url, system_authorities};
 use crate::process::troubles::Troubles;
 use crate::security::sasl::{Audience, KeySet, KeySource, Refresh, TokenRules};
 
-pub(super) const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
-const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
-const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
-const ANY_ISSUER: &str = "sasl.oauthbearer.allow.unverified.issuer";
-const ANY_AUDIENCE: &str = "sasl.oauthbearer.allow.unverified.audience";
+pub(super) const KEYS_URL: Key<Text> = key!("sasl.oauthbearer.jwks.endpoint.url");
+const ISSUER: Key<Text> = key!("sasl.oauthbearer.expected.issuer");
+const AUDIENCE: Key<Text> = key!("sasl.oauthbearer.expected.audience");
+const ANY_ISSUER: Key<bool> = key!("sasl.oauthbearer.allow.unverified.issuer");
+const ANY_AUDIENCE: Key<bool> = key!("sasl.oauthbearer.allow.unverified.audience");
 
 pub(super) fn read(keys: &Keys<'_>, troubles: &Troubles) -> Result<(Arc<KeySet>, TokenRules), ConfigError> {
     let source = key_source(keys)?;
-    source.check().map_err(|reason| keys.wrong(KEYS_URL, format!("The keys cannot be read: {reason}")))?;
+    source.check().map_err(|reason| keys.wrong(&KEYS_URL, format!("The keys cannot be read: {reason}")))?;
     let refresh = Refresh {
-        max_age: keys.duration("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
-        first_pause: keys.duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
-        longest_pause: keys.duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
+        max_age: keys.duration(key!("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
+        first_pause: keys.duration(key!("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms")),
+        longest_pause: keys.duration(key!("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")),
     };
     let rules = TokenRules {
         audience: audience(keys, troubles),
         issuer: issuer(keys, troubles),
-        subject_claim: keys.text("sasl.oauthbearer.sub.claim.name").unwrap_or("sub").to_owned(),
-        clock_skew_ms: keys.settings.number(&keys.name("sasl.oauthbearer.clock.skew.seconds")).max(0) * 1000,
+        subject_claim: keys.text(key!("sasl.oauthbearer.sub.claim.name")).unwrap_or("sub").to_owned(),
+        clock_skew_ms: keys.number(key!("sasl.oauthbearer.clock.skew.seconds")).max(0) * 1000,
     };
     Ok((Arc::new(KeySet::new(source, refresh)), rules))
 }
@@ -85,9 +85,9 @@ fn key_source(keys: &Keys<'_>) -> Result<KeySource, ConfigError> {
     }
     let url = http_url(text);
     let url =
-        url.ok_or_else(|| keys.wrong(KEYS_URL, "It must be a URL that begins with https://, http:// or file:"))?;
+        url.ok_or_else(|| keys.wrong(&KEYS_URL, "It must be a URL that begins with https://, http:// or file:"))?;
     if !url.username().is_empty() || url.password().is_some() {
-        tracing::warn!("the user and the password in {} are not sent, as in Kafka", keys.name(KEYS_URL));
+        tracing::warn!("the user and the password in {} are not sent, as in Kafka", keys.name(&KEYS_URL));
     }
     // A server without TLS may redirect to one with it.
     let tls = if url.scheme() == "https" { Some(provider_tls(keys)?) } else { provider_tls(keys).ok() };
@@ -99,17 +99,28 @@ fn key_source(keys: &Keys<'_>) -> Result<KeySource, ConfigError> {
 fn provider_tls(keys: &Keys<'_>) -> Result<TlsConfig, ConfigError> {
     const TRUST_STORE: &str = "ssl.truststore.location";
     let mut options = keys.jaas()?.options;
-    for store in ["truststore", "keystore"] {
-        let key = |part: &str| format!("sasl.oauthbearer.jwks.endpoint.{store}.{part}");
+    let stores = [
+        (
+            "truststore",
+            key!("sasl.oauthbearer.jwks.endpoint.truststore.location"),
+            key!("sasl.oauthbearer.jwks.endpoint.truststore.password"),
+        ),
+        (
+            "keystore",
+            key!("sasl.oauthbearer.jwks.endpoint.keystore.location"),
+            key!("sasl.oauthbearer.jwks.endpoint.keystore.password"),
+        ),
+    ];
+    for (store, location, password) in stores {
         let is_named = options.keys().any(|option| option.starts_with(&format!("ssl.{store}.")));
-        let Some(file) = keys.text(&key("location")).filter(|_| !is_named) else { continue };
+        let Some(file) = keys.text(location).filter(|_| !is_named) else { continue };
         // Java goes on without a store that is missing.
         if !Path::new(file).exists() {
-            tracing::warn!("{} has no effect: there is no such file", keys.name(&key("location")));
+            tracing::warn!("{} has no effect: there is no such file", keys.name(&location));
             continue;
         }
-        for part in ["location", "password"] {
-            options.extend(keys.text(&key(part)).map(|value| (format!("ssl.{store}.{part}"), value.to_owned())));
+        for (part, key) in [("location", location), ("password", password)] {
+            options.extend(keys.text(key).map(|value| (format!("ssl.{store}.{part}"), value.to_owned())));
         }
     }
     let ssl =
@@ -120,7 +131,7 @@ fn provider_tls(keys: &Keys<'_>) -> Result<TlsConfig, ConfigError> {
              sasl.oauthbearer.jwks.endpoint.truststore.location (Java's javax.net.ssl.trustStore)",
             keys.own_name(JAAS)
         );
-        keys.wrong(KEYS_URL, reason)
+        keys.wrong(&KEYS_URL, reason)
     };
     let store = ssl.trust_store().map_err(|error| failed(&error))?;
     let store = store.ok_or_else(|| failed(&"this system has no list of authorities"))?;

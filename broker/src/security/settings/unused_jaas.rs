@@ -29,7 +29,7 @@ pub(super) fn warnings(settings: &Settings, logins: &Logins) -> Vec<String> {
             .filter_map(move |key| Some((key, non_empty(settings, key)?)))
     };
     let of_lines = set(JAAS).filter_map(|(key, line)| of_line(key, line, &readers));
-    of_lines.chain(set(JAAS_FILE).flat_map(|(key, place)| of_file(key, place, &readers))).collect()
+    of_lines.chain(set(&JAAS_FILE).flat_map(|(key, place)| of_file(key, place, &readers))).collect()
 }
 
 fn of_line(key: &str, line: &str, readers: &[Keys<'_>]) -> Option<String> {
@@ -49,7 +49,8 @@ fn of_line(key: &str, line: &str, readers: &[Keys<'_>]) -> Option<String> {
 }
 
 fn of_file(key: &str, place: &str, readers: &[Keys<'_>]) -> Vec<String> {
-    let readers: Vec<_> = readers.iter().filter(|reader| reader.name(JAAS_FILE) == key && !reader.has_line()).collect();
+    let readers: Vec<_> =
+        readers.iter().filter(|reader| reader.name(&JAAS_FILE) == key && !reader.has_line()).collect();
     if readers.is_empty() {
         return vec![format!(
             "the JAAS file of {key} has no effect: no SASL listener reads it, and a JAAS line comes first"

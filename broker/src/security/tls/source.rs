@@ -11,10 +11,10 @@ use weir_client::{Identity, SslKeys, StoreFault, TlsConfig, TrustStore};
 
 use super::error::Fault;
 use super::expiry::Expiries;
-use crate::config::ConfigError;
 use crate::config::broker_keys::broker_key;
 use crate::config::effective::Layers;
 use crate::config::providers::{self, LookupError};
+use crate::config::{ConfigError, key};
 use crate::net::{ClientAuth, PrincipalRules, TlsServerConfig, TlsSettings};
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
@@ -123,7 +123,7 @@ impl Source {
             _ => ClientAuth::None,
         };
         parts.extend(keys.files().map(|path| Part::File(path.to_owned(), Stamp::of(path))));
-        let has_acls = !layers.settings.text("authorizer.class.name").is_empty();
+        let has_acls = !layers.settings.text(key!("authorizer.class.name")).is_empty();
         Self {
             has_login,
             keys,

@@ -19,11 +19,11 @@ use super::strangers::Strangers;
 use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::definition::list;
 use crate::config::settings::environment_variable;
-use crate::config::{ConfigError, Settings};
+use crate::config::{ConfigError, Key, Settings, Text, key};
 
-const IMAGE: &str = "serverless.docker.image";
-const MOUNTS: &str = "serverless.docker.mounts";
-const NETWORK: &str = "serverless.docker.network";
+const IMAGE: Key<Text> = key!("serverless.docker.image");
+const MOUNTS: Key<Text> = key!("serverless.docker.mounts");
+const NETWORK: Key<Text> = key!("serverless.docker.network");
 const CLUSTER_LABEL: &str = "weir.cluster.id";
 const NODE_LABEL: &str = "weir.node.id";
 /// The version of the API that is asked for, unless the engine has dropped it: that of Docker 20.10.
@@ -118,18 +118,18 @@ impl Engine<'_> {
 
 impl Docker {
     pub(super) fn new(settings: &Settings, customer: &Customer) -> Result<Self, ConfigError> {
-        let api = JsonApi::on_socket("the Docker engine", settings, "serverless.docker.socket")?;
+        let api = JsonApi::on_socket("the Docker engine", settings, key!("serverless.docker.socket"))?;
         let (image, network) = (settings.text(IMAGE).to_owned(), settings.text(NETWORK).to_owned());
         if image.is_empty() {
-            return Err(wrong(settings, IMAGE, "It must name an image of Weir"));
+            return Err(wrong(settings, &IMAGE, "It must name an image of Weir"));
         }
         if matches!(network.as_str(), "" | "bridge" | "default" | "none") || network.contains(':') {
             let reason = "It must be host, or a network of your own: only there do containers find each other by name";
-            return Err(wrong(settings, NETWORK, reason));
+            return Err(wrong(settings, &NETWORK, reason));
         }
         let mounts = list(settings.text(MOUNTS)).map(mount).collect::<Option<_>>();
         let reason = "Each must be /path or /path:/path/in/container; all are mounted read-only";
-        let mounts = mounts.ok_or_else(|| wrong(settings, MOUNTS, reason))?;
+        let mounts = mounts.ok_or_else(|| wrong(settings, &MOUNTS, reason))?;
         Ok(Self { api, customer: customer.clone(), image, network, mounts, strangers: Strangers::default() })
     }
 

@@ -17,6 +17,7 @@ use weir_client::TlsConfig;
 
 use crate::config::secrets::HIDDEN;
 use crate::config::{ConfigError, Settings};
+use crate::config::{Key, Text};
 use crate::http_client::{HttpClient, HttpError, Limits, Proxies, Request, http_url, system_authorities};
 
 /// A list of a thousand pods fits. The time ends just before that of a provisioner's call, so the error names the server.
@@ -49,14 +50,14 @@ pub(super) struct Answer<'a> {
 
 impl JsonApi {
     /// The server on the Unix socket that `key` names.
-    pub(super) fn on_socket(name: &str, settings: &Settings, key: &str) -> Result<Self, ConfigError> {
+    pub(super) fn on_socket(name: &str, settings: &Settings, key: Key<Text>) -> Result<Self, ConfigError> {
         let path = settings.text(key).strip_prefix("unix://").unwrap_or(settings.text(key));
         if path.is_empty() || path.contains("://") {
-            return Err(wrong(settings, key, "It must be the path of a Unix socket"));
+            return Err(wrong(settings, &key, "It must be the path of a Unix socket"));
         }
         let name = format!("{name} at {path}");
         let (client, url) = (HttpClient::on_socket(path.into(), LIMITS), "http://localhost".to_owned());
-        Ok(Self { client, url, name, address_key: key.to_owned(), token_file: None })
+        Ok(Self { client, url, name, address_key: key.to_string(), token_file: None })
     }
 
     /// The server at `url`. The keys `url`, `ca.file` and `token.file` below `family` belong to it.
@@ -72,7 +73,7 @@ impl JsonApi {
         url.set_fragment(None);
         let tls = (url.scheme() == "https").then(|| tls(settings, &ca_key)).transpose()?;
         let client = HttpClient::new(tls, Proxies::of(settings)?, LIMITS);
-        let token_file = match settings.text(&token_key) {
+        let token_file = match settings.value(&token_key).unwrap_or_default() {
             "" => None,
             file => {
                 read_word(file.as_ref()).map_err(|reason| wrong(settings, &token_key, reason))?;
@@ -178,7 +179,7 @@ impl Answer<'_> {
 }
 
 fn tls(settings: &Settings, key: &str) -> Result<TlsConfig, ConfigError> {
-    let file = Some(settings.text(key).to_owned()).filter(|file| !file.is_empty()).or_else(system_authorities);
+    let file = settings.value(key).map(str::to_owned).filter(|file| !file.is_empty()).or_else(system_authorities);
     let file = file.ok_or_else(|| wrong(settings, key, "This system has no list of authorities: name a PEM file"))?;
     let pem = std::fs::read(&file).map_err(|error| wrong(settings, key, format!("Cannot read {file}: {error}")))?;
     TlsConfig::with_ca_pem(&pem).map_err(|error| wrong(settings, key, error.to_string()))
@@ -207,5 +208,9 @@ pub(super) fn escaped(text: &str) -> String {
 
 /// The refusal of the value of `key`.
 pub(super) fn wrong(settings: &Settings, key: &str, reason: impl Into<String>) -> ConfigError {
-    ConfigError { key: key.to_owned(), value: settings.text(key).to_owned(), reason: reason.into() }
+    ConfigError {
+        key: key.to_owned(),
+        value: settings.value(key).unwrap_or_default().to_owned(),
+        reason: reason.into(),
+    }
 }

@@ -22,13 +22,13 @@ use weir_protocol::troubles::Trouble;
 
 use super::json_api::{Answer, JsonApi, escaped, read_word, wrong};
 use super::{Call, Customer, Instance, Order, Provisioner, Roster};
-use crate::config::{ConfigError, Settings};
+use crate::config::{ConfigError, Key, Settings, Text, key};
 use view::{Claim, Items, KEEP, Metadata, OWNER, StatefulSet, View};
 
 const URL: &str = "serverless.kubernetes.url";
-const SET: &str = "serverless.kubernetes.statefulset";
+const SET: Key<Text> = key!("serverless.kubernetes.statefulset");
 const NAMESPACE: &str = "serverless.kubernetes.namespace";
-const NAMESPACE_FILE: &str = "serverless.kubernetes.namespace.file";
+const NAMESPACE_FILE: Key<Text> = key!("serverless.kubernetes.namespace.file");
 /// The largest scale that is believed: several times the highest ceiling.
 const MAX_REPLICAS: u16 = 4096;
 const ROLE: &str = "bind this node's account to the Role of docker/kubernetes.yaml";
@@ -65,10 +65,10 @@ impl Kubernetes {
         let api = JsonApi::at_url("the Kubernetes API", &url, settings, "serverless.kubernetes")?;
         let (key, namespace) = match settings.set(NAMESPACE) {
             Some(namespace) => (NAMESPACE, Ok(namespace.to_owned())),
-            None => (NAMESPACE_FILE, read_word(settings.text(NAMESPACE_FILE).as_ref())),
+            None => (NAMESPACE_FILE.name(), read_word(settings.text(NAMESPACE_FILE).as_ref())),
         };
         let namespace = namespace.and_then(object_name).map_err(|reason| wrong(settings, key, reason))?;
-        let name = object_name(settings.text(SET).to_owned()).map_err(|reason| wrong(settings, SET, reason))?;
+        let name = object_name(settings.text(SET).to_owned()).map_err(|reason| wrong(settings, &SET, reason))?;
         Ok(Self {
             api,
             namespace,

@@ -22,7 +22,7 @@ pub use weir_controller::autoscale::Instance;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::troubles::Trouble;
 
-use crate::config::{BrokerConfig, ConfigError};
+use crate::config::{BrokerConfig, ConfigError, key};
 
 /// The outcome of a call. An error is a sentence for the operator, with cause and way out, and without secrets.
 pub type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
@@ -56,7 +56,7 @@ pub trait Provisioner: Send + Sync {
 
 /// The provisioner that `serverless.provisioner` names.
 pub fn named_by(config: &BrokerConfig, customer: &Customer) -> Result<Arc<dyn Provisioner>, ConfigError> {
-    Ok(match config.settings.text("serverless.provisioner") {
+    Ok(match config.settings.text(key!("serverless.provisioner")) {
         "process" => Arc::new(process::Processes::new(config, customer)?),
         "docker" => Arc::new(docker::Docker::new(&config.settings, customer)?),
         "kubernetes" => Arc::new(kubernetes::Kubernetes::new(&config.settings, customer)?),

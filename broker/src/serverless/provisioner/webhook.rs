@@ -14,7 +14,7 @@ use super::json_api::{Answer, JsonApi};
 use super::strangers::Strangers;
 use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::secrets::shown_value;
-use crate::config::{ConfigError, Settings};
+use crate::config::{ConfigError, Settings, key};
 
 /// The most instances in a list: several times the highest ceiling.
 const MAX_INSTANCES: usize = 4096;
@@ -43,9 +43,9 @@ struct Listed {
 
 impl Webhook {
     pub(super) fn new(settings: &Settings, customer: &Customer) -> Result<Self, ConfigError> {
-        let url = settings.text("serverless.webhook.url");
+        let url = settings.text(key!("serverless.webhook.url"));
         let api = JsonApi::at_url("the webhook", url, settings, "serverless.webhook")?;
-        let adds_disks = settings.flag("serverless.webhook.adds.disks");
+        let adds_disks = settings.flag(key!("serverless.webhook.adds.disks"));
         Ok(Self { api, customer: customer.clone(), adds_disks, strangers: Strangers::default() })
     }
 

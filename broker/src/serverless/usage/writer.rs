@@ -19,6 +19,7 @@ use weir_protocol::usage::USAGE_TOPIC;
 
 use super::unsent::Unsent;
 use crate::broker::Broker;
+use crate::config::key;
 use crate::metering::limits::Limits;
 use crate::observe::own_batch;
 use crate::peers::Peers;
@@ -115,7 +116,7 @@ impl Task {
     }
 
     fn interval(&self) -> Duration {
-        Duration::from_millis(self.broker.settings().number("serverless.usage.interval.ms").unsigned_abs())
+        Duration::from_millis(self.broker.settings().number(key!("serverless.usage.interval.ms")).unsigned_abs())
     }
 
     fn end_interval(&mut self) {

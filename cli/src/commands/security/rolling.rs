@@ -13,6 +13,7 @@ use std::path::Path;
 
 use weir_broker::config::ListenerConfig;
 use weir_broker::config::definition::list;
+use weir_broker::config::key;
 use weir_broker::net::SecurityProtocol;
 use weir_client::Address;
 use weir_controller::quorum::ConfiguredVoters;
@@ -73,7 +74,7 @@ impl Rolling {
         let (node, added) = &self.nodes[place];
         let (mut file, settings) = (node.file.clone(), &node.config.settings);
         let old_names: Vec<String> =
-            list(settings.text("controller.listener.names")).map(str::to_ascii_uppercase).collect();
+            list(settings.text(key!("controller.listener.names"))).map(str::to_ascii_uppercase).collect();
         let (old_names, new_name) = match node.config.quorum {
             Some(_) => (&old_names[..], vec![(CONTROLLERS, SecurityProtocol::Ssl)]),
             None => (&[][..], Vec::new()),
@@ -98,12 +99,12 @@ impl Rolling {
         }
         shared.secure(&mut file, folder);
         let (anonymous, before): (Vec<_>, Vec<_>) =
-            acl::super_users(settings.text("super.users")).partition(|it| *it == ANONYMOUS);
+            acl::super_users(settings.text(key!("super.users"))).partition(|it| *it == ANONYMOUS);
         let super_users = shared.super_users.iter().map(String::as_str).chain(before);
         // ACLs that limit clients in plaintext today stay in force.
         let has_acls = ["StandardAuthorizer", "AclAuthorizer"]
             .iter()
-            .any(|it| settings.text("authorizer.class.name").ends_with(it));
+            .any(|it| settings.text(key!("authorizer.class.name")).ends_with(it));
         let was_open = !has_acls || !anonymous.is_empty();
         let super_users: BTreeSet<_> =
             super_users.chain((step != Step::Close && was_open).then_some(ANONYMOUS)).collect();

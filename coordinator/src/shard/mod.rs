@@ -1,5 +1,7 @@
 //! The pure core of a coordinator, as its runtime needs it (Kafka's `CoordinatorShard` and `CoordinatorRecordSerde`).
 
+mod effects;
+
 use std::error::Error;
 
 use bytes::Bytes;
@@ -8,8 +10,10 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, ProducerId};
 use weir_protocol::messages::StrBytes;
 
-use super::{Effects, InternalTopic};
+use crate::InternalTopic;
 use crate::clock::Now;
+pub use effects::Effects;
+pub(crate) use effects::RECORD_OVERHEAD_BYTES;
 
 /// The state machine of one partition of an internal topic.
 ///

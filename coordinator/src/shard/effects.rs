@@ -3,12 +3,12 @@
 use weir_protocol::records::batch::BatchHeader;
 use weir_storage::log::Admission;
 
-use super::transactional::Transactional;
-use super::{CoordinatorShard, LogRecord, Producer};
+use super::{CoordinatorShard, LogRecord};
+use crate::transactional::{Producer, Transactional};
 
 /// The most bytes that a record needs in its batch in addition to key and value: lengths, deltas, attributes and header
 /// count.
-pub(super) const RECORD_OVERHEAD_BYTES: usize = 40;
+pub(crate) const RECORD_OVERHEAD_BYTES: usize = 40;
 
 /// The effects of operations, in order. The runtime appends the records, replays them at their offsets, and sends the
 /// answers once the records are replicated. If the log refuses the records, the answers become refusals, and
@@ -19,7 +19,7 @@ pub struct Effects<S: CoordinatorShard> {
     /// Answers to parked requests, including the operation's own.
     pub answers: Vec<S::Answer>,
     /// Set if the operation belongs to a producer's transaction.
-    pub(super) transactional: Option<Transactional>,
+    pub(crate) transactional: Option<Transactional>,
     /// The largest batch that the log accepts.
     max_batch_bytes: usize,
 }
@@ -43,12 +43,12 @@ impl<S: CoordinatorShard> Effects<S> {
     }
 
     /// Whether there is nothing to append and nothing to answer.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.records.is_empty() && self.answers.is_empty() && self.transactional.is_none()
     }
 
     /// The largest batch that the log accepts.
-    pub(super) fn max_batch_bytes(&self) -> usize {
+    pub(crate) fn max_batch_bytes(&self) -> usize {
         self.max_batch_bytes
     }
 
