@@ -9,8 +9,9 @@ use std::ops::Range;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The ports that are handed out one by one, and the first ports of runs.
-const SINGLE: Range<u16> = 20_000..29_000;
+/// The ports that are handed out one by one, and the first ports of runs. The suite `released`, which runs beside
+/// others, has fixed ports above them.
+const SINGLE: Range<u16> = 20_000..27_000;
 const FIRST_OF_RUNS: Range<u16> = 10_000..19_000;
 const ATTEMPTS: usize = 100;
 

@@ -24,5 +24,6 @@ mod produce_refusals;
 mod provisioners;
 mod slow_peers;
 mod start_errors;
+mod test_files;
 mod tls;
 mod transactions;

@@ -34,9 +34,10 @@ mod world;
 use std::num::NonZero;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use clap::{Parser, ValueEnum};
+use rustix::time::{ClockId, clock_gettime};
 
 use crate::planted::Bug;
 
@@ -70,7 +71,7 @@ struct Options {
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     first: u64,
-    /// Seconds to run for, where `--seeds` is not given.
+    /// Seconds of processor time for each thread, where `--seeds` is not given.
     #[arg(long, default_value_t = 45)]
     seconds: u64,
     /// Run only this world.
@@ -186,10 +187,11 @@ fn run_seeds<T: Send>(
         _ => options.seconds,
     };
     let (started, next) = (Instant::now(), AtomicU64::new(options.first));
-    let ends = started + Duration::from_secs(seconds);
     let take = || {
         let seed = next.fetch_add(1, Ordering::Relaxed);
-        let is_over = options.seeds.map_or(Instant::now() >= ends, |most| seed - options.first >= most);
+        // By the thread's own clock, so that a busy machine tries no fewer seeds.
+        let worked = clock_gettime(ClockId::ThreadCPUTime).tv_sec.unsigned_abs();
+        let is_over = options.seeds.map_or(worked >= seconds, |most| seed - options.first >= most);
         (!is_over).then_some(seed)
     };
     let run_some = || in_runtime(|| std::iter::from_fn(take).map(|seed| (seed, run(seed))).collect::<Vec<_>>());

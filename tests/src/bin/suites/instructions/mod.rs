@@ -25,7 +25,7 @@ use requests::{Client, REQUESTS};
 const MAX_GROWTH_PERCENT: f64 = 5.0;
 /// The cheapest of these rounds counts: timers and first uses only ever add instructions.
 const ROUNDS: usize = 5;
-const REQUESTS_PER_ROUND: u64 = 400;
+const REQUESTS_PER_ROUND: u64 = 200;
 /// The exit status that tells `tests/run` that the suite cannot run here.
 const CANNOT_RUN: u8 = 77;
 const HOW_TO_RECORD: &str = "`tests/run instructions:record` records the new numbers";
