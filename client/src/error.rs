@@ -32,6 +32,14 @@ pub enum ClientError {
         /// The system's error.
         source: Arc<io::Error>,
     },
+    /// A broker cannot dial another, because the metadata has no address for it.
+    #[error("broker {broker} is not registered with the listener {listener}")]
+    NoEndpoint {
+        /// The other broker.
+        broker: BrokerId,
+        /// `inter.broker.listener.name`.
+        listener: String,
+    },
     /// The dial took too long.
     #[error("no connection to {address} after {timeout:?}: is the host reachable and the port open?")]
     ConnectTimeout {

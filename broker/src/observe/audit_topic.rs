@@ -28,7 +28,12 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const ATTEMPTS_BEFORE_WARNING: u32 = 20;
 
 /// Writes `events` to `topic` until the task is dropped.
-pub(crate) async fn write_audit_topic(broker: Arc<Broker>, peers: Peers, topic: String, mut events: Receiver<Bytes>) {
+pub(crate) async fn write_audit_topic(
+    broker: Arc<Broker>,
+    peers: Arc<Peers>,
+    topic: String,
+    mut events: Receiver<Bytes>,
+) {
     let mut lines = Vec::new();
     while events.recv_many(&mut lines, MAX_BATCH_EVENTS).await > 0 {
         for attempt in 1.. {

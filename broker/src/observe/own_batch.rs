@@ -15,7 +15,7 @@ use weir_protocol::private_api::LEADER_INCARNATION_TAG;
 
 use crate::broker::Broker;
 use crate::partition::{Placement, ProduceOrigin};
-use crate::peers::Peers;
+use crate::peers::{Peers, Purpose};
 
 /// Time that a batch waits to be replicated.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,7 +48,9 @@ pub(crate) async fn write(
             .with_timeout_ms(WRITE_TIMEOUT.as_millis() as i32)
             .with_topic_data(vec![data])
             .with_unknown_tagged_fields(BTreeMap::from_iter(proof));
-        let response = peers.ask((leader, (name, index)), &request, WRITE_TIMEOUT).await?;
+        let purpose = if is_internal(name) { Purpose::Usage } else { Purpose::Audit };
+        let response =
+            peers.ask_leader(broker.controller(), purpose, (leader, (name, index)), &request, WRITE_TIMEOUT).await?;
         let answer = response.responses.first().and_then(|topic| topic.partition_responses.first());
         return match answer.map_or(ErrorCode::UnknownServerError, |answer| ErrorCode::from_code(answer.error_code)) {
             ErrorCode::None => Ok(()),

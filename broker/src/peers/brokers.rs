@@ -1,99 +1,169 @@
-//! Connections to other brokers, for the requests that transactions need.
+//! The one client between brokers: it finds a broker's endpoint, connects, logs in, and keeps connections for later.
 //!
-//! Each request has a connection to itself until it is answered, because answers come in order and these wait: an
-//! addition for markers, a marker for replicas. For the same reason markers and additions have separate limits.
+//! Each request has a connection to itself until it is answered, because answers come in order and some wait: an
+//! addition to a transaction for markers, a marker for replicas. For the same reason each API has a limit of its own. A
+//! fetcher never pauses, so it keeps the connection that [`Peers::connect`] gives it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use ahash::AHashMap;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
-use weir_client::{Address, ClientConfig, ClientError, SerialConnection};
+use weir_client::{Address, ClientConfig, ClientError, Login, SerialConnection, TlsConfig};
 use weir_controller::quorum::Controller;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 use weir_protocol::messages::Request;
 
-use super::other_metadata_than;
+use super::pool::Pool;
+use super::{ImageSource, other_metadata_than};
 
-/// Most connections to one broker for one API. Further requests wait.
-const MAX_CONNECTIONS: usize = 64;
-/// Time that a broker has to accept a connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The largest answer that a fetcher reads: as much as a frame can hold. `replica.fetch.response.max.bytes` bounds what
+/// is asked for, but a larger batch is sent whole, because nothing behind it could follow otherwise; the leader at the
+/// time of writing decided how large batches may be. Memory is taken as bytes arrive.
+const MAX_FETCHED_BYTES: usize = i32::MAX as usize;
 
-/// Access to other brokers.
-pub(crate) struct Peers {
-    controller: Arc<Controller>,
-    /// The listener that brokers use among themselves.
-    listener: String,
-    client: ClientConfig,
-    /// By broker and API key.
-    pools: Mutex<AHashMap<(BrokerId, i16), Arc<Pool>>>,
+/// The reason for a connection. It ends the client id, `broker-1-fetcher`, which operators see in logs and quotas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Purpose {
+    Fetcher,
+    Cleaner,
+    Lag,
+    Transactions,
+    Audit,
+    Usage,
 }
 
-struct Pool {
-    permits: Semaphore,
-    idle: Mutex<Vec<SerialConnection>>,
+impl Purpose {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Fetcher => "fetcher",
+            Self::Cleaner => "cleaner",
+            Self::Lag => "lag",
+            Self::Transactions => "transactions",
+            Self::Audit => "audit",
+            Self::Usage => "usage",
+        }
+    }
+
+    /// Longest time for a dial, with its handshake and login.
+    fn connect_timeout(self) -> Duration {
+        Duration::from_secs(match self {
+            Self::Cleaner | Self::Lag => 1,
+            Self::Fetcher => 2,
+            Self::Transactions | Self::Audit | Self::Usage => 5,
+        })
+    }
+}
+
+/// The listener that brokers use among themselves, and this broker's credentials for it.
+pub(crate) struct PeerListener {
+    /// `inter.broker.listener.name`.
+    pub(crate) name: String,
+    pub(crate) tls: Option<TlsConfig>,
+    pub(crate) login: Option<Login>,
+}
+
+/// Access to other brokers. A broker has one, for all its threads.
+pub(crate) struct Peers {
+    id: BrokerId,
+    image: ImageSource,
+    listener: PeerListener,
+    /// By broker, purpose and API key.
+    pools: Mutex<AHashMap<(BrokerId, Purpose, i16), Arc<Pool>>>,
 }
 
 impl Peers {
-    pub(crate) fn new(controller: Arc<Controller>, listener: String, mut client: ClientConfig) -> Self {
-        client.connect_timeout = CONNECT_TIMEOUT;
-        Self { controller, listener, client, pools: Mutex::default() }
+    /// The client of broker `id`. It dials nothing yet.
+    pub(crate) fn new(id: BrokerId, image: ImageSource, listener: PeerListener) -> Self {
+        Self { id, image, listener, pools: Mutex::default() }
+    }
+
+    /// Dials `broker` at its present endpoint. The caller keeps the connection, and uses it on the present runtime alone.
+    pub(crate) async fn connect(&self, broker: BrokerId, purpose: Purpose) -> Result<SerialConnection, ClientError> {
+        SerialConnection::connect(self.address(broker)?, &self.config(purpose)).await
+    }
+
+    /// Sends `request` at the newest version that `broker` speaks. It has the time `within` to answer.
+    ///
+    /// The request must be safe to repeat: it is sent again if a connection that was kept turns out to be closed.
+    pub(crate) async fn ask<R: Request>(
+        &self,
+        broker: BrokerId,
+        purpose: Purpose,
+        request: &R,
+        within: Duration,
+    ) -> Result<R::Response, ClientError> {
+        let address = self.address(broker)?;
+        let pool = self.pool(broker, purpose, R::KEY);
+        let _turn = pool.turn().await;
+        let call = |mut connection: SerialConnection| async {
+            let version = connection.version_up_to::<R>(i16::MAX)?;
+            let answer = connection.call(request, version, within).await?;
+            pool.keep(connection);
+            Ok(answer)
+        };
+        if let Some(connection) = pool.take(&address) {
+            // The other connections have been idle for longer, so they are no better.
+            match call(connection).await.inspect_err(|_| pool.clear()) {
+                // The broker has restarted, or has closed the connection.
+                Err(ClientError::Disconnected { .. }) => {}
+                outcome => return outcome,
+            }
+        }
+        call(SerialConnection::connect(address, &self.config(purpose)).await?).await
     }
 
     /// Sends `request` to `leader`. Gives up after `within`, or as soon as it no longer leads `partition`: a broker that
     /// is frozen closes no connection.
-    pub(crate) async fn ask<R: Request>(
+    pub(crate) async fn ask_leader<R: Request>(
         &self,
+        controller: &Controller,
+        purpose: Purpose,
         (leader, partition): (BrokerId, (&str, PartitionIndex)),
         request: &R,
         within: Duration,
     ) -> Result<R::Response, ErrorCode> {
-        let address = {
-            let image = self.controller.image();
-            let endpoint = image.broker(leader).and_then(|registered| registered.endpoint(&self.listener));
-            endpoint.map(|it| Address::new(&*it.host, it.port)).ok_or(ErrorCode::NetworkException)?
-        };
         tokio::select! {
             biased;
-            answer = self.exchange(leader, address, request, within) => answer.map_err(|error| {
+            answer = self.ask(leader, purpose, request, within) => answer.map_err(|error| {
                 tracing::debug!(%leader, %error, "a broker did not answer another broker");
                 ErrorCode::NetworkException
             }),
-            () = until_replaced(&self.controller, leader, partition) => Err(ErrorCode::NetworkException),
+            () = until_replaced(controller, leader, partition) => Err(ErrorCode::NetworkException),
             () = tokio::time::sleep(within) => Err(ErrorCode::NetworkException),
         }
     }
 
-    async fn exchange<R: Request>(
-        &self,
-        leader: BrokerId,
-        address: Address,
-        request: &R,
-        within: Duration,
-    ) -> Result<R::Response, ClientError> {
-        let new_pool = || Arc::new(Pool { permits: Semaphore::new(MAX_CONNECTIONS), idle: Mutex::default() });
-        let pool = self.pools.lock().entry((leader, R::KEY)).or_insert_with(new_pool).clone();
-        let _permit = pool.permits.acquire().await;
-        let call = |mut connection: SerialConnection| async {
-            let version = connection.version_up_to::<R>(i16::MAX)?;
-            let answer = connection.call(request, version, within).await?;
-            pool.idle.lock().push(connection);
-            Ok(answer)
+    fn address(&self, broker: BrokerId) -> Result<Address, ClientError> {
+        let (image, listener) = ((self.image)(), &self.listener.name);
+        let endpoint = image.broker(broker).and_then(|registered| registered.endpoint(listener));
+        let missing = || ClientError::NoEndpoint { broker, listener: listener.clone() };
+        endpoint.map(|it| Address::new(&*it.host, it.port)).ok_or_else(missing)
+    }
+
+    fn config(&self, purpose: Purpose) -> ClientConfig {
+        let mut config = ClientConfig {
+            client_id: format!("broker-{}-{}", self.id, purpose.name()),
+            tls: self.listener.tls.clone(),
+            login: self.listener.login.clone(),
+            connect_timeout: purpose.connect_timeout(),
+            ..ClientConfig::new(Vec::new())
         };
-        let idle = pool.idle.lock().pop();
-        if let Some(connection) =
-            idle.filter(|connection| *connection.address() == address && !connection.is_session_ending())
-        {
-            match call(connection).await {
-                Ok(answer) => return Ok(answer),
-                // The broker has restarted or closed it. The other connections have been idle for longer.
-                Err(_) => pool.idle.lock().clear(),
-            }
+        if purpose == Purpose::Fetcher {
+            config.max_response_bytes = MAX_FETCHED_BYTES;
         }
-        call(SerialConnection::connect(address, &self.client).await?).await
+        config
+    }
+
+    fn pool(&self, broker: BrokerId, purpose: Purpose, api_key: i16) -> Arc<Pool> {
+        let (key, mut pools) = ((broker, purpose, api_key), self.pools.lock());
+        if !pools.contains_key(&key) {
+            // In serverless mode, brokers come and go for as long as this one runs.
+            let image = (self.image)();
+            pools.retain(|(broker, ..), _| image.broker(*broker).is_some());
+        }
+        pools.entry(key).or_default().clone()
     }
 }
 
@@ -106,3 +176,6 @@ async fn until_replaced(controller: &Controller, leader: BrokerId, (topic, index
         other_metadata_than(controller, &image).await;
     }
 }
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -2,18 +2,24 @@
 //!
 //! - `quorum`: the connections between members of the metadata quorum, and the listener that accepts them.
 //! - `controller_client`: requests to the active controller; `load_exchange`: the loads that heartbeats carry.
-//! - `brokers`: requests to other brokers.
+//! - `brokers`: the one client for other brokers; `pool`: its idle connections.
 
-mod brokers;
+pub(crate) mod brokers;
 pub(crate) mod controller_client;
 pub mod load_exchange;
+mod pool;
 pub(crate) mod quorum;
+
+use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_protocol::ids::Offset;
 
-pub(crate) use brokers::Peers;
+pub(crate) use brokers::{PeerListener, Peers, Purpose};
+
+/// Returns the current metadata.
+pub(crate) type ImageSource = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
 
 /// Resolves once the metadata is newer than `image`; never, if the controller has stopped.
 pub(crate) async fn other_metadata_than(controller: &Controller, image: &MetadataImage) {

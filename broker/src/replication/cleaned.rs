@@ -9,19 +9,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::runtime::Handle;
-use weir_client::{Address, ClientConfig, ClientError, SerialConnection};
+use weir_client::ClientError;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::{BrokerId, Offset, PartitionEpoch, TopicId, TopicPartition};
 use weir_protocol::log_cleaning::{LOG_CLEANING_TAG, LogCleaning};
 use weir_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
-use weir_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, StrBytes, TopicName};
+use weir_protocol::messages::{DescribeLogDirsRequest, StrBytes, TopicName};
 use weir_storage::manager::CleanedEverywhere;
 
-use super::{ImageSource, ReplicaSettings};
 use crate::partition::PartitionTable;
 use crate::partition::decide::{CleanedReplica, cleaned_by_all};
+use crate::peers::{ImageSource, Peers, Purpose};
 
-/// Time that a broker has to accept a connection, and again to answer.
+/// Time that a broker has to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Access to the other replicas.
@@ -29,9 +29,7 @@ pub(crate) struct OtherReplicas {
     /// A strong reference would be a cycle: the partitions hold the logs, and the logs' cleaner holds this.
     partitions: Weak<PartitionTable>,
     image: ImageSource,
-    /// The listener that brokers use among themselves.
-    listener: String,
-    client: ClientConfig,
+    peers: Arc<Peers>,
     /// Runs the tasks that ask, while a thread of the cleaner waits.
     runtime: Handle,
 }
@@ -40,12 +38,10 @@ impl OtherReplicas {
     pub(crate) fn new(
         partitions: &Arc<PartitionTable>,
         image: ImageSource,
-        settings: &ReplicaSettings,
+        peers: Arc<Peers>,
         runtime: Handle,
     ) -> Self {
-        let mut client = settings.client(format!("broker-{}-cleaner", partitions.local().id()));
-        client.connect_timeout = ANSWER_TIMEOUT;
-        Self { partitions: Arc::downgrade(partitions), image, listener: settings.listener.clone(), client, runtime }
+        Self { partitions: Arc::downgrade(partitions), image, peers, runtime }
     }
 
     /// The question of the log cleaner. The cleaner gets it before this broker knows any other, so `replicas` is set
@@ -72,11 +68,9 @@ impl OtherReplicas {
         let (topic_id, asked) = registration(&image)?;
         let (tell, told) = mpsc::channel();
         for broker in asked.replicas.iter().copied().filter(|broker| *broker != local.id()) {
-            let endpoint = image.broker(broker).and_then(|broker| broker.endpoint(&self.listener));
-            let Some(address) = endpoint.map(|it| Address::new(&*it.host, it.port)) else { continue };
-            let (client, partition, tell) = (self.client.clone(), partition.clone(), tell.clone());
+            let (peers, partition, tell) = (self.peers.clone(), partition.clone(), tell.clone());
             self.runtime.spawn(async move {
-                match ask(address, &client, &partition).await {
+                match ask(&peers, broker, &partition).await {
                     // The receiver waits for all senders.
                     Ok(state) => drop(tell.send(answer(broker, topic_id, state))),
                     Err(error) => {
@@ -92,20 +86,14 @@ impl OtherReplicas {
     }
 }
 
-async fn ask(
-    address: Address,
-    client: &ClientConfig,
-    partition: &TopicPartition,
-) -> Result<Option<LogCleaning>, ClientError> {
+async fn ask(peers: &Peers, broker: BrokerId, partition: &TopicPartition) -> Result<Option<LogCleaning>, ClientError> {
     let topic = DescribableLogDirTopic::default()
         .with_topic(TopicName(StrBytes::from_string(partition.topic.to_string())))
         .with_partitions(vec![partition.partition.get()]);
     let request = DescribeLogDirsRequest::default()
         .with_topics(Some(vec![topic]))
         .with_unknown_tagged_field(LOG_CLEANING_TAG, Bytes::new());
-    let mut connection = SerialConnection::connect(address, client).await?;
-    let version = connection.version_up_to::<DescribeLogDirsRequest>(i16::MAX)?;
-    let response: DescribeLogDirsResponse = connection.call(&request, version, ANSWER_TIMEOUT).await?;
+    let response = peers.ask(broker, Purpose::Cleaner, &request, ANSWER_TIMEOUT).await?;
     let partitions = response.results.iter().flat_map(|dir| &dir.topics).flat_map(|topic| &topic.partitions);
     Ok(partitions.filter_map(|it| it.unknown_tagged_fields.get(&LOG_CLEANING_TAG)).find_map(LogCleaning::decode))
 }

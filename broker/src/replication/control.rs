@@ -35,8 +35,8 @@ impl Control {
         lost_leaders: Arc<LostLeaders>,
     ) -> Self {
         let (local, image) = (dependencies.partitions.local().clone(), dependencies.image.clone());
-        let settings = dependencies.settings.clone();
-        let fetchers = Fetchers::new(Shared { settings, local, image, tasks, metrics, lost_leaders });
+        let (settings, peers) = (dependencies.settings.clone(), dependencies.peers.clone());
+        let fetchers = Fetchers::new(Shared { settings, local, image, peers, tasks, metrics, lost_leaders });
         Self {
             dependencies,
             fetchers,

@@ -13,7 +13,7 @@ use std::time::Duration;
 use ahash::AHashMap;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use weir_client::{Address, ClientError, SerialConnection};
+use weir_client::{ClientError, SerialConnection};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicId};
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
@@ -25,17 +25,12 @@ use super::lane::Lane;
 use super::session::Session;
 use crate::partition::decide::{FollowerState, NO_RECORDS, NextFetch};
 use crate::partition::{Partition, PartitionKey};
+use crate::peers::Purpose;
 
 /// The first version in which a fetch carries its sender's broker epoch (KIP-903), and topic ids.
 const FIRST_VERSION: i16 = 15;
 /// Time that a request may continue to wait at the leader after a partition was added.
 const GIVE_UP_AFTER: Duration = Duration::from_millis(20);
-/// Timeout of a dial with its handshake.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// The largest answer that is read: as much as a frame can hold. `replica.fetch.response.max.bytes` bounds what is
-/// asked for, but a larger batch is sent whole, because nothing behind it could follow otherwise; the leader at the
-/// time of writing decided how large batches may be. Memory is taken as bytes arrive.
-const MAX_ANSWER_BYTES: usize = i32::MAX as usize;
 
 /// A command to a fetcher.
 pub(super) enum Command {
@@ -188,18 +183,8 @@ impl Fetcher {
 
     /// Dials the leader at its current address. Returns `None` if the set of partitions changed meanwhile.
     async fn connect(&mut self) -> Result<Option<Result<SerialConnection, ClientError>>, Stopped> {
-        let settings = &self.shared.settings;
-        let image = (self.shared.image)();
-        let endpoint = image.broker(self.leader).and_then(|broker| broker.endpoint(&settings.listener)).cloned();
-        let Some(endpoint) = endpoint else {
-            let address = Address::new(format!("broker {} without listener {}", self.leader, settings.listener), 0);
-            return Ok(Some(Err(ClientError::ConnectTimeout { address, timeout: Duration::ZERO })));
-        };
-        let mut config = settings.client(format!("broker-{}-fetcher", self.shared.local.id()));
-        config.connect_timeout = CONNECT_TIMEOUT;
-        config.max_response_bytes = MAX_ANSWER_BYTES;
-        let address = Address::new(&*endpoint.host, endpoint.port);
-        let dial = SerialConnection::connect(address, &config);
+        let peers = self.shared.peers.clone();
+        let dial = peers.connect(self.leader, Purpose::Fetcher);
         tokio::pin!(dial);
         let mut is_changed = false;
         let dialled = loop {

@@ -17,9 +17,10 @@ use weir_controller::image::PartitionRegistration;
 use weir_protocol::ids::BrokerId;
 
 use super::fetcher::{Command, Fetcher};
-use super::{ImageSource, Lane, LostLeaders, ReplicaMetrics, ReplicaSettings, Task};
+use super::{Lane, LostLeaders, ReplicaMetrics, ReplicaSettings, Task};
 use crate::partition::decide::FollowerState;
 use crate::partition::{LocalBroker, Partition, PartitionKey};
+use crate::peers::{ImageSource, Peers};
 
 /// Stack size of a fetcher thread.
 const STACK_BYTES: usize = 1024 * 1024;
@@ -40,6 +41,7 @@ pub(super) struct Shared {
     pub(super) settings: ReplicaSettings,
     pub(super) local: Arc<LocalBroker>,
     pub(super) image: ImageSource,
+    pub(super) peers: Arc<Peers>,
     pub(super) tasks: std::sync::mpsc::Sender<Task>,
     pub(super) metrics: Arc<ReplicaMetrics>,
     pub(super) lost_leaders: Arc<LostLeaders>,

@@ -44,6 +44,7 @@ use weir_protocol::ids::BrokerEpoch;
 use crate::partition::presence::Presence;
 use crate::partition::{LeaderWorkers, Partition, PartitionTable, TableChange};
 use crate::peers::controller_client::ControllerClient;
+use crate::peers::{ImageSource, Peers};
 use crate::replication::files::FileTask;
 
 pub(crate) use cleaned::OtherReplicas;
@@ -52,14 +53,12 @@ pub(crate) use lost_leaders::LostLeaders;
 pub(crate) use metrics::ReplicaMetrics;
 pub(crate) use settings::ReplicaSettings;
 
-/// Returns the current metadata.
-pub(crate) type ImageSource = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
-
 /// Everything that replication depends on.
 pub(crate) struct ReplicaDependencies {
     pub(crate) settings: ReplicaSettings,
     pub(crate) partitions: Arc<PartitionTable>,
     pub(crate) image: ImageSource,
+    pub(crate) peers: Arc<Peers>,
     pub(crate) controller: Arc<ControllerClient>,
     pub(crate) workers: Weak<LeaderWorkers>,
     /// Queue of the files thread, which opens logs.

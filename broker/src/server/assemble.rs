@@ -22,7 +22,7 @@ use crate::cluster::departures::Departures;
 use crate::cluster::lifecycle::{self, Lifecycle};
 use crate::cluster::publisher::Publisher;
 use crate::cluster::reconfigure::Reconfigurer;
-use crate::cluster::survey::{Leaders, Surveyor, Surveys};
+use crate::cluster::survey::{Surveyor, Surveys};
 use crate::config::effective::Layers;
 use crate::config::{BrokerConfig, key, serverless};
 use crate::coordinators::ProducerIds;
@@ -33,11 +33,11 @@ use crate::net::BoundNetwork;
 use crate::partition::fetch_session::FetchSessionCache;
 use crate::partition::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
 use crate::partition::{LeaderWorkers, LocalBroker, PartitionTable, Throttles};
-use crate::peers::Peers;
+use crate::peers::{ImageSource, PeerListener, Peers};
 use crate::process::troubles::Troubles;
 use crate::process::{StartError, StartInterrupt};
 use crate::replication::files::FileTask;
-use crate::replication::{ImageSource, OtherReplicas, ReplicaDependencies, ReplicaSettings, Replicas};
+use crate::replication::{OtherReplicas, ReplicaDependencies, ReplicaSettings, Replicas};
 use crate::security::Security;
 use crate::security::settings::{self as security_settings, Dialled};
 use crate::security::tls::Certificates;
@@ -65,15 +65,16 @@ pub(super) struct Assembled {
     pub(super) broker: Arc<Broker>,
     pub(super) decisions: UnboundedReceiver<Decided>,
     pub(super) file_tasks: mpsc::Receiver<FileTask>,
-    pub(super) replica_settings: ReplicaSettings,
+    pub(super) peers: Arc<Peers>,
 }
 
 /// Makes the broker, and registers it.
 pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
     let (config, controller, logs) = (node.config, &node.quorum.controller, &node.disks.logs);
-    let replica_settings = replica_settings(config, node.certificates)?;
-    let client = |purpose| replica_settings.client(format!("broker-{}-{purpose}", config.node_id));
-    let partitions = node.partitions(&replica_settings);
+    let replica_settings = ReplicaSettings::new(&config.settings);
+    let peers =
+        Arc::new(Peers::new(config.node_id, image_source(controller), peer_listener(config, node.certificates)?));
+    let partitions = node.partitions(&replica_settings, &peers);
     let coordinators::Started { groups, transactions, decisions, coordinators } =
         coordinators::start(config.node_id, &config.settings, controller, &partitions, node.side);
     let transactions = Arc::new(Transactions {
@@ -84,11 +85,11 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         logs: logs.clone(),
         partitions: partitions.clone(),
         coordinators: coordinators.clone(),
-        peers: Peers::new(controller.clone(), replica_settings.listener.clone(), client("transactions")),
+        peers: peers.clone(),
     });
     let leader_workers = Arc::new(LeaderWorkers(vec![coordinators.clone()]));
     let (files, file_tasks) = mpsc::channel();
-    let replicas = node.replicas(replica_settings.clone(), &partitions, &leader_workers, &files)?;
+    let replicas = node.replicas(replica_settings, &peers, &partitions, &leader_workers, &files)?;
     let lifecycle = node.register(&replicas)?;
     let moves = Arc::new(LogDirMoves::new(logs.clone(), copy_bytes_per_second(Layers::of_settings(&config.settings))));
     let departures = Arc::new(Departures::new(config.node_id, lifecycle.epoch(), Instant::now()));
@@ -104,8 +105,8 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         moves: moves.clone(),
     }));
     let administration = node.administration(reconfigurer);
-    let leaders = Leaders::new(replica_settings.listener.clone(), client("lag"));
-    let surveyor = Surveyor::new(administration.clone(), logs.clone(), groups.clone(), partitions.clone(), leaders);
+    let surveyor =
+        Surveyor::new(administration.clone(), logs.clone(), groups.clone(), partitions.clone(), peers.clone());
     let broker = Arc::new(Broker {
         administration,
         surveys: Surveys::new(node.survey.clone(), surveyor),
@@ -129,26 +130,30 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         random: Randomness::new(),
         loaded: AtomicBool::new(false),
     });
-    Ok(Assembled { broker, decisions, file_tasks, replica_settings })
+    Ok(Assembled { broker, decisions, file_tasks, peers })
 }
 
 impl Foundation<'_> {
-    fn partitions(&self, settings: &ReplicaSettings) -> Arc<PartitionTable> {
+    fn partitions(&self, settings: &ReplicaSettings, peers: &Arc<Peers>) -> Arc<PartitionTable> {
         let partitions = Arc::new(PartitionTable::new(local_broker(self.config, settings, &self.disks.logs)));
         let image = image_source(&self.quorum.controller);
-        self.disks.other_replicas.get_or_init(|| OtherReplicas::new(&partitions, image, settings, self.survey.clone()));
+        self.disks
+            .other_replicas
+            .get_or_init(|| OtherReplicas::new(&partitions, image, peers.clone(), self.survey.clone()));
         partitions
     }
 
     fn replicas(
         &self,
         settings: ReplicaSettings,
+        peers: &Arc<Peers>,
         partitions: &Arc<PartitionTable>,
         workers: &Arc<LeaderWorkers>,
         files: &mpsc::Sender<FileTask>,
     ) -> Result<Arc<Replicas>, StartError> {
         let replicas = Replicas::start(ReplicaDependencies {
             settings,
+            peers: peers.clone(),
             partitions: partitions.clone(),
             image: image_source(&self.quorum.controller),
             controller: self.quorum.client.clone(),
@@ -220,14 +225,13 @@ fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc
     LocalBroker::new(config.node_id, logs.clone(), replication.max_lag_ms, throttles)
 }
 
-/// Settings of replication, and of the connections between brokers.
-fn replica_settings(config: &BrokerConfig, certificates: &Arc<Certificates>) -> Result<ReplicaSettings, StartError> {
-    let settings = &config.settings;
-    let name = &config.inter_broker_listener;
+/// The listener on which other brokers are dialled.
+fn peer_listener(config: &BrokerConfig, certificates: &Arc<Certificates>) -> Result<PeerListener, StartError> {
     // A node that is a cluster by itself dials no other node, and needs no trust store.
     let encrypted = Dialled::Brokers.listener(config).filter(|(_, protocol)| protocol.uses_tls());
     let tls = encrypted.map(|(name, protocol)| certificates.dialling(name, protocol)).transpose()?;
-    Ok(ReplicaSettings::new(settings, name.clone(), tls, security_settings::own_login(config, Dialled::Brokers)?))
+    let login = security_settings::own_login(config, Dialled::Brokers)?;
+    Ok(PeerListener { name: config.inter_broker_listener.clone(), tls, login })
 }
 
 /// Access to the metadata, for parts that the controller holds through its publisher: a strong reference would be a

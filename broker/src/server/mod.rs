@@ -95,7 +95,7 @@ impl Server {
         security_settings::check_stored_settings(config, &quorum.controller.image())?;
         security_settings::check_broker_principal(config, &security, &quorum.controller.image())?;
 
-        let Assembled { broker, decisions, file_tasks, replica_settings } = assemble::broker(&Foundation {
+        let Assembled { broker, decisions, file_tasks, peers } = assemble::broker(&Foundation {
             config,
             interrupt,
             troubles: &troubles,
@@ -115,7 +115,7 @@ impl Server {
             config,
             broker: &broker,
             network: network.metrics(),
-            replica_settings,
+            peers,
             decisions: Some(decisions),
             file_tasks: Some(file_tasks),
             audit_events,

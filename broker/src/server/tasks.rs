@@ -18,7 +18,6 @@ use crate::observe::audit_topic::write_audit_topic;
 use crate::peers::Peers;
 use crate::process::StartError;
 use crate::process::runtime_thread::RuntimeThread;
-use crate::replication::ReplicaSettings;
 use crate::replication::files::FileTask;
 use crate::serverless::usage::UsageWriter;
 use crate::serverless::{Scaling, Sensor};
@@ -65,17 +64,10 @@ pub(super) struct TaskInputs<'a> {
     pub(super) config: &'a BrokerConfig,
     pub(super) broker: &'a Arc<Broker>,
     pub(super) network: Arc<NetworkMetrics>,
-    pub(super) replica_settings: ReplicaSettings,
+    pub(super) peers: Arc<Peers>,
     pub(super) decisions: Option<UnboundedReceiver<Decided>>,
     pub(super) file_tasks: Option<mpsc::Receiver<FileTask>>,
     pub(super) audit_events: Option<Receiver<Bytes>>,
-}
-
-impl TaskInputs<'_> {
-    fn peers(&self, purpose: &str) -> Peers {
-        let client = self.replica_settings.client(format!("broker-{}-{purpose}", self.config.node_id));
-        Peers::new(self.broker.administration.controller.clone(), self.replica_settings.listener.clone(), client)
-    }
 }
 
 /// The tasks that run.
@@ -131,11 +123,11 @@ fn hanging_transactions(inputs: &mut TaskInputs<'_>) -> Started {
 fn audit_topic(inputs: &mut TaskInputs<'_>) -> Started {
     let topic = inputs.broker.administration.security.audit.topic();
     let Some((topic, events)) = topic.zip(inputs.audit_events.take()) else { return Ok(None) };
-    on_thread("weir-audit", write_audit_topic(inputs.broker.clone(), inputs.peers("audit"), topic.to_owned(), events))
+    on_thread("weir-audit", write_audit_topic(inputs.broker.clone(), inputs.peers.clone(), topic.to_owned(), events))
 }
 
 fn usage(inputs: &mut TaskInputs<'_>) -> Started {
-    let writer = UsageWriter::start(inputs.broker, inputs.peers("usage"), &inputs.config.log_dirs);
+    let writer = UsageWriter::start(inputs.broker, inputs.peers.clone(), &inputs.config.log_dirs);
     Ok(writer.map_err(StartError::Thread)?.map(|writer| Box::new(|| writer.finish()) as Stop))
 }
 

@@ -4,73 +4,48 @@
 //! request. The answer has the time of the record at each. A broker that does not know the field ignores it, so an
 //! earlier release still tells where partitions end.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use weir_client::{Address, ClientConfig, ClientError, SerialConnection};
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::Offset;
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{BrokerId as WireBrokerId, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName};
 
 use super::lag::{Answer, Question};
+use crate::peers::{Peers, Purpose};
 
 /// The tag of the field. In the request it holds an offset for each partition, in the order of the partitions; in the
 /// answer the time of the record there, in milliseconds since 1970. -1 stands for none.
 pub(crate) const RECORD_TIMES_TAG: i32 = 20_000;
 /// Most partitions in a request, so that no answer holds up other clients of the leader.
 const MAX_PARTITIONS: usize = 500;
-/// Time that a leader has to accept a connection, and again for each answer.
+/// Time that a leader has for each answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The ListOffsets timestamp that asks for the end of the readable records.
 const LATEST: i64 = -1;
 
-/// Access to other brokers.
-pub(crate) struct Leaders {
-    /// The listener that brokers use among themselves.
-    listener: String,
-    client: ClientConfig,
-}
-
-impl Leaders {
-    pub(crate) fn new(listener: String, mut client: ClientConfig) -> Self {
-        client.connect_timeout = ANSWER_TIMEOUT;
-        Self { listener, client }
-    }
-
-    /// Asks the leader of all these questions; returns as many answers as it gives. `None` if its address is not known.
-    pub(super) fn ask(
-        &self,
-        image: &MetadataImage,
-        questions: &[Question],
-    ) -> Option<impl Future<Output = Vec<(Question, Answer)>> + Send + use<>> {
-        let endpoint = image.broker(questions.first()?.leader)?.endpoint(&self.listener)?;
-        let (address, client) = (Address::new(&*endpoint.host, endpoint.port), self.client.clone());
-        let requests = questions.chunks(MAX_PARTITIONS).map(|part| (part.to_vec(), request(image, part)));
-        let requests: Vec<_> = requests.collect();
-        Some(async move {
-            let mut answered = Vec::new();
-            if let Err(error) = exchange(address, &client, requests, &mut answered).await {
-                tracing::debug!(%error, "a leader did not tell where its partitions end; its last answer counts");
+/// Asks the leader of all these questions; returns as many answers as it gives.
+pub(super) fn ask(
+    peers: Arc<Peers>,
+    image: &MetadataImage,
+    questions: &[Question],
+) -> impl Future<Output = Vec<(Question, Answer)>> + Send + use<> {
+    let requests: Vec<_> = questions.chunks(MAX_PARTITIONS).map(|part| (part.to_vec(), request(image, part))).collect();
+    async move {
+        let mut answered = Vec::new();
+        for (questions, request) in requests {
+            match peers.ask(questions[0].leader, Purpose::Lag, &request, ANSWER_TIMEOUT).await {
+                Ok(response) => answered.extend(questions.into_iter().zip(answers(&response))),
+                Err(error) => {
+                    tracing::debug!(%error, "a leader did not tell where its partitions end; its last answer counts");
+                    break;
+                }
             }
-            answered
-        })
+        }
+        answered
     }
-}
-
-async fn exchange(
-    address: Address,
-    client: &ClientConfig,
-    requests: Vec<(Vec<Question>, ListOffsetsRequest)>,
-    answered: &mut Vec<(Question, Answer)>,
-) -> Result<(), ClientError> {
-    let mut connection = SerialConnection::connect(address, client).await?;
-    let version = connection.version_up_to::<ListOffsetsRequest>(i16::MAX)?;
-    for (questions, request) in requests {
-        let response = connection.call(&request, version, ANSWER_TIMEOUT).await?;
-        answered.extend(questions.into_iter().zip(answers(&response)));
-    }
-    Ok(())
 }
 
 fn request(image: &MetadataImage, questions: &[Question]) -> ListOffsetsRequest {

@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout};
 
 pub(crate) use disks::Place;
 pub(crate) use lag::GroupLag;
-pub(crate) use leaders::{Leaders, RECORD_TIMES_TAG, decode_numbers};
+pub(crate) use leaders::{RECORD_TIMES_TAG, decode_numbers};
 pub(crate) use surveyor::Surveyor;
 
 use disks::Disks;

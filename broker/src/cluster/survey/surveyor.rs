@@ -16,9 +16,10 @@ use weir_storage::manager::LogManager;
 use super::Survey;
 use super::disks::Disks;
 use super::lag::{Answer, Committed, GroupLag, Known, Question};
-use super::leaders::Leaders;
+use super::leaders;
 use crate::cluster::administration::Administration;
 use crate::partition::PartitionTable;
+use crate::peers::Peers;
 
 /// Longest wait for the offsets of groups, over all groups. Only a shard whose disk does not answer is busy for so long.
 const OFFSETS_PATIENCE: Duration = Duration::from_millis(500);
@@ -29,7 +30,7 @@ pub(crate) struct Surveyor {
     logs: Arc<LogManager>,
     groups: Arc<GroupCoordinator>,
     partitions: Arc<PartitionTable>,
-    leaders: Leaders,
+    peers: Arc<Peers>,
     known: Known,
 }
 
@@ -40,9 +41,9 @@ impl Surveyor {
         logs: Arc<LogManager>,
         groups: Arc<GroupCoordinator>,
         partitions: Arc<PartitionTable>,
-        leaders: Leaders,
+        peers: Arc<Peers>,
     ) -> Self {
-        Self { administration, logs, groups, partitions, leaders, known: Known::default() }
+        Self { administration, logs, groups, partitions, peers, known: Known::default() }
     }
 
     pub(super) async fn survey(&mut self, disks: &Disks, with_lags: bool) -> Survey {
@@ -61,8 +62,8 @@ impl Surveyor {
         for of_leader in questions.chunk_by(|one, next| one.leader == next.leader) {
             if of_leader[0].leader == self.administration.id() {
                 own = of_leader.to_vec();
-            } else if let Some(asking) = self.leaders.ask(&image, of_leader) {
-                asked.spawn(asking);
+            } else {
+                asked.spawn(leaders::ask(self.peers.clone(), &image, of_leader));
             }
         }
         for (question, answer) in self.answer(own, disks).await {

@@ -83,7 +83,7 @@ impl Enlistment {
         let leader = node.image().partition_by_name(shard.0, shard.1).ok_or(ErrorCode::NotCoordinator)?.leader;
         if leader != node.id {
             let (request, within) = (self.request(), MARKER_WAIT + REPLICATION_TIMEOUT);
-            return self.missing(&node.peers.ask((leader, shard), &request, within).await?);
+            return self.missing(&node.ask((leader, shard), &request, within).await?);
         }
         match self.version {
             TransactionVersion::One => transactions.verify(&node.producer_ids, holder, &self.partitions).await,

@@ -188,7 +188,7 @@ impl Tried {
 
 async fn send(node: &Transactions, leader: BrokerId, request: WriteTxnMarkersRequest, partitions: Partitions) -> Tried {
     let Some(led) = partitions.iter().next() else { return Tried::default() };
-    let response = match node.peers.ask((leader, led), &request, MARKER_TIMEOUT).await {
+    let response = match node.ask((leader, led), &request, MARKER_TIMEOUT).await {
         Ok(response) => response,
         Err(code) => return Tried { left: partitions, error: Some(code) },
     };

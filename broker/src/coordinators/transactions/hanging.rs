@@ -128,7 +128,7 @@ async fn ask_all(node: &Transactions, question: &Question) -> Option<BTreeSet<us
             claims(node, question).await
         } else {
             let asked = (leader, (TRANSACTION_STATE.name, shard));
-            let response = node.peers.ask(asked, &request, 2 * REPLICATION_TIMEOUT).await.ok()?;
+            let response = node.ask(asked, &request, 2 * REPLICATION_TIMEOUT).await.ok()?;
             serde_json::from_slice(response.unknown_tagged_fields.get(&OPEN_TRANSACTIONS_TAG)?).ok()?
         };
         unanswered.retain(|index| !claims.shards.contains(index));

@@ -13,16 +13,19 @@ mod hanging;
 mod markers;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_coordinator::transaction::TransactionCoordinator;
-use weir_protocol::ids::BrokerId;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{BrokerId, PartitionIndex};
+use weir_protocol::messages::Request;
 use weir_storage::manager::LogManager;
 
 use super::{Coordinators, ProducerIds};
 use crate::partition::PartitionTable;
-use crate::peers::Peers;
+use crate::peers::{Peers, Purpose};
 pub(crate) use disk_threads::DiskThreads;
 pub(crate) use enlistment::Enlistment;
 pub(crate) use finisher::finish_transactions;
@@ -39,11 +42,21 @@ pub(crate) struct Transactions {
     pub(crate) partitions: Arc<PartitionTable>,
     /// A marker for an internal topic goes through that topic's coordinator.
     pub(crate) coordinators: Arc<Coordinators>,
-    pub(crate) peers: Peers,
+    pub(crate) peers: Arc<Peers>,
 }
 
 impl Transactions {
     fn image(&self) -> Arc<MetadataImage> {
         self.controller.image()
+    }
+
+    /// Sends `request` to the leader of a partition, for as long as it leads and at most for `within`.
+    async fn ask<R: Request>(
+        &self,
+        leader: (BrokerId, (&str, PartitionIndex)),
+        request: &R,
+        within: Duration,
+    ) -> Result<R::Response, ErrorCode> {
+        self.peers.ask_leader(&self.controller, Purpose::Transactions, leader, request, within).await
     }
 }

@@ -4,8 +4,8 @@ use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use uuid::Uuid;
-use weir_controller::record::{BrokerEndpoint, RegisterBrokerRecord, TopicRecord};
-use weir_protocol::ids::{BrokerEpoch, LeaderEpoch, Offset, PartitionIndex};
+use weir_controller::record::TopicRecord;
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::api_versions_response::ApiVersion;
 use weir_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use weir_protocol::messages::{ApiKey, ApiVersionsResponse, Encodable, HeaderVersion};
@@ -15,6 +15,7 @@ use weir_protocol::response;
 use super::*;
 use crate::config::Settings;
 use crate::partition::tests::world::*;
+use crate::peers::brokers::tests::peers_of;
 use crate::replication::ReplicaSettings;
 
 /// The version of every Fetch request in these tests.
@@ -81,32 +82,13 @@ impl Bench {
         let mut world = World::new();
         let other = TopicRecord { name: "other".into(), topic_id: OTHER_TOPIC };
         world.apply(&[other.into(), partition_record(OTHER_TOPIC, &[1, 2, 3]).into()]);
-        let endpoint = BrokerEndpoint {
-            name: "PLAINTEXT".into(),
-            host: "127.0.0.1".into(),
-            port: listener.local_addr().unwrap().port(),
-            security_protocol: 0,
-        };
-        let mut image = world.image.clone();
-        let registered = RegisterBrokerRecord {
-            broker: BrokerId(1),
-            is_migrating_zk_broker: false,
-            incarnation_id: Uuid::nil(),
-            broker_epoch: BrokerEpoch(11),
-            endpoints: vec![endpoint],
-            features: Vec::new(),
-            rack: None,
-            fenced: false,
-            in_controlled_shutdown: false,
-            log_dirs: Vec::new(),
-            cordoned_log_dirs: None,
-        };
-        image.apply(&registered.into()).unwrap();
-        let image = Arc::new(image);
+        let peers = Arc::new(peers_of(world.image.clone(), listener.local_addr().unwrap().port()));
+        let image = Arc::new(world.image.clone());
         let shared = Shared {
-            settings: ReplicaSettings::new(&Settings::default(), "PLAINTEXT".to_owned(), None, None),
+            settings: ReplicaSettings::new(&Settings::default()),
             local: world.broker(2).table.local().clone(),
             image: Arc::new(move || image.clone()),
+            peers,
             tasks: std::sync::mpsc::channel().0,
             metrics: Arc::default(),
             lost_leaders: Arc::default(),

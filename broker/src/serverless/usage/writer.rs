@@ -46,7 +46,7 @@ pub(crate) struct UsageWriter {
 
 impl UsageWriter {
     /// Starts the thread, in serverless mode.
-    pub(crate) fn start(broker: &Arc<Broker>, peers: Peers, log_dirs: &[PathBuf]) -> io::Result<Option<Self>> {
+    pub(crate) fn start(broker: &Arc<Broker>, peers: Arc<Peers>, log_dirs: &[PathBuf]) -> io::Result<Option<Self>> {
         let Some((limits, dir)) = broker.administration.quotas.limits.clone().zip(log_dirs.first()) else {
             return Ok(None);
         };
@@ -73,7 +73,7 @@ impl UsageWriter {
 struct Task {
     broker: Arc<Broker>,
     limits: Arc<Limits>,
-    peers: Peers,
+    peers: Arc<Peers>,
     unsent: Unsent,
     file: PathBuf,
     /// Whether the file has records that the topic may lack.
