@@ -8,7 +8,6 @@ pub mod broker;
 pub mod cluster;
 pub mod config;
 mod coordinators;
-mod http_client;
 mod metering;
 pub mod net;
 pub mod observe;

@@ -17,6 +17,8 @@
 //!
 //! A [`Membership`] shares partitions with the other members of a consumer group; what it gets, a [`Consumer`] reads.
 //!
+//! [`http`] is the client for services that speak HTTP.
+//!
 //! The client never reads a response beyond the configured frame limit. Within that limit every answer is walked before
 //! it is decoded ([`weir_protocol::response::decode`]), so the other end can neither crash the client nor make it allocate
 //! without end.
@@ -35,6 +37,7 @@ mod features;
 mod group_member;
 mod group_offsets;
 mod groups;
+pub mod http;
 mod key_store;
 mod log_dirs;
 mod login;

@@ -16,6 +16,7 @@ pub mod definition;
 pub mod effective;
 pub mod group_keys;
 mod host_name;
+pub(crate) mod http_client;
 pub(crate) mod in_metadata;
 pub(crate) mod internal_topics;
 pub mod kafka_images;

@@ -10,13 +10,12 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use reqwest::Url;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use weir_client::TlsConfig;
+use weir_client::http::{HttpClient, Limits, Proxies, Url};
 
 use super::jwk::{Key, Keys, LeftOut, Reason};
-use crate::http_client::{HttpClient, Limits, Proxies};
 
 /// The largest key set.
 const MAX_BYTES: usize = 1 << 20;

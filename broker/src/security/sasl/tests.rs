@@ -6,13 +6,13 @@ use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPai
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use weir_client::http::Proxies;
 use weir_controller::record::{
     AccessKeyRecord, DelegationTokenRecord, FirstCredentialsRecord, UserScramCredentialRecord,
 };
 use weir_protocol::sasl::ScramMechanism::{self, Sha256, Sha512};
 
 use super::*;
-use crate::http_client::Proxies;
 
 /// 2026-01-02T03:04:05Z.
 const NOW_MS: i64 = 1_767_323_045_000;

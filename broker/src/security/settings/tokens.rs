@@ -5,13 +5,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use weir_client::http::{http_url, system_authorities};
 use weir_client::{SslKeys, TlsConfig};
 use weir_protocol::troubles::{Severity, Trouble};
 
 use super::keys::{JAAS, Keys, file_path};
 use crate::config::definition::list;
+use crate::config::http_client::proxies;
 use crate::config::{ConfigError, Key, Text, key};
-use crate::http_client::{Proxies, http_url, system_authorities};
 use crate::process::troubles::Troubles;
 use crate::security::sasl::{Audience, KeySet, KeySource, Refresh, TokenRules};
 
@@ -91,7 +92,7 @@ fn key_source(keys: &Keys<'_>) -> Result<KeySource, ConfigError> {
     }
     // A server without TLS may redirect to one with it.
     let tls = if url.scheme() == "https" { Some(provider_tls(keys)?) } else { provider_tls(keys).ok() };
-    Ok(KeySource::at_url(url, tls, Proxies::of(keys.settings)?))
+    Ok(KeySource::at_url(url, tls, proxies(keys.settings)?))
 }
 
 /// Follows the `ssl.*` options of the JAAS line, as Kafka does. For a store that it does not name, the key that stands

@@ -8,17 +8,19 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
-use reqwest::{Method, StatusCode, Url};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use weir_client::TlsConfig;
+use weir_client::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
+use weir_client::http::{
+    HttpClient, HttpError, Limits, Method, Request, StatusCode, Url, http_url, system_authorities,
+};
 
+use crate::config::http_client::proxies;
 use crate::config::secrets::HIDDEN;
 use crate::config::{ConfigError, Settings};
 use crate::config::{Key, Text};
-use crate::http_client::{HttpClient, HttpError, Limits, Proxies, Request, http_url, system_authorities};
 
 /// A list of a thousand pods fits. The time ends just before that of a provisioner's call, so the error names the server.
 const LIMITS: Limits = Limits { max_body_bytes: 16 << 20, timeout: Duration::from_secs(29) };
@@ -72,7 +74,7 @@ impl JsonApi {
         let mut url = http_url(url).ok_or_else(|| wrong(settings, &address_key, reason))?;
         url.set_fragment(None);
         let tls = (url.scheme() == "https").then(|| tls(settings, &ca_key)).transpose()?;
-        let client = HttpClient::new(tls, Proxies::of(settings)?, LIMITS);
+        let client = HttpClient::new(tls, proxies(settings)?, LIMITS);
         let token_file = match settings.value(&token_key).unwrap_or_default() {
             "" => None,
             file => {

@@ -7,15 +7,16 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::config::{ConfigError, Settings};
 
 const LIMITS: Limits = Limits { max_body_bytes: 16, timeout: Duration::from_secs(60) };
 const KEYS: &str = "HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\nkeys";
 
-fn proxies(settings: &[&str], variables: &[(&str, &str)]) -> Result<Proxies, ConfigError> {
-    let settings: Vec<_> = settings.iter().map(|pair| (*pair).to_owned()).collect();
-    let (settings, _) = Settings::load(None, std::iter::empty(), &settings).unwrap();
-    Proxies::read(&settings, |name| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned()))
+fn proxies(settings: ProxySettings, variables: &[(&str, &str)]) -> Proxies {
+    Proxies::read(settings, |name| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned()))
+}
+
+fn settings(https: Option<&str>, non_proxy_hosts: &str) -> ProxySettings {
+    ProxySettings { http: None, https: https.and_then(proxy_url), non_proxy_hosts: Some(non_proxy_hosts.to_owned()) }
 }
 
 #[track_caller]
@@ -31,7 +32,7 @@ fn a_variable_names_a_proxy_for_all_but_listed_hosts_loopback_and_the_own_kubern
         ("NO_PROXY", "corp.test, 192.0.2.0/24"),
         ("KUBERNETES_SERVICE_HOST", "2001:db8::1"),
     ];
-    let proxies = proxies(&["http.client.non.proxy.hosts="], &variables).unwrap();
+    let proxies = proxies(settings(None, ""), &variables);
     assert_routes(&proxies, Route::ProxyOrDirect, "https://id.test https://notcorp.test https://198.51.100.1");
     assert_routes(&proxies, Route::Direct, "http://id.test");
     assert_routes(&proxies, Route::Exempt, "https://id.corp.test https://corp.test:8443 https://192.0.2.7");
@@ -41,13 +42,11 @@ fn a_variable_names_a_proxy_for_all_but_listed_hosts_loopback_and_the_own_kubern
 
 #[test]
 fn a_setting_names_a_proxy_by_the_rules_of_java() {
-    let with = |more| proxies(&["http.client.https.proxy=proxy.test:443", more], &[("NO_PROXY", "id.test")]).unwrap();
-    let listed = with("http.client.non.proxy.hosts=*.Corp.test|192.0.2.*|one.test");
+    let with = |hosts| proxies(settings(Some("proxy.test:443"), hosts), &[("NO_PROXY", "id.test")]);
+    let listed = with("*.Corp.test|192.0.2.*|one.test");
     assert_routes(&listed, Route::Proxy, "https://id.test https://corp.test https://a.one.test");
     assert_routes(&listed, Route::Exempt, "https://id.corp.test https://192.0.2.7 https://one.test https://localhost");
-    assert_routes(&with("http.client.non.proxy.hosts="), Route::Proxy, "https://localhost");
-    let error = proxies(&["http.client.http.proxy=me:hunter2@proxy.test:1"], &[]).unwrap_err();
-    assert!(error.reason.contains("HTTP_PROXY") && !format!("{error:?}").contains("hunter2"), "{error}");
+    assert_routes(&with(""), Route::Proxy, "https://localhost");
 }
 
 /// A server that gives its answers in turn. An empty one closes the connection.
@@ -156,7 +155,8 @@ async fn an_answer_is_bounded_in_size_and_time() {
 async fn the_proxy_of_a_variable_gets_its_password_and_a_host_that_it_refuses_is_dialled() {
     let proxy = Server::start(&[KEYS, "HTTP/1.1 503 \r\ncontent-length: 0\r\n\r\n"]).await;
     let server = Server::start(&[KEYS, KEYS]).await;
-    let proxies = proxies(&[], &[("HTTP_PROXY", format!("http://me:a%40b@{}", proxy.address).as_str())]).unwrap();
+    let proxies =
+        proxies(ProxySettings::default(), &[("HTTP_PROXY", format!("http://me:a%40b@{}", proxy.address).as_str())]);
     let client = HttpClient::new(None, proxies, LIMITS);
     let url = server.url("/keys").parse().unwrap();
     let request = Request { method: Method::GET, url, headers: HeaderMap::new(), body: None };
@@ -173,8 +173,8 @@ async fn the_proxy_of_a_variable_gets_its_password_and_a_host_that_it_refuses_is
 #[tokio::test]
 async fn the_proxy_of_a_setting_is_not_passed_by_and_its_error_names_no_secret() {
     let (proxy, server) = (Server::start(&["HTTP/1.1 403 \r\n\r\n"]).await, Server::start(&[]).await);
-    let settings: [&str; 2] = [&format!("http.client.https.proxy={}", proxy.address), "http.client.non.proxy.hosts="];
-    let client = HttpClient::new(None, proxies(&settings, &[]).unwrap(), LIMITS);
+    let settings = settings(Some(&proxy.address.to_string()), "");
+    let client = HttpClient::new(None, proxies(settings, &[]), LIMITS);
     let error = get(&client, &format!("https://me:hunter2@{}/?key=hunter2", server.address)).await;
     assert!(error.ends_with("(through the proxy)") && !error.contains("hunter2"), "{error}");
     assert_eq!((proxy.requests(), server.requests()), (vec![format!("connect {}", server.address)], vec![]));
@@ -184,7 +184,7 @@ async fn the_proxy_of_a_setting_is_not_passed_by_and_its_error_names_no_secret()
 async fn the_proxy_of_a_variable_reads_no_token_and_no_request_for_a_host_that_answers() {
     let proxy = Server::start(&[KEYS]).await;
     let server = Server::start(&["HTTP/1.1 503 \r\ncontent-length: 0\r\n\r\n"]).await;
-    let proxies = proxies(&[], &[("HTTP_PROXY", proxy.url("").as_str())]).unwrap();
+    let proxies = proxies(ProxySettings::default(), &[("HTTP_PROXY", proxy.url("").as_str())]);
     assert_routes(&proxies, Route::DirectOrProxy, "http://hook.test:8080");
     let client = HttpClient::new(None, proxies, LIMITS);
     let url = server.url("/").parse().unwrap();

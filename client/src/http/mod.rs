@@ -1,4 +1,4 @@
-//! The HTTP client for the few services that a node asks: the provider of tokens' keys, and provisioners.
+//! The one HTTP client, for every service that a node asks, such as the provider of tokens' keys and provisioners.
 //!
 //! Each service has a client with its own trust and its own pool of connections, built at its first request. Every
 //! request must be safe to repeat: it is sent again if its connection ends without an answer, as a pooled one may. No
@@ -12,6 +12,7 @@
 mod error;
 mod proxies;
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -19,14 +20,15 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use reqwest::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue, LOCATION};
-use reqwest::{Client, Method, Proxy, StatusCode, Url, redirect};
+use reqwest::{Client, Proxy, redirect};
 use rustls::{ClientConfig, RootCertStore};
 use tokio::time::timeout;
-use weir_client::{SslKeys, TlsConfig};
 
-pub(crate) use error::HttpError;
-pub(crate) use proxies::Proxies;
+use crate::{SslKeys, TlsConfig};
+pub use error::HttpError;
 use proxies::Route;
+pub use proxies::{Proxies, ProxySettings, proxy_url};
+pub use reqwest::{Method, StatusCode, Url, header};
 
 /// Some firewalls refuse a request without one.
 const USER_AGENT: &str = concat!("weir/", env!("CARGO_PKG_VERSION"));
@@ -39,30 +41,49 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The bounds of a request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Limits {
-    pub(crate) max_body_bytes: usize,
+pub struct Limits {
+    /// For the body of the answer.
+    pub max_body_bytes: usize,
     /// For the whole request, with its redirections and the body of its answer.
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
 }
 
-/// A request for JSON. It has no `Debug`, because a header may hold a token.
-pub(crate) struct Request {
-    pub(crate) method: Method,
-    pub(crate) url: Url,
-    pub(crate) headers: HeaderMap,
-    pub(crate) body: Option<Bytes>,
+/// A request for JSON. Its `Debug` shows only the method, because the rest may hold a token.
+pub struct Request {
+    /// The method.
+    pub method: Method,
+    /// A URL of `http` or `https`.
+    pub url: Url,
+    /// Headers beside `Accept` and `User-Agent`.
+    pub headers: HeaderMap,
+    /// The body, if the method has one.
+    pub body: Option<Bytes>,
+}
+
+impl fmt::Debug for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Request").field("method", &self.method).finish_non_exhaustive()
+    }
 }
 
 /// An answer, of any status.
-pub(crate) struct Response {
-    pub(crate) status: StatusCode,
-    pub(crate) body: Bytes,
+pub struct Response {
+    /// The status.
+    pub status: StatusCode,
+    /// The whole body.
+    pub body: Bytes,
     location: Option<HeaderValue>,
+}
+
+impl fmt::Debug for Response {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Response").field("status", &self.status).finish_non_exhaustive()
+    }
 }
 
 /// The client of one service.
 #[derive(Debug)]
-pub(crate) struct HttpClient {
+pub struct HttpClient {
     limits: Limits,
     /// Takes the place of the host of every URL.
     socket: Option<PathBuf>,
@@ -77,27 +98,28 @@ pub(crate) struct HttpClient {
 
 impl HttpClient {
     /// A client for the hosts that URLs name.
-    pub(crate) fn new(tls: Option<TlsConfig>, proxies: Proxies, limits: Limits) -> Self {
+    pub fn new(tls: Option<TlsConfig>, proxies: Proxies, limits: Limits) -> Self {
         let (direct, proxied, prefers_direct) = Default::default();
         Self { limits, socket: None, tls, proxies, direct, proxied, prefers_direct }
     }
 
     /// A client for the server on a Unix socket.
-    pub(crate) fn on_socket(path: PathBuf, limits: Limits) -> Self {
+    pub fn on_socket(path: PathBuf, limits: Limits) -> Self {
         Self { socket: Some(path), ..Self::new(None, Proxies::default(), limits) }
     }
 
-    pub(crate) fn is_on_socket(&self) -> bool {
+    /// Whether the server is on a Unix socket.
+    pub fn is_on_socket(&self) -> bool {
         self.socket.is_some()
     }
 
     /// Sends `request`. A redirection is an answer like any other, so headers and body reach no other server.
-    pub(crate) async fn send(&self, request: &Request) -> Result<Response, HttpError> {
+    pub async fn send(&self, request: &Request) -> Result<Response, HttpError> {
         self.in_time(self.by_any_route(request)).await
     }
 
     /// Fetches `url` without credentials, and follows redirections. It never goes from `https` to `http`.
-    pub(crate) async fn get(&self, url: &Url) -> Result<Response, HttpError> {
+    pub async fn get(&self, url: &Url) -> Result<Response, HttpError> {
         let mut request = Request { method: Method::GET, url: url.clone(), headers: HeaderMap::new(), body: None };
         self.in_time(async {
             for _ in 0..=MAX_REDIRECTIONS {
@@ -242,7 +264,7 @@ fn without_credentials(mut url: Url) -> Url {
 }
 
 /// `text`, if it is a URL of `http` or `https`.
-pub(crate) fn http_url(text: &str) -> Option<Url> {
+pub fn http_url(text: &str) -> Option<Url> {
     Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"))
 }
 
@@ -253,7 +275,7 @@ fn trusting_no_server() -> Result<ClientConfig, HttpError> {
 }
 
 /// The file with the authorities that this system trusts, if it has one.
-pub(crate) fn system_authorities() -> Option<String> {
+pub fn system_authorities() -> Option<String> {
     let found = || SslKeys::SYSTEM_AUTHORITIES.into_iter().find(|path| Path::new(path).exists()).map(str::to_owned);
     std::env::var("SSL_CERT_FILE").ok().or_else(found)
 }

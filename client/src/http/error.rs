@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// The reason why a request has no answer.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum HttpError {
+pub enum HttpError {
     /// No connection was made.
     #[error("{0}")]
     Connect(io::Error),
@@ -16,12 +16,16 @@ pub(crate) enum HttpError {
     /// The server closed the connection, or does not speak HTTP.
     #[error("{0}")]
     Protocol(String),
+    /// A redirection is not followed.
     #[error("{0}")]
     Redirection(&'static str),
+    /// The connection ended within the body.
     #[error("the answer breaks off")]
     BrokenOff,
+    /// The body exceeds its limit.
     #[error("the answer is longer than {0} bytes")]
     TooLong(usize),
+    /// The time limit has passed.
     #[error("no answer within {0:?}")]
     Late(Duration),
 }

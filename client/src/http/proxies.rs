@@ -16,7 +16,6 @@ use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::Url;
 
 use super::http_url;
-use crate::config::{ConfigError, Settings, secrets};
 
 /// The way to a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,9 +30,20 @@ pub(super) enum Route {
     DirectOrProxy,
 }
 
+/// The proxies that settings name. Each takes the place of its variable.
+#[derive(Clone, Debug, Default)]
+pub struct ProxySettings {
+    /// `http.client.http.proxy`, without a password.
+    pub http: Option<Url>,
+    /// `http.client.https.proxy`, without a password.
+    pub https: Option<Url>,
+    /// `http.client.non.proxy.hosts`.
+    pub non_proxy_hosts: Option<String>,
+}
+
 /// The proxies of this node. The default has none.
 #[derive(Clone, Default)]
-pub(crate) struct Proxies {
+pub struct Proxies {
     http: Option<Proxy>,
     https: Option<Proxy>,
     /// `http.client.non.proxy.hosts`, in small letters.
@@ -59,26 +69,26 @@ impl std::fmt::Debug for Proxies {
 
 impl Proxies {
     /// The proxies in the settings, or else in the environment of this process.
-    pub(crate) fn of(settings: &Settings) -> Result<Self, ConfigError> {
+    pub fn new(settings: ProxySettings) -> Self {
         Self::read(settings, |name| std::env::var(name).ok())
     }
 
-    pub(super) fn read(settings: &Settings, variable: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
+    pub(super) fn read(settings: ProxySettings, variable: impl Fn(&str) -> Option<String>) -> Self {
         let variable = |name: &str| {
             let values = [name, &name.to_ascii_lowercase()].map(&variable);
             values.into_iter().flatten().map(|value| value.trim().to_owned()).find(|value| !value.is_empty())
         };
-        let proxy = |key: &str, name: &str| match settings.set(key).filter(|value| !value.is_empty()) {
-            Some(value) => of_setting(key, value).map(Some),
-            None => Ok(variable(name).and_then(|value| of_variable(name, &value))),
+        let proxy = |set: Option<Url>, name: &str| match set {
+            Some(url) => Some(Proxy { url, is_of_variable: false }),
+            None => of_variable(name, &variable(name)?),
         };
-        Ok(Self {
-            http: proxy("http.client.http.proxy", "HTTP_PROXY")?,
-            https: proxy("http.client.https.proxy", "HTTPS_PROXY")?,
-            non_proxy_hosts: settings.set("http.client.non.proxy.hosts").map(str::to_ascii_lowercase),
+        Self {
+            http: proxy(settings.http, "HTTP_PROXY"),
+            https: proxy(settings.https, "HTTPS_PROXY"),
+            non_proxy_hosts: settings.non_proxy_hosts.map(|hosts| hosts.to_ascii_lowercase()),
             no_proxy: variable("NO_PROXY").unwrap_or_default(),
             kubernetes_host: variable("KUBERNETES_SERVICE_HOST"),
-        })
+        }
     }
 
     /// The URL of the proxy for URLs of this scheme.
@@ -120,15 +130,6 @@ impl Proxies {
     }
 }
 
-fn of_setting(key: &str, value: &str) -> Result<Proxy, ConfigError> {
-    let url = proxy_url(value).filter(|_| !value.contains('@'));
-    url.map(|url| Proxy { url, is_of_variable: false }).ok_or_else(|| ConfigError {
-        key: key.to_owned(),
-        value: secrets::shown_url(value).to_owned(),
-        reason: "It must be host:port. A proxy with a password belongs in HTTPS_PROXY or HTTP_PROXY".to_owned(),
-    })
-}
-
 /// A variable may be meant for other programs, so a wrong one stops no start.
 fn of_variable(name: &str, value: &str) -> Option<Proxy> {
     let proxy = proxy_url(value).map(|url| Proxy { url, is_of_variable: true });
@@ -138,7 +139,8 @@ fn of_variable(name: &str, value: &str) -> Option<Proxy> {
     proxy
 }
 
-fn proxy_url(text: &str) -> Option<Url> {
+/// The URL of a proxy that is written as `host:port`, or as a URL of `http` or `https`.
+pub fn proxy_url(text: &str) -> Option<Url> {
     if text.contains("://") { http_url(text) } else { http_url(&format!("http://{text}")) }
 }
 
