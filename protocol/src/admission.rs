@@ -11,7 +11,6 @@
 //! test in `tests/admission_bound.rs` counts them.
 
 mod consumer_protocol;
-mod reader;
 pub mod requests;
 pub mod responses;
 pub mod shape;
@@ -22,7 +21,7 @@ use std::ops::Range;
 use thiserror::Error;
 
 use crate::api::{self, ApiKey};
-use reader::Reader;
+use crate::codec::{ReadError, Reader};
 use walk::Budget;
 
 /// Most array elements in one request, over all its arrays (Kafka's `MessageUtil.MAX_ARRAY_LENGTH` applies to each
@@ -65,26 +64,9 @@ pub enum Refusal {
         /// The version that was asked for.
         version: i16,
     },
-    /// The frame, or the tagged field around it, ends too early.
-    #[error("at least {needed} bytes are needed and {left} are left")]
-    Short {
-        /// Bytes that the field takes at least.
-        needed: usize,
-        /// Bytes left.
-        left: usize,
-    },
-    /// Something follows the last field.
-    #[error("{left} bytes are left over")]
-    Trailing {
-        /// Bytes left over.
-        left: usize,
-    },
-    /// A negative length other than -1, which stands for null.
-    #[error("length {length} is negative")]
-    NegativeLength {
-        /// The length.
-        length: i64,
-    },
+    /// The bytes end too early or too late, or a length is malformed.
+    #[error(transparent)]
+    Unreadable(#[from] ReadError),
     /// Null where this version does not allow it.
     #[error("null is not allowed")]
     Null,
@@ -94,9 +76,6 @@ pub enum Refusal {
         /// The byte.
         byte: i8,
     },
-    /// A varint is longer than five bytes or 32 bits.
-    #[error("a varint does not end")]
-    Varint,
     /// More array elements than [`MAX_ARRAY_ELEMENTS`].
     #[error("more than {MAX_ARRAY_ELEMENTS} array elements in one request")]
     Elements,
@@ -140,9 +119,10 @@ pub fn admit_subscription(version: i16, body: &[u8]) -> Result<usize, AdmissionE
 }
 
 fn known(key: ApiKey, version: i16) -> Result<(), AdmissionError> {
-    match api::versions(key).parses(version) {
-        true => Ok(()),
-        false => Err(AdmissionError { field: "body", refusal: Refusal::Version { version } }),
+    if api::versions(key).parses(version) {
+        Ok(())
+    } else {
+        Err(AdmissionError { field: "body", refusal: Refusal::Version { version } })
     }
 }
 
@@ -157,26 +137,26 @@ pub struct HeaderWalk {
 
 /// Walks a request header (version 1 or 2) from its client id on. Tagged fields are skipped: none is known.
 pub fn admit_header(bytes: &[u8], header_version: i16) -> Result<HeaderWalk, AdmissionError> {
-    let mut reader = Reader::new(bytes);
+    let mut reader = Reader::classic(bytes);
     let client_id =
         client_id(&mut reader, bytes.len()).map_err(|refusal| AdmissionError { field: "client_id", refusal })?;
+    let mut length = bytes.len() - reader.left();
     if header_version >= 2 {
-        skip_tagged_fields(&mut reader)
-            .map_err(|refusal| AdmissionError { field: "tagged fields of the header", refusal })?;
+        length += admit_tagged_fields(&bytes[length..])?;
     }
-    Ok(HeaderWalk { client_id, length: bytes.len() - reader.left() })
+    Ok(HeaderWalk { client_id, length })
 }
 
-/// Walks the tagged fields at the end of a flexible response header and returns their length.
+/// Walks the tagged fields at the end of a flexible header and returns their length.
 pub fn admit_tagged_fields(bytes: &[u8]) -> Result<usize, AdmissionError> {
-    let mut reader = Reader::new(bytes);
+    let mut reader = Reader::flexible(bytes);
     skip_tagged_fields(&mut reader)
         .map_err(|refusal| AdmissionError { field: "tagged fields of the header", refusal })?;
     Ok(bytes.len() - reader.left())
 }
 
 fn client_id(reader: &mut Reader<'_>, bytes: usize) -> Result<Option<Range<usize>>, Refusal> {
-    let Some(length) = reader.string_length(false)? else {
+    let Some(length) = reader.string_length()? else {
         return Ok(None);
     };
     let start = bytes - reader.left();
@@ -185,13 +165,13 @@ fn client_id(reader: &mut Reader<'_>, bytes: usize) -> Result<Option<Range<usize
 }
 
 fn skip_tagged_fields(reader: &mut Reader<'_>) -> Result<(), Refusal> {
-    let count = reader.unsigned_varint()? as usize;
+    let count = reader.uvarint()? as usize;
     if count > MAX_TAGGED_FIELDS {
         return Err(Refusal::TaggedFields);
     }
     let mut previous = None;
     for _ in 0..count {
-        previous = Some(reader.tagged_field(previous)?.0);
+        previous = Some(walk::next_tagged_field(reader, previous)?.0);
     }
     Ok(())
 }

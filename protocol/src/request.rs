@@ -118,8 +118,8 @@ fn malformed(key: ApiKey, version: i16, reason: impl ToString) -> RequestError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::admission::Refusal;
     use crate::api::UnsupportedKind;
+    use crate::codec::ReadError;
 
     fn decode(frame: &[u8]) -> (Result<RequestHeader, RequestError>, Bytes) {
         let mut frame = Bytes::copy_from_slice(frame);
@@ -162,7 +162,7 @@ mod tests {
         assert!(matches!(decode(&[0, 3, 0, 8, 0, 0, 0]).0, Err(RequestError::ShortHeader { length: 7 })));
         let (refused, _) = decode(&[0, 3, 0, 8, 0, 0, 0, 7, 0, 2, b'm']);
         let Err(RequestError::Refused { source, .. }) = refused else { panic!("{refused:?}") };
-        assert_eq!((source.field, source.refusal), ("client_id", Refusal::Short { needed: 2, left: 1 }));
+        assert_eq!((source.field, source.refusal), ("client_id", ReadError::Short { needed: 2, left: 1 }.into()));
     }
 
     #[test]

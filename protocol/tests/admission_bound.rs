@@ -5,6 +5,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use weir_protocol::admission::{self, Refusal};
 use weir_protocol::api::ApiKey;
+use weir_protocol::codec::ReadError;
 use weir_protocol::request::{self, RequestError, RequestHeader};
 
 use crate::counting_allocator::peak_bytes;
@@ -156,7 +157,10 @@ fn five_bytes_of_metadata_do_not_ask_for_309_gigabytes() {
     let mut body = Bytes::from_static(&[0xff, 0xff, 0xff, 0xff, 0x0f]);
     let (refused, bytes) = peak_bytes(|| request::decode_body(&header(ApiKey::Metadata, 12), &mut body));
     let Err(RequestError::Refused { source, .. }) = refused else { panic!("{refused:?}") };
-    assert_eq!((source.field, source.refusal), ("topics", Refusal::Short { needed: u32::MAX as usize - 1, left: 0 }));
+    assert_eq!(
+        (source.field, source.refusal),
+        ("topics", ReadError::Short { needed: u32::MAX as usize - 1, left: 0 }.into())
+    );
     assert_eq!(bytes, 0);
 }
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use weir_protocol::codec::{ReadError, Reader, Writer};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody, WEIR_RECORD_TYPES_START};
+use super::{RecordBody, WEIR_RECORD_TYPES_START};
 
 /// An access key was issued.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,16 +27,16 @@ impl RecordBody for AccessKeyRecord {
     fn write(&self, _version: u16, out: &mut Writer) {
         out.string(&self.id);
         out.string(&self.user);
-        out.byte_string(&self.sealed_secret);
+        out.bytes(&self.sealed_secret);
         out.i64(self.created_ms);
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self {
             id: input.string("AccessKeyRecord.id")?,
             user: input.string("AccessKeyRecord.user")?,
-            sealed_secret: input.byte_string("AccessKeyRecord.sealed_secret")?.to_vec(),
+            sealed_secret: input.bytes("AccessKeyRecord.sealed_secret")?.to_vec(),
             created_ms: input.i64()?,
         };
         input.skip_tags()?;
@@ -60,7 +60,7 @@ impl RecordBody for RemoveAccessKeyRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self { id: input.string("RemoveAccessKeyRecord.id")? };
         input.skip_tags()?;
         Ok(record)

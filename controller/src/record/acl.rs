@@ -2,9 +2,9 @@
 
 use uuid::Uuid;
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use weir_protocol::codec::{ReadError, Reader, Writer};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
+use super::RecordBody;
 
 /// An ACL exists from here on (`AccessControlEntryRecord`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl RecordBody for AccessControlEntryRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let id = input.uuid()?;
         let acl = Acl {
             resource_type: input.numbered("resource_type", ResourceType::from_code)?,
@@ -63,7 +63,7 @@ impl RecordBody for RemoveAccessControlEntryRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self { id: input.uuid()? };
         input.skip_tags()?;
         Ok(record)

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
+use super::{RecordBody, write_uuids};
 
 /// A listener of a broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,21 +89,22 @@ impl RecordBody for RegisterBrokerRecord {
         out.nullable_string(self.rack.as_deref());
         out.bool(self.fenced);
         out.bool(self.in_controlled_shutdown);
-        out.tags(|tags| {
-            tags.uuids(0, (!self.log_dirs.is_empty()).then_some(&self.log_dirs));
-            tags.uuids(1, self.cordoned_log_dirs.as_deref());
-        });
+        out.tags().with(0, (!self.log_dirs.is_empty()).then_some(&self.log_dirs[..]), write_uuids).with(
+            1,
+            self.cordoned_log_dirs.as_deref(),
+            write_uuids,
+        );
     }
 
-    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let mut record = Self {
             broker: BrokerId(input.i32()?),
             is_migrating_zk_broker: if version >= 2 { input.bool()? } else { false },
             incarnation_id: input.uuid()?,
             broker_epoch: BrokerEpoch(input.i64()?),
-            endpoints: input.array("RegisterBrokerRecord.end_points", 7, read_endpoint)?,
-            features: input.array("RegisterBrokerRecord.features", 6, read_feature)?,
-            rack: input.nullable_string()?,
+            endpoints: input.array("RegisterBrokerRecord.end_points", read_endpoint)?,
+            features: input.array("RegisterBrokerRecord.features", read_feature)?,
+            rack: input.nullable_string("RegisterBrokerRecord.rack")?,
             fenced: input.bool()?,
             in_controlled_shutdown: if version >= 1 { input.bool()? } else { false },
             log_dirs: Vec::new(),
@@ -111,17 +112,17 @@ impl RecordBody for RegisterBrokerRecord {
         };
         input.tags(|tag, field| {
             match tag {
-                0 if version >= 3 => record.log_dirs = field.uuids("RegisterBrokerRecord.log_dirs")?,
-                1 if version >= 4 => record.cordoned_log_dirs = field.nullable_uuids()?,
-                _ => return Ok(false),
+                0 if version >= 3 => record.log_dirs = field.array("RegisterBrokerRecord.log_dirs", Reader::uuid)?,
+                1 if version >= 4 => record.cordoned_log_dirs = field.nullable_array(Reader::uuid)?,
+                _ => {}
             }
-            Ok(true)
+            Ok(())
         })?;
         Ok(record)
     }
 }
 
-fn read_endpoint(input: &mut Reader<'_>) -> Result<BrokerEndpoint, DecodeError> {
+fn read_endpoint(input: &mut Reader<'_>) -> Result<BrokerEndpoint, ReadError> {
     let endpoint = BrokerEndpoint {
         name: input.string("BrokerEndpoint.name")?,
         host: input.string("BrokerEndpoint.host")?,
@@ -132,7 +133,7 @@ fn read_endpoint(input: &mut Reader<'_>) -> Result<BrokerEndpoint, DecodeError> 
     Ok(endpoint)
 }
 
-fn read_feature(input: &mut Reader<'_>) -> Result<BrokerFeature, DecodeError> {
+fn read_feature(input: &mut Reader<'_>) -> Result<BrokerFeature, ReadError> {
     let feature = BrokerFeature {
         name: input.string("BrokerFeature.name")?,
         min_supported_level: input.i16()?,
@@ -189,19 +190,14 @@ impl RecordBody for BrokerRegistrationChangeRecord {
     fn write(&self, _version: u16, out: &mut Writer) {
         out.i32(self.broker.get());
         out.i64(self.broker_epoch.get());
-        out.tags(|tags| {
-            if let Some(fenced) = self.fenced {
-                tags.field(0, |out| out.i8(if fenced { 1 } else { -1 }));
-            }
-            if self.in_controlled_shutdown {
-                tags.field(1, |out| out.i8(1));
-            }
-            tags.uuids(2, (!self.log_dirs.is_empty()).then_some(&self.log_dirs));
-            tags.uuids(3, self.cordoned_log_dirs.as_deref());
-        });
+        out.tags()
+            .with(0, self.fenced, |out, fenced| out.i8(if fenced { 1 } else { -1 }))
+            .with(1, self.in_controlled_shutdown.then_some(1), Writer::i8)
+            .with(2, (!self.log_dirs.is_empty()).then_some(&self.log_dirs[..]), write_uuids)
+            .with(3, self.cordoned_log_dirs.as_deref(), write_uuids);
     }
 
-    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let broker = BrokerId(input.i32()?);
         let mut record = Self::new(broker, BrokerEpoch(input.i64()?));
         input.tags(|tag, field| {
@@ -211,26 +207,28 @@ impl RecordBody for BrokerRegistrationChangeRecord {
                     let code = field.i8()?;
                     if !(0..=1).contains(&code) {
                         let field = "in_controlled_shutdown";
-                        return Err(DecodeError::InvalidValue { field, value: i64::from(code) });
+                        return Err(ReadError::Value { field, value: i64::from(code) });
                     }
                     record.in_controlled_shutdown = code == 1;
                 }
-                2 if version >= 2 => record.log_dirs = field.uuids("BrokerRegistrationChangeRecord.log_dirs")?,
-                3 if version >= 3 => record.cordoned_log_dirs = field.nullable_uuids()?,
-                _ => return Ok(false),
+                2 if version >= 2 => {
+                    record.log_dirs = field.array("BrokerRegistrationChangeRecord.log_dirs", Reader::uuid)?
+                }
+                3 if version >= 3 => record.cordoned_log_dirs = field.nullable_array(Reader::uuid)?,
+                _ => {}
             }
-            Ok(true)
+            Ok(())
         })?;
         Ok(record)
     }
 }
 
-fn read_fenced(input: &mut Reader<'_>) -> Result<Option<bool>, DecodeError> {
+fn read_fenced(input: &mut Reader<'_>) -> Result<Option<bool>, ReadError> {
     match input.i8()? {
         -1 => Ok(Some(false)),
         0 => Ok(None),
         1 => Ok(Some(true)),
-        code => Err(DecodeError::InvalidValue { field: "fenced", value: i64::from(code) }),
+        code => Err(ReadError::Value { field: "fenced", value: i64::from(code) }),
     }
 }
 
@@ -256,7 +254,7 @@ macro_rules! broker_and_epoch_record {
                 out.no_tags();
             }
 
-            fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+            fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
                 let record = Self { broker: BrokerId(input.i32()?), broker_epoch: BrokerEpoch(input.i64()?) };
                 input.skip_tags()?;
                 Ok(record)

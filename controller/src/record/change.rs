@@ -11,9 +11,9 @@
 //! is read.
 
 use bytes::Bytes;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, EncodeError, MetadataRecord};
+use super::{DecodeError, EncodeError, MetadataRecord, check_strings};
 
 /// The most bytes that one change may take.
 pub const MAX_CHANGE_BYTES: usize = 32 * 1024 * 1024;
@@ -23,32 +23,32 @@ pub const MAX_CHANGE_RECORDS: usize = 250_000;
 
 /// Encodes the records of one Raft entry.
 pub fn encode_change(records: &[MetadataRecord]) -> Result<Bytes, EncodeError> {
-    let mut out = Writer::default();
-    let mut record_bytes = Writer::default();
+    let mut out = Writer::flexible(Vec::new());
+    let mut record_bytes = Writer::flexible(Vec::new());
     out.uvarint(u32::try_from(records.len()).unwrap_or(u32::MAX));
     for record in records {
         record_bytes.clear();
         record.write_framed(&mut record_bytes);
-        out.uvarint(record_bytes.len() as u32);
-        out.raw(record_bytes.bytes());
-        if out.len() > MAX_CHANGE_BYTES {
+        out.uvarint(record_bytes.written().len() as u32);
+        out.raw(record_bytes.written());
+        if out.written().len() > MAX_CHANGE_BYTES {
             break;
         }
     }
-    let bytes = out.len();
+    let bytes = out.written().len();
     if records.len() > MAX_CHANGE_RECORDS || bytes > MAX_CHANGE_BYTES {
         return Err(EncodeError::ChangeTooLarge { records: records.len(), bytes });
     }
-    record_bytes.finish()?;
-    Ok(Bytes::from(out.finish()?))
+    check_strings(&record_bytes)?;
+    Ok(out.freeze())
 }
 
 /// Decodes the records of one Raft entry.
 pub fn decode_change(bytes: &[u8]) -> Result<Vec<MetadataRecord>, DecodeError> {
-    let mut input = Reader::new(bytes);
+    let mut input = Reader::flexible(bytes);
     let records = count(&mut input)?;
     // The smallest record takes five bytes, so memory for the list stays within a multiple of the bytes that arrived.
-    let mut change = Vec::with_capacity(records.min(input.remaining() / 5));
+    let mut change = Vec::with_capacity(records.min(input.left() / 5));
     for _ in 0..records {
         change.push(MetadataRecord::decode(framed(&mut input)?)?);
     }
@@ -61,7 +61,7 @@ pub(crate) fn for_each_framed(
     bytes: &[u8],
     mut look: impl FnMut(&[u8]) -> Result<(), DecodeError>,
 ) -> Result<(), DecodeError> {
-    let mut input = Reader::new(bytes);
+    let mut input = Reader::flexible(bytes);
     (0..count(&mut input)?).try_for_each(|_| look(framed(&mut input)?))
 }
 
@@ -72,7 +72,7 @@ fn count(input: &mut Reader<'_>) -> Result<usize, DecodeError> {
     }
 }
 
-fn framed<'a>(input: &mut Reader<'a>) -> Result<&'a [u8], DecodeError> {
+fn framed<'a>(input: &mut Reader<'a>) -> Result<&'a [u8], ReadError> {
     let len = input.uvarint()? as usize;
     input.take(len)
 }

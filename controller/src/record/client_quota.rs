@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::quota::{QuotaEntity, QuotaValue};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
-
-/// The least bytes of one part of an entity: two lengths and the number of tagged fields.
-const MIN_PART_BYTES: usize = 3;
+use super::RecordBody;
 
 /// A quota was set or removed (`ClientQuotaRecord`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,25 +23,28 @@ impl RecordBody for ClientQuotaRecord {
     const MAX_VERSION: u16 = 0;
 
     fn write(&self, _version: u16, out: &mut Writer) {
-        out.array(&self.entity.parts().collect::<Vec<_>>(), |out, (entity_type, name)| {
+        out.array(self.entity.parts().collect::<Vec<_>>(), |out, (entity_type, name)| {
             out.string(entity_type);
-            out.nullable_string(*name);
+            out.nullable_string(name);
             out.no_tags();
         });
         out.string(&self.key);
-        out.raw(&self.value.map_or(0.0, QuotaValue::get).to_be_bytes());
+        out.f64(self.value.map_or(0.0, QuotaValue::get));
         out.bool(self.value.is_none());
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let parts = input.array("ClientQuotaRecord.entity", MIN_PART_BYTES, |input| {
-            let part = (input.string("ClientQuotaRecord.entity_type")?, input.nullable_string()?);
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
+        let parts = input.array("ClientQuotaRecord.entity", |input| {
+            let part = (
+                input.string::<&str>("ClientQuotaRecord.entity_type")?,
+                input.nullable_string("ClientQuotaRecord.entity_name")?,
+            );
             input.skip_tags()?;
             Ok(part)
         })?;
         let key = input.string("ClientQuotaRecord.key")?;
-        let value = f64::from_be_bytes(input.i64()?.to_be_bytes());
+        let value = input.f64()?;
         let is_removed = input.bool()?;
         input.skip_tags()?;
         Ok(Self { entity: parts.into_iter().collect(), key, value: (!is_removed).then(|| value.into()) })

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody, WEIR_RECORD_TYPES_START};
+use weir_protocol::codec::{ReadError, Reader, Writer};
+
+use super::{RecordBody, WEIR_RECORD_TYPES_START};
 
 /// The cluster's id (Weir's own), the first record of a cluster: a joining node learns the id by replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +22,7 @@ impl RecordBody for ClusterIdRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self { cluster_id: input.string("ClusterIdRecord.cluster_id")? };
         input.skip_tags()?;
         Ok(record)

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
+use super::RecordBody;
 use serde::{Deserialize, Serialize};
+use weir_protocol::codec::{ReadError, Reader, Writer};
 
 /// Kind of resource that a config belongs to, with Kafka's numbers (`ConfigResource.Type`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -71,12 +71,12 @@ impl RecordBody for ConfigRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self {
             resource_type: input.numbered("resource_type", ConfigResourceType::from_code)?,
             resource_name: input.string("ConfigRecord.resource_name")?,
             name: input.string("ConfigRecord.name")?,
-            value: input.nullable_string()?,
+            value: input.nullable_string("ConfigRecord.value")?,
         };
         input.skip_tags()?;
         Ok(record)

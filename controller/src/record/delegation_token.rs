@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use weir_protocol::codec::{ReadError, Reader, Writer};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
+use super::RecordBody;
 
 /// A token was created or renewed (`DelegationTokenRecord`). Times are milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,12 +48,12 @@ impl RecordBody for DelegationTokenRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         const RENEWERS: &str = "DelegationTokenRecord.renewers";
         let record = Self {
             owner: input.string("DelegationTokenRecord.owner")?,
             requester: input.string("DelegationTokenRecord.requester")?,
-            renewers: input.array(RENEWERS, "User:".len(), |input| input.string(RENEWERS))?,
+            renewers: input.array(RENEWERS, |input| input.string(RENEWERS))?,
             issue_ms: input.i64()?,
             max_ms: input.i64()?,
             expiry_ms: input.i64()?,
@@ -80,7 +80,7 @@ impl RecordBody for RemoveDelegationTokenRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self { id: input.string("RemoveDelegationTokenRecord.token_id")? };
         input.skip_tags()?;
         Ok(record)

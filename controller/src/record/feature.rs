@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
+use weir_protocol::codec::{ReadError, Reader, Writer};
+
+use super::RecordBody;
 
 /// The cluster runs a feature at a level; level 0 turns it off (`FeatureLevelRecord`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +29,7 @@ impl RecordBody for FeatureLevelRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self { name: input.string("FeatureLevelRecord.name")?, level: input.i16()? };
         input.skip_tags()?;
         Ok(record)

@@ -21,7 +21,6 @@ mod partition;
 mod producer_ids;
 mod scram;
 mod topic;
-mod wire;
 
 pub use access_key::{AccessKeyRecord, RemoveAccessKeyRecord};
 pub use acl::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
@@ -41,7 +40,8 @@ pub use producer_ids::ProducerIdsRecord;
 pub use scram::{FirstCredentialsRecord, RemoveUserScramCredentialRecord, UserScramCredentialRecord};
 pub use topic::{RemoveTopicRecord, TopicRecord};
 
-use wire::{Reader, Writer};
+use uuid::Uuid;
+use weir_protocol::codec::{self, ReadError, Reader, Writer};
 
 /// The frame version of `MetadataRecordSerde`.
 const FRAME_VERSION: u32 = 1;
@@ -50,7 +50,7 @@ const FRAME_VERSION: u32 = 1;
 pub const WEIR_RECORD_TYPES_START: u16 = 20_000;
 
 /// The longest string that a Kafka message may hold, in bytes.
-pub const MAX_STRING_BYTES: usize = i16::MAX as usize;
+pub const MAX_STRING_BYTES: usize = codec::MAX_STRING_BYTES;
 
 /// The schema of one kind of record.
 trait RecordBody: Sized {
@@ -67,7 +67,7 @@ trait RecordBody: Sized {
 
     fn write(&self, version: u16, out: &mut Writer);
 
-    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError>;
+    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError>;
 }
 
 macro_rules! metadata_records {
@@ -108,7 +108,7 @@ macro_rules! metadata_records {
 
             fn read_body(record_type: u16, version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
                 match record_type {
-                    $(<$body as RecordBody>::TYPE => <$body as RecordBody>::read(version, input).map(Self::$variant),)*
+                    $(<$body as RecordBody>::TYPE => Ok(Self::$variant(<$body as RecordBody>::read(version, input)?)),)*
                     _ => Err(DecodeError::UnknownType { record_type, version }),
                 }
             }
@@ -176,14 +176,15 @@ metadata_records! {
 impl MetadataRecord {
     /// This record's bytes, exactly as Kafka's `MetadataRecordSerde` writes them.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
-        let mut out = Writer::default();
+        let mut out = Writer::flexible(Vec::new());
         self.write_framed(&mut out);
-        out.finish()
+        check_strings(&out)?;
+        Ok(out.into_sink())
     }
 
     /// Reads one record from bytes that hold exactly one.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut input = Reader::new(bytes);
+        let mut input = Reader::flexible(bytes);
         let (record_type, version) = read_head(&mut input)?;
         let record = Self::read_body(record_type, version, &mut input)?;
         input.finish()?;
@@ -192,7 +193,7 @@ impl MetadataRecord {
 
     /// The type of the record at the start of `bytes`, if this build knows its version. The body is not read.
     pub(crate) fn known_type(bytes: &[u8]) -> Result<u16, DecodeError> {
-        read_head(&mut Reader::new(bytes)).map(|(record_type, _)| record_type)
+        read_head(&mut Reader::flexible(bytes)).map(|(record_type, _)| record_type)
     }
 
     fn write_framed(&self, out: &mut Writer) {
@@ -210,8 +211,8 @@ fn read_head(input: &mut Reader<'_>) -> Result<(u16, u16), DecodeError> {
     if frame_version != FRAME_VERSION {
         return Err(DecodeError::UnknownFrameVersion { frame_version });
     }
-    let record_type = input.uvarint_u16()?;
-    let version = input.uvarint_u16()?;
+    let record_type = read_u16(input, "type")?;
+    let version = read_u16(input, "version")?;
     match MetadataRecord::max_version(record_type) {
         None => Err(DecodeError::UnknownType { record_type, version }),
         Some(max_version) if version > max_version => {
@@ -219,6 +220,20 @@ fn read_head(input: &mut Reader<'_>) -> Result<(u16, u16), DecodeError> {
         }
         Some(_) => Ok((record_type, version)),
     }
+}
+
+fn read_u16(input: &mut Reader<'_>, field: &'static str) -> Result<u16, ReadError> {
+    let value = input.uvarint()?;
+    u16::try_from(value).map_err(|_| ReadError::Value { field, value: value.into() })
+}
+
+fn write_uuids(out: &mut Writer, uuids: &[Uuid]) {
+    out.array(uuids, Writer::uuid);
+}
+
+/// Refuses records with a string that Kafka could not read.
+fn check_strings(out: &Writer) -> Result<(), EncodeError> {
+    out.overlong_string().map_or(Ok(()), |bytes| Err(EncodeError::StringTooLong { bytes }))
 }
 
 /// Nothing happened (`NoOpRecord`).
@@ -233,7 +248,7 @@ impl RecordBody for NoOpRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         input.skip_tags()?;
         Ok(Self)
     }
@@ -287,40 +302,9 @@ pub enum DecodeError {
         /// The newest version that this build knows.
         max_version: u16,
     },
-    /// The bytes end in the middle of a field.
-    #[error("metadata record ends early: {needed} more bytes are claimed, {remaining} remain")]
-    Truncated {
-        /// Number of bytes that the next field needs or claims.
-        needed: usize,
-        /// Number of bytes left.
-        remaining: usize,
-    },
-    /// Bytes follow the record's end.
-    #[error("{bytes} bytes follow the end of a metadata record")]
-    TrailingBytes {
-        /// Number of those bytes.
-        bytes: usize,
-    },
-    /// A variable-length integer that is too long or too large.
-    #[error("metadata record holds a malformed variable-length integer")]
-    MalformedVarint,
-    /// A string that is not UTF-8.
-    #[error("metadata record holds a string that is not UTF-8")]
-    NotUtf8,
-    /// A null where the schema has none.
-    #[error("metadata record holds null in {field}, which cannot be null")]
-    UnexpectedNull {
-        /// The field.
-        field: &'static str,
-    },
-    /// A number that has no meaning in this field.
-    #[error("metadata record holds {value} in {field}")]
-    InvalidValue {
-        /// The field.
-        field: &'static str,
-        /// The number found.
-        value: i64,
-    },
+    /// The bytes do not follow the record's schema.
+    #[error("metadata record is malformed: {0}")]
+    Malformed(#[from] ReadError),
     /// More records than one change may hold.
     #[error("a change claims {records} records, at most {MAX_CHANGE_RECORDS} are allowed")]
     TooManyRecords {

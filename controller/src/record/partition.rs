@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionIndex};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
+use super::{RecordBody, write_uuids};
 
 /// Whether the leader is still recovering from an unclean election (KIP-704).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,12 +33,6 @@ impl LeaderRecoveryState {
             1 => Some(Self::Recovering),
             _ => None,
         }
-    }
-
-    fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let code = input.i8()?;
-        Self::from_code(code)
-            .ok_or(DecodeError::InvalidValue { field: "leader_recovery_state", value: i64::from(code) })
     }
 }
 
@@ -84,49 +78,54 @@ impl RecordBody for PartitionRecord {
     fn write(&self, version: u16, out: &mut Writer) {
         out.i32(self.partition.get());
         out.uuid(&self.topic_id);
-        out.ids(&self.replicas);
-        out.ids(&self.isr);
-        out.ids(&self.removing_replicas);
-        out.ids(&self.adding_replicas);
+        write_ids(out, &self.replicas);
+        write_ids(out, &self.isr);
+        write_ids(out, &self.removing_replicas);
+        write_ids(out, &self.adding_replicas);
         out.i32(self.leader.get());
         out.i32(self.leader_epoch.get());
         out.i32(self.partition_epoch.get());
         if version >= 1 {
-            out.uuids(&self.directories);
+            write_uuids(out, &self.directories);
         }
-        out.tags(|tags| {
-            if self.leader_recovery_state != LeaderRecoveryState::Recovered {
-                tags.field(0, |out| out.i8(self.leader_recovery_state.code()));
-            }
-            tags.ids(1, self.eligible_leader_replicas.as_deref());
-            tags.ids(2, self.last_known_elr.as_deref());
-        });
+        let recovery = Some(self.leader_recovery_state).filter(|state| *state != LeaderRecoveryState::Recovered);
+        out.tags()
+            .with(0, recovery, |out, state| out.i8(state.code()))
+            .with(1, self.eligible_leader_replicas.as_deref(), write_ids)
+            .with(2, self.last_known_elr.as_deref(), write_ids);
     }
 
-    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let mut record = Self {
             partition: PartitionIndex(input.i32()?),
             topic_id: input.uuid()?,
-            replicas: input.ids("PartitionRecord.replicas")?,
-            isr: input.ids("PartitionRecord.isr")?,
-            removing_replicas: input.ids("PartitionRecord.removing_replicas")?,
-            adding_replicas: input.ids("PartitionRecord.adding_replicas")?,
+            replicas: input.array("PartitionRecord.replicas", read_id)?,
+            isr: input.array("PartitionRecord.isr", read_id)?,
+            removing_replicas: input.array("PartitionRecord.removing_replicas", read_id)?,
+            adding_replicas: input.array("PartitionRecord.adding_replicas", read_id)?,
             leader: BrokerId(input.i32()?),
             leader_epoch: LeaderEpoch(input.i32()?),
             partition_epoch: PartitionEpoch(input.i32()?),
-            directories: if version >= 1 { input.uuids("PartitionRecord.directories")? } else { Vec::new() },
+            directories: if version >= 1 {
+                input.array("PartitionRecord.directories", Reader::uuid)?
+            } else {
+                Vec::new()
+            },
             leader_recovery_state: LeaderRecoveryState::Recovered,
             eligible_leader_replicas: None,
             last_known_elr: None,
         };
         input.tags(|tag, field| {
             match tag {
-                0 => record.leader_recovery_state = LeaderRecoveryState::read(field)?,
-                1 if version >= 2 => record.eligible_leader_replicas = field.nullable_ids()?,
-                2 if version >= 2 => record.last_known_elr = field.nullable_ids()?,
-                _ => return Ok(false),
+                0 => {
+                    record.leader_recovery_state =
+                        field.numbered("leader_recovery_state", LeaderRecoveryState::from_code)?
+                }
+                1 if version >= 2 => record.eligible_leader_replicas = field.nullable_array(read_id)?,
+                2 if version >= 2 => record.last_known_elr = field.nullable_array(read_id)?,
+                _ => {}
             }
-            Ok(true)
+            Ok(())
         })?;
         Ok(record)
     }
@@ -202,53 +201,56 @@ impl RecordBody for PartitionChangeRecord {
     fn write(&self, _version: u16, out: &mut Writer) {
         out.i32(self.partition.get());
         out.uuid(&self.topic_id);
-        out.tags(|tags| {
-            tags.ids(0, self.isr.as_deref());
-            if let Some(leader) = self.leader {
-                tags.field(1, |out| out.i32(leader.get()));
-            }
-            tags.ids(2, self.replicas.as_deref());
-            tags.ids(3, self.removing_replicas.as_deref());
-            tags.ids(4, self.adding_replicas.as_deref());
-            if let Some(state) = self.leader_recovery_state {
-                tags.field(5, |out| out.i8(state.code()));
-            }
-            tags.ids(6, self.eligible_leader_replicas.as_deref());
-            tags.ids(7, self.last_known_elr.as_deref());
-            tags.uuids(8, self.directories.as_deref());
-        });
+        out.tags()
+            .with(0, self.isr.as_deref(), write_ids)
+            .with(1, self.leader, |out, leader| out.i32(leader.get()))
+            .with(2, self.replicas.as_deref(), write_ids)
+            .with(3, self.removing_replicas.as_deref(), write_ids)
+            .with(4, self.adding_replicas.as_deref(), write_ids)
+            .with(5, self.leader_recovery_state, |out, state| out.i8(state.code()))
+            .with(6, self.eligible_leader_replicas.as_deref(), write_ids)
+            .with(7, self.last_known_elr.as_deref(), write_ids)
+            .with(8, self.directories.as_deref(), write_uuids);
     }
 
-    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let partition = PartitionIndex(input.i32()?);
         let mut record = Self::new(input.uuid()?, partition);
         input.tags(|tag, field| {
             match tag {
-                0 => record.isr = field.nullable_ids()?,
+                0 => record.isr = field.nullable_array(read_id)?,
                 1 => {
                     let leader = field.i32()?;
                     record.leader = (leader != NO_LEADER_CHANGE).then_some(BrokerId(leader));
                 }
-                2 => record.replicas = field.nullable_ids()?,
-                3 => record.removing_replicas = field.nullable_ids()?,
-                4 => record.adding_replicas = field.nullable_ids()?,
+                2 => record.replicas = field.nullable_array(read_id)?,
+                3 => record.removing_replicas = field.nullable_array(read_id)?,
+                4 => record.adding_replicas = field.nullable_array(read_id)?,
                 5 => {
                     let code = field.i8()?;
                     record.leader_recovery_state = match code {
                         NO_RECOVERY_STATE_CHANGE => None,
-                        _ => Some(LeaderRecoveryState::from_code(code).ok_or(DecodeError::InvalidValue {
-                            field: "leader_recovery_state",
-                            value: i64::from(code),
-                        })?),
+                        _ => Some(
+                            LeaderRecoveryState::from_code(code)
+                                .ok_or(ReadError::Value { field: "leader_recovery_state", value: i64::from(code) })?,
+                        ),
                     };
                 }
-                6 if version >= 2 => record.eligible_leader_replicas = field.nullable_ids()?,
-                7 if version >= 2 => record.last_known_elr = field.nullable_ids()?,
-                8 if version >= 1 => record.directories = field.nullable_uuids()?,
-                _ => return Ok(false),
+                6 if version >= 2 => record.eligible_leader_replicas = field.nullable_array(read_id)?,
+                7 if version >= 2 => record.last_known_elr = field.nullable_array(read_id)?,
+                8 if version >= 1 => record.directories = field.nullable_array(Reader::uuid)?,
+                _ => {}
             }
-            Ok(true)
+            Ok(())
         })?;
         Ok(record)
     }
+}
+
+fn write_ids(out: &mut Writer, ids: &[BrokerId]) {
+    out.array(ids, |out, id| out.i32(id.get()));
+}
+
+fn read_id(input: &mut Reader<'_>) -> Result<BrokerId, ReadError> {
+    input.i32().map(BrokerId)
 }

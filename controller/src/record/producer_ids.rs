@@ -1,9 +1,9 @@
 //! The record of a block of producer ids (KIP-730).
 
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{BrokerEpoch, BrokerId, ProducerId};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
+use super::RecordBody;
 
 /// A broker was given a block of producer ids (`ProducerIdsRecord`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl RecordBody for ProducerIdsRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self {
             broker: BrokerId(input.i32()?),
             broker_epoch: BrokerEpoch(input.i64()?),

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::sasl::{ScramCredential, ScramMechanism, Secret};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody, WEIR_RECORD_TYPES_START};
+use super::{RecordBody, WEIR_RECORD_TYPES_START};
 
 /// A user's credential was set (`UserScramCredentialRecord`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,21 +26,21 @@ impl RecordBody for UserScramCredentialRecord {
     fn write(&self, _version: u16, out: &mut Writer) {
         out.string(&self.name);
         out.i8(self.mechanism.code());
-        out.byte_string(&self.credential.salt);
-        out.byte_string(self.credential.stored_key.expose());
-        out.byte_string(self.credential.server_key.expose());
+        out.bytes(&self.credential.salt);
+        out.bytes(self.credential.stored_key.expose());
+        out.bytes(self.credential.server_key.expose());
         out.i32(self.credential.iterations);
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self {
             name: input.string("UserScramCredentialRecord.name")?,
             mechanism: input.numbered("mechanism", ScramMechanism::from_code)?,
             credential: ScramCredential {
-                salt: input.byte_string("UserScramCredentialRecord.salt")?.to_vec(),
-                stored_key: Secret::new(input.byte_string("UserScramCredentialRecord.stored_key")?),
-                server_key: Secret::new(input.byte_string("UserScramCredentialRecord.server_key")?),
+                salt: input.bytes("UserScramCredentialRecord.salt")?.to_vec(),
+                stored_key: Secret::new(input.bytes("UserScramCredentialRecord.stored_key")?),
+                server_key: Secret::new(input.bytes("UserScramCredentialRecord.server_key")?),
                 iterations: input.i32()?,
             },
         };
@@ -68,7 +68,7 @@ impl RecordBody for RemoveUserScramCredentialRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self {
             name: input.string("RemoveUserScramCredentialRecord.name")?,
             mechanism: input.numbered("mechanism", ScramMechanism::from_code)?,
@@ -90,7 +90,7 @@ impl RecordBody for FirstCredentialsRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         input.skip_tags()?;
         Ok(Self)
     }

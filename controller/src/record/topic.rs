@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use uuid::Uuid;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 
-use super::wire::{Reader, Writer};
-use super::{DecodeError, RecordBody};
+use super::RecordBody;
 
 /// A topic exists from here on (`TopicRecord`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ impl RecordBody for TopicRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self { name: input.string("TopicRecord.name")?, topic_id: input.uuid()? };
         input.skip_tags()?;
         Ok(record)
@@ -49,7 +49,7 @@ impl RecordBody for RemoveTopicRecord {
         out.no_tags();
     }
 
-    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(_version: u16, input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let record = Self { topic_id: input.uuid()? };
         input.skip_tags()?;
         Ok(record)

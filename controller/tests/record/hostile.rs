@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use weir_controller::record::{
     DecodeError, EncodeError, MAX_CHANGE_RECORDS, MetadataRecord, NoOpRecord, TopicRecord, decode_change, encode_change,
 };
+use weir_protocol::codec::ReadError;
 
 use crate::record::golden::every_kind;
 
@@ -35,8 +36,8 @@ fn a_length_that_the_bytes_cannot_hold_is_refused_before_it_is_believed() {
     let mut bytes = vec![1, 3, 1, 0, 0, 0, 0];
     bytes.extend([7; 16]);
     bytes.extend([0xff, 0xff, 0xff, 0xff, 0x0f]);
-    assert!(matches!(MetadataRecord::decode(&bytes), Err(DecodeError::Truncated { remaining: 0, .. })));
-    assert!(matches!(decode_change(&[0xff, 0xff, 0x03]), Err(DecodeError::Truncated { .. })));
+    assert!(matches!(MetadataRecord::decode(&bytes), Err(DecodeError::Malformed(ReadError::Short { left: 0, .. }))));
+    assert!(matches!(decode_change(&[0xff, 0xff, 0x03]), Err(DecodeError::Malformed(ReadError::Short { .. }))));
 }
 
 #[test]
@@ -78,7 +79,7 @@ fn every_proper_prefix_of_a_record_is_refused() {
             assert!(MetadataRecord::decode(&bytes[..end]).is_err(), "{record:?} cut to {end}");
         }
         let longer = [&bytes[..], &[0]].concat();
-        assert_eq!(MetadataRecord::decode(&longer), Err(DecodeError::TrailingBytes { bytes: 1 }));
+        assert_eq!(MetadataRecord::decode(&longer), Err(ReadError::Trailing { left: 1 }.into()));
     }
 }
 

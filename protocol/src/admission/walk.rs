@@ -6,9 +6,9 @@
 //!
 //! Array elements are walked one by one, so a count passes only if all its elements have arrived.
 
-use super::reader::Reader;
 use super::shape::{Field, Kind, Shape};
 use super::{AdmissionError, Refusal, decoded_bytes_limit};
+use crate::codec::{ReadError, Reader};
 
 /// Size of a string or a slice as an element of a `Vec`, without its bytes.
 const STRING_BYTES: usize = size_of::<kafka_protocol::protocol::StrBytes>();
@@ -34,9 +34,8 @@ pub(super) struct Budget {
 /// topics carries three too many.
 pub(super) fn body(shape: &Shape, version: i16, bytes: &[u8], budget: Budget) -> Result<usize, AdmissionError> {
     let mut walk = Walk {
-        reader: Reader::new(bytes),
+        reader: if version >= shape.flexible_from { Reader::flexible(bytes) } else { Reader::classic(bytes) },
         version,
-        flexible: version >= shape.flexible_from,
         elements_left: budget.elements,
         tags_left: budget.tags,
         decoded_bytes_left: decoded_bytes_limit(bytes.len()),
@@ -45,10 +44,22 @@ pub(super) fn body(shape: &Shape, version: i16, bytes: &[u8], budget: Budget) ->
     Ok(bytes.len() - walk.reader.left())
 }
 
+/// Reads a tagged field. Tags must ascend, so none repeats (KIP-482), and must fit the `i32` in which a decoded message
+/// holds them.
+pub(super) fn next_tagged_field<'a>(
+    reader: &mut Reader<'a>,
+    previous: Option<u32>,
+) -> Result<(u32, &'a [u8]), Refusal> {
+    let (tag, bytes) = reader.tagged_field()?;
+    if tag > i32::MAX as u32 || previous.is_some_and(|previous| tag <= previous) {
+        return Err(Refusal::TagOrder { tag });
+    }
+    Ok((tag, bytes))
+}
+
 struct Walk<'a> {
     reader: Reader<'a>,
     version: i16,
-    flexible: bool,
     elements_left: usize,
     tags_left: usize,
     decoded_bytes_left: usize,
@@ -61,20 +72,20 @@ impl<'a> Walk<'a> {
                 self.value(field)?;
             }
         }
-        if self.flexible { self.tagged_fields(fields) } else { Ok(()) }
+        self.tagged_fields(fields)
     }
 
     fn value(&mut self, field: &'static Field) -> Result<(), AdmissionError> {
         let named = |refusal| AdmissionError { field: field.name, refusal };
         match field.kind {
-            Kind::Bool => self.reader.take(1).map(drop).map_err(named),
-            Kind::Fixed(bytes) => self.reader.take(bytes).map(drop).map_err(named),
+            Kind::Bool => self.skip(1).map_err(named),
+            Kind::Fixed(bytes) => self.skip(bytes).map_err(named),
             Kind::String => {
-                let length = self.reader.string_length(self.flexible);
+                let length = self.reader.string_length();
                 self.slice(field, length).map_err(named)
             }
             Kind::Bytes => {
-                let length = self.reader.length(self.flexible);
+                let length = self.reader.length();
                 self.slice(field, length).map_err(named)
             }
             Kind::Struct(fields) => {
@@ -85,7 +96,7 @@ impl<'a> Walk<'a> {
             }
             Kind::ArrayOfFixed(bytes) => {
                 let count = self.count(field, bytes).map_err(named)?;
-                self.reader.take(count.saturating_mul(bytes)).map(drop).map_err(named)
+                self.skip(count.saturating_mul(bytes)).map_err(named)
             }
             Kind::ArrayOfStrings => {
                 for _ in 0..self.count(field, STRING_BYTES).map_err(named)? {
@@ -102,11 +113,17 @@ impl<'a> Walk<'a> {
         }
     }
 
+    #[inline]
+    fn skip(&mut self, bytes: usize) -> Result<(), Refusal> {
+        self.reader.take(bytes)?;
+        Ok(())
+    }
+
     /// Steps over a string or bytes of this length.
     #[inline]
-    fn slice(&mut self, field: &Field, length: Result<Option<usize>, Refusal>) -> Result<(), Refusal> {
+    fn slice(&mut self, field: &Field, length: Result<Option<usize>, ReadError>) -> Result<(), Refusal> {
         match length? {
-            Some(length) => self.reader.take(length).map(drop),
+            Some(length) => self.skip(length),
             None if field.is_nullable_in(self.version) => Ok(()),
             None => Err(Refusal::Null),
         }
@@ -114,8 +131,8 @@ impl<'a> Walk<'a> {
 
     /// A string in an array: never null in any message.
     fn string(&mut self) -> Result<(), Refusal> {
-        let length = self.reader.string_length(self.flexible)?.ok_or(Refusal::Null)?;
-        self.reader.take(length).map(drop)
+        let length = self.reader.string_length()?.ok_or(Refusal::Null)?;
+        self.skip(length)
     }
 
     fn is_present(&mut self) -> Result<bool, Refusal> {
@@ -126,15 +143,11 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Reads the count in front of an array and charges it to the budgets; null counts as 0. No element is empty, so a
-    /// count above the number of bytes left is refused before any element is read.
+    /// Reads the count in front of an array and charges it to the budgets; null counts as 0.
     fn count(&mut self, field: &Field, element_bytes: usize) -> Result<usize, Refusal> {
-        let Some(count) = self.reader.length(self.flexible)? else {
+        let Some(count) = self.reader.count()? else {
             return if field.is_nullable_in(self.version) { Ok(0) } else { Err(Refusal::Null) };
         };
-        if count > self.reader.left() {
-            return Err(Refusal::Short { needed: count, left: self.reader.left() });
-        }
         self.elements_left = self.elements_left.checked_sub(count).ok_or(Refusal::Elements)?;
         self.spend(count.saturating_mul(element_bytes))?;
         Ok(count)
@@ -147,8 +160,8 @@ impl<'a> Walk<'a> {
 
     #[inline]
     fn tagged_fields(&mut self, fields: &'static [Field]) -> Result<(), AdmissionError> {
-        let named = |refusal| AdmissionError { field: "tagged fields", refusal };
-        match self.reader.unsigned_varint().map_err(named)? {
+        let named = |error: ReadError| AdmissionError { field: "tagged fields", refusal: error.into() };
+        match self.reader.tag_count().map_err(named)? {
             0 => Ok(()),
             count => self.some_tagged_fields(fields, count),
         }
@@ -158,7 +171,7 @@ impl<'a> Walk<'a> {
         let named = |refusal| AdmissionError { field: "tagged fields", refusal };
         let (mut previous, mut unknown) = (None, 0);
         for _ in 0..count {
-            let (tag, bytes) = self.reader.tagged_field(previous).map_err(named)?;
+            let (tag, bytes) = next_tagged_field(&mut self.reader, previous).map_err(named)?;
             previous = Some(tag);
             match fields.iter().find(|field| field.tag == Some(tag)) {
                 Some(field) if field.is_in(self.version) => self.tagged_field(field, bytes)?,
@@ -175,11 +188,9 @@ impl<'a> Walk<'a> {
 
     /// Walks a known tagged field, which must use up exactly what its size says.
     fn tagged_field(&mut self, field: &'static Field, bytes: &'a [u8]) -> Result<(), AdmissionError> {
-        let behind = std::mem::replace(&mut self.reader, Reader::new(bytes));
+        let behind = std::mem::replace(&mut self.reader, Reader::flexible(bytes));
         self.value(field)?;
-        match std::mem::replace(&mut self.reader, behind).left() {
-            0 => Ok(()),
-            left => Err(AdmissionError { field: field.name, refusal: Refusal::Trailing { left } }),
-        }
+        let inside = std::mem::replace(&mut self.reader, behind);
+        inside.finish().map_err(|error| AdmissionError { field: field.name, refusal: error.into() })
     }
 }

@@ -89,10 +89,10 @@ impl Compressor {
     }
 
     fn check_size(&self, written: usize) -> Result<(), CompressionError> {
-        match written > self.max_bytes {
-            true => Err(CompressionError::OutputTooLarge { codec: self.codec, max_bytes: self.max_bytes }),
-            false => Ok(()),
+        if written > self.max_bytes {
+            return Err(CompressionError::OutputTooLarge { codec: self.codec, max_bytes: self.max_bytes });
         }
+        Ok(())
     }
 }
 

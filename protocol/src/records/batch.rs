@@ -21,6 +21,7 @@
 //! Whether its records are all there and match its count is checked by the walk over them.
 
 use crate::compression::{Codec, CompressionError};
+use crate::crc::crc32c;
 use bytes::BufMut;
 use std::borrow::Cow;
 
@@ -324,7 +325,7 @@ pub fn split_first(bytes: &[u8]) -> Result<(BatchHeader, &[u8], &[u8]), BatchErr
 #[inline]
 pub fn verify_crc(bytes: &[u8]) -> Result<(), BatchError> {
     let (header, batch, _) = split_first(bytes)?;
-    let computed = crc_fast::crc32_iscsi(&batch[ATTRIBUTES_AT..]);
+    let computed = crc32c(&batch[ATTRIBUTES_AT..]);
     if computed == header.crc {
         return Ok(());
     }
@@ -334,7 +335,7 @@ pub fn verify_crc(bytes: &[u8]) -> Result<(), BatchError> {
 /// Whether the CRC of the whole batch `batch` matches. The rest of its header is not checked.
 pub fn crc_matches(batch: &[u8]) -> bool {
     let stored = batch.get(CRC_AT..ATTRIBUTES_AT).and_then(|bytes| bytes.first_chunk());
-    stored.is_some_and(|stored| u32::from_be_bytes(*stored) == crc_fast::crc32_iscsi(&batch[ATTRIBUTES_AT..]))
+    stored.is_some_and(|stored| u32::from_be_bytes(*stored) == crc32c(&batch[ATTRIBUTES_AT..]))
 }
 
 /// Walks the batches of `bytes`: each one's header and all its bytes. Ends after the first error. CRCs are not checked.

@@ -10,6 +10,7 @@ use super::batch::{
     ATTRIBUTES_AT, BASE_OFFSET_AT, CRC_AT, LENGTH_AT, LOG_OVERHEAD, MAX_TIMESTAMP_AT, PARTITION_LEADER_EPOCH_AT,
     TIMESTAMP_TYPE_BIT, TRANSACTIONAL_BIT, TimestampType,
 };
+use crate::crc::crc32c;
 
 /// Sets the offset of the first record; the others follow, since they are deltas.
 #[inline]
@@ -55,7 +56,7 @@ fn attributes(batch: &[u8]) -> i16 {
 pub fn rewrite_crc(batch: &mut [u8]) {
     let length =
         i32::from_be_bytes([batch[LENGTH_AT], batch[LENGTH_AT + 1], batch[LENGTH_AT + 2], batch[LENGTH_AT + 3]]);
-    let crc = crc_fast::crc32_iscsi(&batch[ATTRIBUTES_AT..LOG_OVERHEAD + length as usize]);
+    let crc = crc32c(&batch[ATTRIBUTES_AT..LOG_OVERHEAD + length as usize]);
     put(batch, CRC_AT, crc.to_be_bytes());
 }
 

@@ -118,9 +118,10 @@ impl RetainedRecords {
 /// A control batch becomes an ordinary batch of no producer. Some clients take the first record of a control
 /// batch without asking whether there is one (KAFKA-7467), and sarama then drops the records before it.
 pub fn emptied(header: &BatchHeader) -> [u8; BatchHeader::LEN] {
-    let (producer_id, producer_epoch, base_sequence) = match header.is_control() {
-        true => (NO_PRODUCER_ID, NO_PRODUCER_EPOCH, NO_SEQUENCE),
-        false => (header.producer_id, header.producer_epoch, header.base_sequence),
+    let (producer_id, producer_epoch, base_sequence) = if header.is_control() {
+        (NO_PRODUCER_ID, NO_PRODUCER_EPOCH, NO_SEQUENCE)
+    } else {
+        (header.producer_id, header.producer_epoch, header.base_sequence)
     };
     let left = BatchHeader {
         batch_length: (BatchHeader::LEN - LOG_OVERHEAD) as i32,

@@ -311,7 +311,7 @@ fn snapshot_has_kafkas_bytes() {
     let state = state_after(&[batch(3, 42, 10, 3), transactional(1, 0, 20)]);
     let bytes = encode_snapshot(state.producers());
     assert_eq!(bytes[..2], [0, 1], "version");
-    assert_eq!(bytes[2..6], crc32c::crc32c(&entries).to_be_bytes());
+    assert_eq!(bytes[2..6], weir_protocol::crc::crc32c(&entries).to_be_bytes());
     assert_eq!(bytes[6..], entries);
     assert_eq!(encode_snapshot(std::iter::empty())[..], [0, 1, 0x48, 0x67, 0x4b, 0xc7, 0, 0, 0, 0]);
 }

@@ -40,7 +40,7 @@ pub(super) fn serve(listener: &TcpListener, dir: &Path, frame_bytes: usize) -> i
             continue;
         }
         let frame = &buffer[LENGTH..];
-        black_box(crc32c::crc32c(&frame[BEFORE_CHECKSUM..]));
+        black_box(weir_protocol::crc::crc32c(&frame[BEFORE_CHECKSUM..]));
         files[turn % FILES].write_all(frame)?;
         turn += 1;
         filled = 0;

@@ -91,11 +91,11 @@ fn assigned(group: &str, topic: &str, offset: Offset, more: &[(&str, &str)]) -> 
 /// Reads `count` records of partition 0, and returns one checksum for them.
 fn read(topic: &str, count: usize) -> Result<String, AnyError> {
     let consumer = assigned("rdkafka-reader", topic, Offset::Beginning, &[])?;
-    let mut sum = 0;
+    let mut payloads = Vec::new();
     for _ in 0..count {
-        sum = crc32c::crc32c_append(sum, next(&consumer)?.payload().unwrap_or(b"null"));
+        payloads.extend_from_slice(next(&consumer)?.payload().unwrap_or(b"null"));
     }
-    Ok(format!("{count} records {sum:08x}"))
+    Ok(format!("{count} records {:08x}", weir_protocol::crc::crc32c(&payloads)))
 }
 
 async fn codecs() -> Result<(), AnyError> {
