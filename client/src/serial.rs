@@ -8,7 +8,7 @@
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::frame;
 use weir_protocol::messages::{
-    ApiKey, ApiVersionsRequest, ApiVersionsResponse, Encodable, Message, Request, RequestHeader, StrBytes,
+    ApiKey, ApiVersionsRequest, ApiVersionsResponse, Encodable, Request, RequestHeader, StrBytes,
 };
 use weir_protocol::response::decode::{self, DecodeError};
 
@@ -131,7 +131,7 @@ impl SerialConnection {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("weir"))
             .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-        let newest = ApiVersionsRequest::VERSIONS.max;
+        let newest = super::versions::newest_sent::<ApiVersionsRequest>();
         let mut response = self.api_versions(&request, newest).await?;
         if response.error_code == ErrorCode::UnsupportedVersion.code() {
             response = self.api_versions(&ApiVersionsRequest::default(), 0).await?;

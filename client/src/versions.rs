@@ -23,11 +23,11 @@ impl BrokerVersions {
         self.ranges.get(&(key as i16)).copied()
     }
 
-    /// The greatest version of `R`, up to `cap`, that the codec and the broker at `address` both speak.
+    /// The greatest version of `R`, up to `cap`, that this client and the broker at `address` both speak.
     pub(super) fn newest_common<R: Request>(&self, address: &Address, cap: i16) -> Result<i16, ClientError> {
         let api = api_of::<R>();
         let ours_min = R::VERSIONS.min.max(R::Response::VERSIONS.min);
-        let ours_max = R::VERSIONS.max.min(R::Response::VERSIONS.max).min(cap);
+        let ours_max = newest_sent::<R>().min(cap);
         let theirs = self.range(api);
         match theirs {
             Some((min, max)) if min.max(ours_min) <= max.min(ours_max) => Ok(max.min(ours_max)),
@@ -39,16 +39,27 @@ impl BrokerVersions {
     }
 }
 
+/// The newest version of `R` that this client sends.
+pub(super) fn newest_sent<R: Request>() -> i16 {
+    match api_of::<R>() {
+        // Later versions name topics by id, and this client names them by name.
+        ApiKey::OffsetCommit | ApiKey::OffsetFetch => 9,
+        ApiKey::TxnOffsetCommit => 5,
+        // This client needs nothing of v5, and a broker that refuses it costs each connection another round trip.
+        ApiKey::ApiVersions => 4,
+        _ => R::VERSIONS.max.min(R::Response::VERSIONS.max),
+    }
+}
+
 /// The API of a request type.
 pub(super) fn api_of<R: Request>() -> ApiKey {
-    // The codec crate generates the key of every request from the list that `ApiKey` is generated from.
     ApiKey::try_from(R::KEY).expect("a request type has a known API key")
 }
 
 #[cfg(test)]
 mod tests {
     use weir_protocol::messages::api_versions_response::ApiVersion;
-    use weir_protocol::messages::{FetchRequest, InitProducerIdRequest};
+    use weir_protocol::messages::{FetchRequest, InitProducerIdRequest, OffsetCommitRequest};
 
     use super::*;
 
@@ -65,6 +76,13 @@ mod tests {
         assert_eq!(best(4, 99, 12), Some(12));
         assert_eq!(best(90, 99, i16::MAX), None);
         assert_eq!(BrokerVersions::default().newest_common::<FetchRequest>(&address, i16::MAX).ok(), None);
+    }
+
+    #[test]
+    fn no_version_is_sent_that_names_topics_by_id() {
+        let theirs = versions(ApiKey::OffsetCommit, 2, 10);
+        let best = theirs.newest_common::<OffsetCommitRequest>(&Address::new("broker", 1), i16::MAX);
+        assert_eq!(best.ok(), Some(9));
     }
 
     #[test]

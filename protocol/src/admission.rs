@@ -10,7 +10,7 @@
 //! decoder checks UTF-8. An admitted message costs the decoder at most [`decoded_bytes_limit`] bytes at once; the fuzz
 //! test in `tests/admission_bound.rs` counts them.
 
-mod consumer_protocol;
+mod embedded;
 pub mod requests;
 pub mod responses;
 pub mod shape;
@@ -25,9 +25,12 @@ use crate::codec::{ReadError, Reader};
 use walk::Budget;
 
 /// Most array elements in one request, over all its arrays (Kafka's `MessageUtil.MAX_ARRAY_LENGTH` applies to each
-/// array). No element takes more than 128 bytes once decoded, so no request becomes larger than 128 MB, whatever the
-/// frame's limit.
+/// array).
 pub const MAX_ARRAY_ELEMENTS: usize = 1_000_000;
+
+/// Most bytes that an array element of a request takes once decoded. So no decoded request is larger than 128 MB,
+/// whatever the frame's limit.
+pub const MAX_ELEMENT_BYTES: usize = 128;
 
 /// Most unknown tagged fields in one request (Kafka's `MessageUtil.MAX_TAGGED_FIELD_COUNT` applies to each struct).
 /// Known ones do not count: a follower's Fetch has one or two for each partition.
@@ -49,7 +52,7 @@ pub const fn decoded_bytes_limit(body_bytes: usize) -> usize {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("{field}: {refusal}")]
 pub struct AdmissionError {
-    /// The field as the codec crate names it, without its parents.
+    /// The field as its struct names it, without its parents.
     pub field: &'static str,
     /// The reason.
     pub refusal: Refusal,
@@ -99,14 +102,14 @@ pub enum Refusal {
     TooCostly,
 }
 
-/// Walks the body of a request. `Ok` means that the codec crate may decode it, and holds the number of bytes it will
-/// take. Bytes after them are ignored, as in Kafka.
+/// Walks the body of a request. `Ok` means that it may be decoded, and holds the number of bytes that the decoder
+/// will take. Bytes after them are ignored, as in Kafka.
 pub fn admit(key: ApiKey, version: i16, body: &[u8]) -> Result<usize, AdmissionError> {
     known(key, version)?;
     walk::body(requests::shape_of(key), version, body, Budget { elements: MAX_ARRAY_ELEMENTS, tags: MAX_TAGGED_FIELDS })
 }
 
-/// Walks the body of a response: `Ok` means that the codec crate may decode it. Only the bytes that arrived limit the
+/// Walks the body of a response: `Ok` means that it may be decoded. Only the bytes that arrived limit the
 /// counts, because a cluster's metadata may well have a million elements.
 pub fn admit_response(key: ApiKey, version: i16, body: &[u8]) -> Result<usize, AdmissionError> {
     known(key, version)?;
@@ -115,7 +118,12 @@ pub fn admit_response(key: ApiKey, version: i16, body: &[u8]) -> Result<usize, A
 
 /// Walks the metadata with which a consumer joins its group (`ConsumerProtocolSubscription`).
 pub fn admit_subscription(version: i16, body: &[u8]) -> Result<usize, AdmissionError> {
-    walk::body(&consumer_protocol::SUBSCRIPTION, version, body, Budget { elements: MAX_ARRAY_ELEMENTS, tags: 0 })
+    walk::body(
+        &embedded::CONSUMER_PROTOCOL_SUBSCRIPTION,
+        version,
+        body,
+        Budget { elements: MAX_ARRAY_ELEMENTS, tags: 0 },
+    )
 }
 
 fn known(key: ApiKey, version: i16) -> Result<(), AdmissionError> {

@@ -1,19 +1,81 @@
-//! The table of API keys and the versions of each that Weir speaks.
+//! The API keys, and the versions of each that Weir speaks, made from `apis/` by the build script.
 //!
-//! Owns the versions that are advertised (those of a Kafka 4.4 broker that the codec crate and
-//! [`crate::newer_versions`] decode), and the versions that are parsed. It does not say which APIs are *answered*, nor
-//! on which listeners: a listener advertises the part of this table that it has handlers for.
-//!
-//! Advertised and parsed versions are the same except for Produce. Its versions 0 to 2 are advertised but cannot be
-//! parsed: if they are missing, older librdkafka assumes a broker without compression (KAFKA-18659).
+//! Owns the versions that are advertised and those that are parsed, which differ for Produce alone. It does not say
+//! which APIs are *answered*, nor on which listeners: a listener advertises the part of this table that it has handlers
+//! for.
 
-use kafka_protocol::messages::ApiKey as Key;
+use kafka_protocol::protocol::VersionRange;
 use thiserror::Error;
 
-pub use kafka_protocol::messages::ApiKey;
+macro_rules! apis {
+    ($($name:ident = $key:literal, $min:literal..=$max:literal, $advertised:literal, $flexible:literal, $kraft:literal;)*) => {
+        /// An API of Kafka, with its key.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        pub enum ApiKey {
+            $(
+                #[doc = concat!("Versions ", $min, " to ", $max, ".")]
+                $name = $key,
+            )*
+        }
 
-/// The first version of Produce that carries record batches v2, so the first that is parsed.
-const PRODUCE_MIN_PARSED: i16 = 3;
+        impl ApiKey {
+            /// Every API, by key.
+            pub fn iter() -> impl Iterator<Item = Self> {
+                [$(Self::$name,)*].into_iter()
+            }
+
+            const fn row(self) -> &'static Row {
+                match self {
+                    $(Self::$name => &Row {
+                        parsed: VersionRange { min: $min, max: $max },
+                        advertised_from: $advertised,
+                        flexible_from: $flexible,
+                        is_kraft: $kraft,
+                    },)*
+                }
+            }
+        }
+
+        impl TryFrom<i16> for ApiKey {
+            type Error = ();
+
+            fn try_from(key: i16) -> Result<Self, ()> {
+                match key {
+                    $($key => Ok(Self::$name),)*
+                    _ => Err(()),
+                }
+            }
+        }
+    };
+}
+
+include!(concat!(env!("OUT_DIR"), "/api.rs"));
+
+struct Row {
+    parsed: VersionRange,
+    advertised_from: i16,
+    flexible_from: i16,
+    /// Whether it is one of KRaft's own APIs. Weir's quorum uses another protocol, so no listener knows them.
+    is_kraft: bool,
+}
+
+impl ApiKey {
+    /// The versions that can be decoded.
+    pub const fn valid_versions(self) -> VersionRange {
+        self.row().parsed
+    }
+
+    /// The version of a request's header: 2 where the API is flexible, else 1.
+    pub const fn request_header_version(self, version: i16) -> i16 {
+        if version >= self.row().flexible_from { 2 } else { 1 }
+    }
+
+    /// The version of a response's header: 1 where the API is flexible, else 0. For ApiVersions it is always 0, because
+    /// a client reads that answer before it knows what the broker speaks (KIP-511).
+    pub const fn response_header_version(self, version: i16) -> i16 {
+        if matches!(self, Self::ApiVersions) { 0 } else { self.request_header_version(version) - 1 }
+    }
+}
 
 /// An API key and the versions of it that are advertised, both ends included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,8 +91,7 @@ pub struct ApiVersions {
 impl ApiVersions {
     /// Whether a request at `version` can be decoded; narrower than what is advertised for Produce alone.
     pub const fn parses(&self, version: i16) -> bool {
-        let min = if matches!(self.key, Key::Produce) { PRODUCE_MIN_PARSED } else { self.min };
-        min <= version && version <= self.max
+        self.key.valid_versions().min <= version && version <= self.max
     }
 }
 
@@ -49,7 +110,7 @@ pub struct UnsupportedApi {
 impl UnsupportedApi {
     /// Whether this is ApiVersions at an unknown version, the only unsupported request that gets an answer.
     pub const fn is_api_versions(&self) -> bool {
-        self.key == Key::ApiVersions as i16
+        self.key == ApiKey::ApiVersions as i16
     }
 }
 
@@ -64,148 +125,22 @@ pub enum UnsupportedKind {
     Version,
 }
 
-struct Row {
-    versions: ApiVersions,
-    /// Whether the API is unknown to every listener of Weir.
-    is_foreign: bool,
-}
-
-const fn row(key: ApiKey, min: i16, max: i16) -> Row {
-    Row { versions: ApiVersions { key, min, max }, is_foreign: false }
-}
-
-/// One of KRaft's own APIs: Weir's quorum uses another protocol.
-const fn kraft(key: ApiKey, min: i16, max: i16) -> Row {
-    Row { is_foreign: true, ..row(key, min, max) }
-}
-
-#[rustfmt::skip]
-static TABLE: [Row; 87] = [
-    row(ApiKey::Produce, 0, 13),
-    row(ApiKey::Fetch, 4, 18),
-    row(ApiKey::ListOffsets, 1, 11),
-    row(ApiKey::Metadata, 0, 13),
-    row(ApiKey::OffsetCommit, 2, 10),
-    row(ApiKey::OffsetFetch, 1, 10),
-    row(ApiKey::FindCoordinator, 0, 6),
-    row(ApiKey::JoinGroup, 0, 9),
-    row(ApiKey::Heartbeat, 0, 4),
-    row(ApiKey::LeaveGroup, 0, 5),
-    row(ApiKey::SyncGroup, 0, 5),
-    row(ApiKey::DescribeGroups, 0, 6),
-    row(ApiKey::ListGroups, 0, 5),
-    row(ApiKey::SaslHandshake, 0, 1),
-    row(ApiKey::ApiVersions, 0, 5),
-    row(ApiKey::CreateTopics, 2, 7),
-    row(ApiKey::DeleteTopics, 1, 6),
-    row(ApiKey::DeleteRecords, 0, 2),
-    row(ApiKey::InitProducerId, 0, 5),
-    row(ApiKey::OffsetForLeaderEpoch, 2, 4),
-    row(ApiKey::AddPartitionsToTxn, 0, 5),
-    row(ApiKey::AddOffsetsToTxn, 0, 4),
-    row(ApiKey::EndTxn, 0, 5),
-    row(ApiKey::WriteTxnMarkers, 1, 1),
-    row(ApiKey::TxnOffsetCommit, 0, 6),
-    row(ApiKey::DescribeAcls, 1, 3),
-    row(ApiKey::CreateAcls, 1, 3),
-    row(ApiKey::DeleteAcls, 1, 3),
-    row(ApiKey::DescribeConfigs, 1, 4),
-    row(ApiKey::AlterConfigs, 0, 2),
-    row(ApiKey::AlterReplicaLogDirs, 1, 2),
-    row(ApiKey::DescribeLogDirs, 1, 5),
-    row(ApiKey::SaslAuthenticate, 0, 2),
-    row(ApiKey::CreatePartitions, 0, 3),
-    row(ApiKey::CreateDelegationToken, 1, 3),
-    row(ApiKey::RenewDelegationToken, 1, 2),
-    row(ApiKey::ExpireDelegationToken, 1, 2),
-    row(ApiKey::DescribeDelegationToken, 1, 3),
-    row(ApiKey::DeleteGroups, 0, 3),
-    row(ApiKey::ElectLeaders, 0, 2),
-    row(ApiKey::IncrementalAlterConfigs, 0, 1),
-    row(ApiKey::AlterPartitionReassignments, 0, 1),
-    row(ApiKey::ListPartitionReassignments, 0, 0),
-    row(ApiKey::OffsetDelete, 0, 0),
-    row(ApiKey::DescribeClientQuotas, 0, 1),
-    row(ApiKey::AlterClientQuotas, 0, 1),
-    row(ApiKey::DescribeUserScramCredentials, 0, 0),
-    row(ApiKey::AlterUserScramCredentials, 0, 0),
-    kraft(ApiKey::Vote, 0, 2),
-    kraft(ApiKey::BeginQuorumEpoch, 0, 1),
-    kraft(ApiKey::EndQuorumEpoch, 0, 1),
-    row(ApiKey::DescribeQuorum, 0, 2),
-    row(ApiKey::AlterPartition, 2, 3),
-    row(ApiKey::UpdateFeatures, 0, 2),
-    row(ApiKey::Envelope, 0, 0),
-    kraft(ApiKey::FetchSnapshot, 0, 1),
-    row(ApiKey::DescribeCluster, 0, 2),
-    row(ApiKey::DescribeProducers, 0, 0),
-    row(ApiKey::BrokerRegistration, 0, 4),
-    row(ApiKey::BrokerHeartbeat, 0, 1),
-    row(ApiKey::UnregisterBroker, 0, 0),
-    row(ApiKey::DescribeTransactions, 0, 0),
-    row(ApiKey::ListTransactions, 0, 2),
-    row(ApiKey::AllocateProducerIds, 0, 0),
-    row(ApiKey::ConsumerGroupHeartbeat, 0, 1),
-    row(ApiKey::ConsumerGroupDescribe, 0, 1),
-    row(ApiKey::ControllerRegistration, 0, 0),
-    row(ApiKey::GetTelemetrySubscriptions, 0, 0),
-    row(ApiKey::PushTelemetry, 0, 0),
-    row(ApiKey::AssignReplicasToDirs, 0, 0),
-    row(ApiKey::ListConfigResources, 0, 1),
-    row(ApiKey::DescribeTopicPartitions, 0, 0),
-    row(ApiKey::ShareGroupHeartbeat, 1, 1),
-    row(ApiKey::ShareGroupDescribe, 1, 1),
-    row(ApiKey::ShareFetch, 1, 1),
-    row(ApiKey::ShareAcknowledge, 1, 1),
-    row(ApiKey::AddRaftVoter, 0, 0),
-    row(ApiKey::RemoveRaftVoter, 0, 0),
-    kraft(ApiKey::UpdateRaftVoter, 0, 0),
-    row(ApiKey::InitializeShareGroupState, 0, 0),
-    row(ApiKey::ReadShareGroupState, 0, 0),
-    row(ApiKey::WriteShareGroupState, 0, 0),
-    row(ApiKey::DeleteShareGroupState, 0, 0),
-    row(ApiKey::ReadShareGroupStateSummary, 0, 0),
-    row(ApiKey::DescribeShareGroupOffsets, 0, 0),
-    row(ApiKey::AlterShareGroupOffsets, 0, 0),
-    row(ApiKey::DeleteShareGroupOffsets, 0, 0),
-];
-
-const KEYS_END: usize = Key::DeleteShareGroupOffsets as usize + 1;
-const NO_ROW: u8 = u8::MAX;
-
-/// Index in [`TABLE`] of each key's row.
-static ROW_OF_KEY: [u8; KEYS_END] = {
-    let mut index = [NO_ROW; KEYS_END];
-    let mut at = 0;
-    while at < TABLE.len() {
-        index[TABLE[at].versions.key as usize] = at as u8;
-        at += 1;
-    }
-    index
-};
-
-fn row_of(key: i16) -> Option<&'static Row> {
-    let row = *ROW_OF_KEY.get(usize::try_from(key).ok()?)?;
-    TABLE.get(usize::from(row))
-}
-
-/// The advertised versions of `key`. A key without a row, which a newer codec crate may have, has no version.
+/// The advertised versions of `key`.
 pub fn versions(key: ApiKey) -> ApiVersions {
-    row_of(key as i16).map_or(ApiVersions { key, min: 0, max: -1 }, |row| row.versions)
+    ApiVersions { key, min: key.row().advertised_from, max: key.row().parsed.max }
 }
 
 /// Every API that some listener may offer, by key.
 pub fn all() -> impl Iterator<Item = ApiVersions> {
-    TABLE.iter().filter(|row| !row.is_foreign).map(|row| row.versions)
+    ApiKey::iter().filter(|key| !key.row().is_kraft).map(versions)
 }
 
 /// The API of a request header, if its version can be decoded.
 pub fn parses(key: i16, version: i16) -> Result<ApiKey, UnsupportedApi> {
-    match row_of(key) {
-        Some(row) if row.is_foreign => Err(UnsupportedApi { key, version, kind: UnsupportedKind::Key }),
-        None => Err(UnsupportedApi { key, version, kind: UnsupportedKind::Key }),
-        Some(row) if row.versions.parses(version) => Ok(row.versions.key),
+    match ApiKey::try_from(key).ok().filter(|api| !api.row().is_kraft) {
+        Some(api) if versions(api).parses(version) => Ok(api),
         Some(_) => Err(UnsupportedApi { key, version, kind: UnsupportedKind::Version }),
+        None => Err(UnsupportedApi { key, version, kind: UnsupportedKind::Key }),
     }
 }
 
@@ -214,30 +149,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_key_of_the_codec_crate_has_a_row_in_order() {
-        let keys: Vec<ApiKey> = TABLE.iter().map(|row| row.versions.key).collect();
-        assert_eq!(keys, ApiKey::iter().collect::<Vec<_>>());
-    }
-
-    /// `tests/admission_round_trip.rs` tests the other direction, that these versions do decode: the codec crate lists
-    /// three versions that it then refuses (OffsetCommit 10, OffsetFetch 10, InitProducerId 6).
-    #[test]
-    fn nothing_older_or_newer_is_parsed_than_the_codec_crate_lists_or_we_declare() {
-        for row in &TABLE {
-            let mut listed = row.versions.key.valid_versions();
-            match row.versions.key {
-                ApiKey::ListOffsets => listed.max = 11,
-                ApiKey::DescribeLogDirs | ApiKey::ApiVersions => listed.max = 5,
-                ApiKey::TxnOffsetCommit => listed.max = 6,
-                ApiKey::DeleteGroups => listed.max = 3,
-                _ => {}
-            }
-            for version in -1..40 {
-                if row.versions.parses(version) {
-                    assert!(listed.min <= version && version <= listed.max, "{:?} {version}", row.versions.key);
-                }
+    fn every_api_of_the_codec_crate_has_its_name_key_and_headers() {
+        for theirs in kafka_protocol::messages::ApiKey::iter() {
+            let ours = ApiKey::try_from(theirs as i16).unwrap_or_else(|()| panic!("{theirs:?} is not described"));
+            assert_eq!(format!("{ours:?}"), format!("{theirs:?}"));
+            for version in ours.valid_versions().min..=ours.valid_versions().max {
+                assert_eq!(ours.request_header_version(version), theirs.request_header_version(version), "{ours:?}");
+                assert_eq!(ours.response_header_version(version), theirs.response_header_version(version), "{ours:?}");
             }
         }
+        assert!(ApiKey::iter().is_sorted_by_key(|key| key as i16));
     }
 
     #[test]

@@ -19,10 +19,10 @@
 use std::collections::BTreeMap;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::FetchResponse;
-use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
-use kafka_protocol::protocol::{Encodable, HeaderVersion, Message};
 
+use crate::codec::Writer;
+use crate::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use crate::messages::{Encodable, FetchResponse, HeaderVersion, Message};
 use crate::request::RequestHeader;
 use crate::response::{self, ResponseError};
 
@@ -274,12 +274,8 @@ impl<R: RecordsLength> Encoder<'_, R> {
     }
 
     fn varint(&mut self, value: usize) -> Result<(), ResponseError> {
-        let mut value = u32::try_from(value).map_err(|_| self.unencodable("a length does not fit in 32 bits"))?;
-        while value >= 0x80 {
-            self.frame.put_u8(value as u8 | 0x80);
-            value >>= 7;
-        }
-        self.frame.put_u8(value as u8);
+        let value = u32::try_from(value).map_err(|_| self.unencodable("a length does not fit in 32 bits"))?;
+        Writer::flexible(&mut self.frame).uvarint(value);
         Ok(())
     }
 

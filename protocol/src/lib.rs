@@ -16,7 +16,6 @@ pub mod ids;
 pub mod log_cleaning;
 pub mod marker_attempt;
 pub mod messages;
-pub mod newer_versions;
 pub mod private_api;
 pub mod quota;
 pub mod records;

@@ -1,8 +1,28 @@
-//! The message structs of the codec crate.
+//! The structs of all messages, by Kafka's names, and the traits that encode and decode them.
 //!
-//! This module is the only place through which the rest of Weir reaches `kafka-protocol`: generated request, response
-//! and header structs by Kafka's names, and the traits that encode and decode them. Bytes from a socket never go to
-//! `Decodable` here; they go through [`crate::request`], which walks them first.
+//! Most are those of the codec crate, `kafka-protocol`, which the rest of Weir reaches only through this module. That
+//! crate is made from Kafka 4.1. For an API of which it lacks a version, the build script makes the structs of all
+//! versions from the description in `apis/`, under the same names.
+//!
+//! Bytes from a socket never go to `Decodable` directly: [`crate::request`] and [`crate::response::decode`] walk them
+//! first.
 
-pub use kafka_protocol::messages::*;
+mod kinds;
+#[macro_use]
+mod own;
+mod value;
+
+pub use kafka_protocol::messages::{
+    BrokerId, ConsumerProtocolAssignment, ConsumerProtocolSubscription, GroupId, ProducerId, RequestHeader,
+    ResponseHeader, TopicName, TransactionalId, consumer_protocol_assignment, consumer_protocol_subscription,
+};
+use kafka_protocol::protocol::buf;
 pub use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes, VersionRange};
+
+pub use crate::api::ApiKey;
+pub use kinds::{RequestKind, ResponseKind};
+
+include!(concat!(env!("OUT_DIR"), "/messages.rs"));
+
+#[cfg(test)]
+mod tests;

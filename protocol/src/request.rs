@@ -1,7 +1,7 @@
 //! Decodes request headers and bodies, safely.
 //!
 //! All requests off a socket are decoded here. The header is read by hand, and [`crate::admission`] walks the body
-//! before the codec crate sees it. Bytes after the body are ignored. Nothing is copied: strings and records are slices
+//! before the decoder sees it. Bytes after the body are ignored. Nothing is copied: strings and records are slices
 //! of the frame.
 //!
 //! ```text
@@ -12,13 +12,11 @@
 //! The client id keeps its old form in v2 (KIP-482), so that ApiVersions can be read at versions newer than ours.
 
 use bytes::{Buf, Bytes};
-use kafka_protocol::messages::RequestKind;
-use kafka_protocol::protocol::StrBytes;
 use thiserror::Error;
 
 use crate::admission::{self, AdmissionError};
 use crate::api::{self, ApiKey, UnsupportedApi};
-use crate::newer_versions;
+use crate::messages::{RequestKind, StrBytes};
 
 /// Bytes of key, version and correlation id, which have the same place in every version of every request.
 const FIXED_HEADER_BYTES: usize = 8;
@@ -107,8 +105,15 @@ pub fn decode_header(frame: &mut Bytes) -> Result<RequestHeader, RequestError> {
 /// Decodes the body that [`decode_header`] left: walks it, then decodes it. Bytes after it are ignored, as in Kafka.
 pub fn decode_body(header: &RequestHeader, body: &mut Bytes) -> Result<RequestKind, RequestError> {
     let (key, version) = (header.api_key, header.api_version);
-    admission::admit(key, version, body).map_err(|source| RequestError::Refused { key, version, source })?;
-    newer_versions::decode_request(key, version, body).map_err(|error| malformed(key, version, error.root_cause()))
+    let admitted =
+        admission::admit(key, version, body).map_err(|source| RequestError::Refused { key, version, source })?;
+    let behind = body.len() - admitted;
+    let request = RequestKind::decode(key, body, version).map_err(|error| malformed(key, version, error.root_cause()));
+    // No client may be able to stop the node, so this broken invariant is an error and not an assertion.
+    if request.is_ok() && body.len() != behind {
+        return Err(malformed(key, version, "the decoder has read other bytes than those admitted"));
+    }
+    request
 }
 
 fn malformed(key: ApiKey, version: i16, reason: impl ToString) -> RequestError {

@@ -12,15 +12,13 @@
 pub mod decode;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::api_versions_response::ApiVersion;
-use kafka_protocol::messages::{ApiVersionsResponse, ResponseKind};
-use kafka_protocol::protocol::{Encodable, HeaderVersion};
 use thiserror::Error;
 
 use crate::api::{self, ApiKey};
 use crate::error_code::ErrorCode;
 use crate::frame::FRAME_LENGTH_BYTES;
-use crate::newer_versions;
+use crate::messages::api_versions_response::ApiVersion;
+use crate::messages::{ApiVersionsResponse, Encodable, HeaderVersion, ResponseKind};
 use crate::request::RequestHeader;
 
 /// Bytes of the correlation id.
@@ -60,9 +58,11 @@ pub enum ResponseError {
 }
 
 /// Encodes the answer to `request` as a frame. The kind of `response` must be that of the request.
+// Inline, so that the encoders are compiled once: in the caller's crate, which has most of them anyway.
+#[inline]
 pub fn encode(request: &RequestHeader, response: &ResponseKind) -> Result<Bytes, ResponseError> {
-    let version = newer_versions::response_layout(request.api_key, request.api_version);
-    let mut frame = start_frame(request, response.header_version(version), 0);
+    let version = request.api_version;
+    let mut frame = start_frame(request, request.api_key.response_header_version(version), 0);
     response.encode(&mut frame, version).map_err(|error| unencodable(request, error))?;
     finish_frame(request, frame)
 }
@@ -72,7 +72,7 @@ pub fn encode_message<M: Encodable + HeaderVersion>(
     request: &RequestHeader,
     response: &M,
 ) -> Result<Bytes, ResponseError> {
-    let version = newer_versions::response_layout(request.api_key, request.api_version);
+    let version = request.api_version;
     let size = response.compute_size(version).map_err(|error| unencodable(request, error))?;
     let mut frame = start_frame(request, M::header_version(version), size);
     response.encode(&mut frame, version).map_err(|error| unencodable(request, error))?;
@@ -126,7 +126,7 @@ fn finish_frame(request: &RequestHeader, mut frame: BytesMut) -> Result<Bytes, R
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafka_protocol::messages::HeartbeatResponse;
+    use crate::messages::HeartbeatResponse;
 
     fn request(api_key: ApiKey, api_version: i16) -> RequestHeader {
         RequestHeader { api_key, api_version, correlation_id: 0x01020304, client_id: None }
@@ -172,8 +172,8 @@ mod tests {
 
     #[test]
     fn a_field_of_another_version_is_an_error() {
-        use kafka_protocol::messages::FindCoordinatorResponse;
-        use kafka_protocol::messages::find_coordinator_response::Coordinator;
+        use crate::messages::FindCoordinatorResponse;
+        use crate::messages::find_coordinator_response::Coordinator;
         let response = FindCoordinatorResponse::default().with_coordinators(vec![Coordinator::default()]);
         let result = encode_message(&request(ApiKey::FindCoordinator, 0), &response);
         assert!(matches!(result, Err(ResponseError::Unencodable { version: 0, .. })), "{result:?}");

@@ -45,7 +45,7 @@ fn check(side: Side, key: ApiKey, version: i16, body: &[u8]) -> Result<bool, Tes
             );
         }
         // The walk does not look into strings.
-        Err(error) => prop_assert!(error.contains("utf-8"), "{side:?} {key:?} v{version}: {error}"),
+        Err(error) => prop_assert!(error.to_lowercase().contains("utf-8"), "{side:?} {key:?} v{version}: {error}"),
     }
     Ok(true)
 }

@@ -1,12 +1,16 @@
-//! The tables of shapes against the codec crate: two descriptions of Kafka's messages that must be the same.
+//! The description in `apis/` against the codec crate, which was made from Kafka's own definitions.
 
-use bytes::Bytes;
+use std::fmt::Debug;
+
+use bytes::{Bytes, BytesMut};
 use weir_protocol::admission::shape::{Field, Kind};
 use weir_protocol::admission::{Refusal, requests};
 use weir_protocol::api::{self, ApiKey};
+use weir_protocol::messages::{self, Decodable, Encodable, Message, Request};
 use weir_protocol::request;
 
 use crate::random_message::{Random, Side, Sizes, every_version};
+use crate::{description, parse};
 
 const SEEDS: u64 = 64;
 
@@ -119,4 +123,83 @@ fn a_header_is_flexible_where_its_body_is_but_for_the_answer_to_api_versions() {
         let answered = flexible(Side::Response) && key != ApiKey::ApiVersions;
         assert_eq!(key.response_header_version(version) == 1, answered, "{key:?} v{version}");
     }
+}
+
+/// Compares an own codec with the crate's at each version that both have: the fields that they decode, which include
+/// the defaults of those that the version lacks, and their verdict when these fields are encoded at another version.
+fn compare<Ours, Theirs>(side: Side, key: ApiKey)
+where
+    Ours: Decodable + Encodable + Default + Debug,
+    Theirs: Decodable + Encodable + Default + Debug + Message,
+{
+    fn encoded(message: &impl Encodable, version: i16) -> Option<BytesMut> {
+        let mut out = BytesMut::new();
+        message.encode(&mut out, version).ok()?;
+        assert_eq!(message.compute_size(version).ok(), Some(out.len()));
+        Some(out)
+    }
+    let versions = Theirs::VERSIONS.min..=Theirs::VERSIONS.max;
+    let check = |ours: Ours, theirs: Theirs| {
+        // Our structs may have further fields.
+        let (our_text, their_text) = (format!("{ours:#?}"), format!("{theirs:#?}"));
+        let mut our_lines = our_text.lines();
+        let has_all = their_text.lines().all(|line| our_lines.any(|our_line| our_line == line));
+        assert!(has_all, "{side:?} {key:?}: {our_text} is not {their_text}");
+        for version in versions.clone() {
+            assert_eq!(encoded(&ours, version), encoded(&theirs, version), "{key:?} v{version}: {ours:?}");
+        }
+    };
+    check(Ours::default(), Theirs::default());
+    for (version, seed) in versions.clone().flat_map(|version| (0..16).map(move |seed| (version, seed))) {
+        let body = Bytes::from(random_body(side, key, version, seed));
+        let (ours, theirs) = (Ours::decode(&mut body.clone(), version), Theirs::decode(&mut body.clone(), version));
+        check(ours.unwrap(), theirs.unwrap());
+    }
+}
+
+/// Compares the codecs of these requests and of their responses, and returns their APIs.
+macro_rules! own_codecs {
+    ($($request:ident),* $(,)?) => {[$({
+        type Theirs = kafka_protocol::messages::$request;
+        let key = ApiKey::try_from(messages::$request::KEY).unwrap();
+        compare::<messages::$request, Theirs>(Side::Request, key);
+        compare::<<messages::$request as Request>::Response, <Theirs as Request>::Response>(Side::Response, key);
+        key
+    }),*]};
+}
+
+#[test]
+fn an_own_codec_behaves_as_the_crate_does_at_the_versions_that_both_have() {
+    let compared = own_codecs!(
+        ApiVersionsRequest,
+        DeleteGroupsRequest,
+        DescribeLogDirsRequest,
+        ListOffsetsRequest,
+        OffsetCommitRequest,
+        OffsetFetchRequest,
+        TxnOffsetCommitRequest,
+    );
+    for key in ApiKey::iter().filter(|key| !compared.contains(key)) {
+        let Ok(theirs) = kafka_protocol::messages::ApiKey::try_from(key as i16) else { continue };
+        let ours = key.valid_versions();
+        assert_eq!(ours.intersect(&theirs.valid_versions()), ours, "{key:?} needs `codec=own`, and a place above");
+    }
+}
+
+#[test]
+fn a_faulty_description_is_refused_with_its_line() {
+    let check = |text: &str, expected: &str| {
+        assert_eq!(parse::file(text, &mut description::Description::default()), Err(expected.to_owned()));
+    };
+    let api = |fields: &str| format!("Ping key=1 versions=0..=1\n  request\n    {fields}\n  response\n");
+    check("# A comment.\nPing key=1", "2: Ping: `versions=FIRST..=LAST` is missing");
+    check("Ping key=1 versions=0..=1\n  request", "1: Ping: `request` and `response` must follow");
+    check(&api("a i8").repeat(2), "5: Ping: another API has this key or name");
+    check(&api(" a i8"), "3: a: indentation is two spaces a level");
+    check(&api("a i8 3..5"), "3: a: `3..5` is not understood");
+    check(&api("a int32"), "3: a: `int32` is no known type, and no fields follow");
+    check(&api("a [Node]\n      b [Node]"), "4: b: `Node` is no known type, and no fields follow");
+    check(&api("a i8?"), "3: a: this type cannot be null");
+    check(&api("a i8 tag=1"), "3: a: the tags of a struct count up from 0");
+    check(&api("a i8 default=-1"), "3: a: `default=` and `ignorable` need `codec=own`");
 }

@@ -8,3 +8,10 @@ mod fetch_response;
 mod random_message;
 mod records;
 mod records_by_java;
+
+// The build script's parser, since a build script cannot have tests of its own.
+#[allow(dead_code)]
+#[path = "../build/description.rs"]
+mod description;
+#[path = "../build/parse.rs"]
+mod parse;

@@ -16,7 +16,6 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 use tempfile::TempDir;
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::newer_versions;
 use weir_tests::cluster::Cluster;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire};
@@ -204,7 +203,7 @@ fn call(wire: &mut Wire, key: ApiKey, request: &RequestKind) -> Bytes {
         .with_client_id(Some(StrBytes::from_static_str("weir-tests")));
     let mut frame = BytesMut::zeroed(4);
     header.encode(&mut frame, key.request_header_version(BY_ID)).expect("encodes");
-    newer_versions::encode_request(request, BY_ID, &mut frame).expect("encodes");
+    request.encode(&mut frame, BY_ID).expect("encodes");
     let length = frame.len() as u32 - 4;
     frame[..4].copy_from_slice(&length.to_be_bytes());
     wire.stream().write_all(&frame).expect("sent");

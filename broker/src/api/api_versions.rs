@@ -7,7 +7,6 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use weir_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, StrBytes};
-use weir_protocol::newer_versions::IntendedBroker;
 
 use super::call::Call;
 use super::table::{self, ListenerKind};
@@ -21,6 +20,8 @@ const FIRST_VERSION_WITH_LEVEL_ZERO: i16 = 4;
 const FIRST_VERSION_WITH_SOFTWARE: i16 = 3;
 /// First version in which a client names the broker that it means to reach.
 const FIRST_VERSION_WITH_BROKER: i16 = 5;
+/// The `node_id` of a client that names no broker.
+const NO_NODE: i32 = -1;
 /// The most characters of the software's name that its connection keeps. The client need not have logged in.
 const MAX_KEPT_NAME_CHARS: usize = 256;
 
@@ -39,7 +40,7 @@ pub(super) fn handle(call: Call<Administration>, request: ApiVersionsRequest) ->
         let _ = call.connection.client_software.set(software);
     }
     if call.version() >= FIRST_VERSION_WITH_BROKER
-        && let Err(code) = check_intended(&call, IntendedBroker::of(&request))
+        && let Err(code) = check_intended(&call, &request)
     {
         return call.ready(&ApiVersionsResponse::default().with_error_code(code.code()));
     }
@@ -47,8 +48,8 @@ pub(super) fn handle(call: Call<Administration>, request: ApiVersionsRequest) ->
 }
 
 /// As in Kafka, controllers compare nothing, and brokers nothing before a login.
-fn check_intended(call: &Call<Administration>, intended: IntendedBroker) -> Result<(), ErrorCode> {
-    let (cluster_id, node_id) = match (intended.cluster_id, intended.node_id) {
+fn check_intended(call: &Call<Administration>, request: &ApiVersionsRequest) -> Result<(), ErrorCode> {
+    let (cluster_id, node_id) = match (&request.cluster_id, Some(request.node_id).filter(|id| *id != NO_NODE)) {
         (None, None) => return Ok(()),
         (Some(cluster_id), Some(node_id)) => (cluster_id, BrokerId(node_id)),
         _ => return Err(ErrorCode::InvalidRequest),

@@ -18,7 +18,6 @@ use uuid::Uuid;
 use weir_controller::image::Acls;
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{Request, RequestKind, ResponseKind, SaslAuthenticateRequest, SaslHandshakeRequest};
-use weir_protocol::newer_versions;
 
 use super::table::{ListenerKind, TABLE};
 use crate::config::{BrokerConfig, Settings};
@@ -134,8 +133,7 @@ impl Bench {
         if case.key.request_header_version(version) >= 2 {
             frame.put_u8(0);
         }
-        newer_versions::encode_request(&case.request, version, &mut frame)
-            .unwrap_or_else(|error| panic!("{:?} v{version}: {error}", case.key));
+        case.request.encode(&mut frame, version).unwrap_or_else(|error| panic!("{:?} v{version}: {error}", case.key));
         let length = frame.len() as i32 - 4;
         frame[..4].copy_from_slice(&length.to_be_bytes());
         let mut stream = match case.listener {
@@ -153,7 +151,7 @@ impl Bench {
         if case.key.response_header_version(version) >= 1 {
             assert_eq!(body.get_u8(), 0);
         }
-        ResponseKind::decode(case.key, &mut body, newer_versions::response_layout(case.key, version)).unwrap()
+        ResponseKind::decode(case.key, &mut body, version).unwrap()
     }
 
     /// Sends a request that is allowed, until the response has no error.

@@ -12,8 +12,7 @@ use weir_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use weir_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
-use weir_protocol::messages::{DescribeLogDirsRequest, StrBytes, TopicName};
-use weir_protocol::newer_versions::{DescribeLogDirsResponse, DescribedLogDir};
+use weir_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, StrBytes, TopicName};
 use weir_storage::manager::LogDirStatus;
 
 use super::call::Call;
@@ -23,7 +22,7 @@ use crate::security::{Operation, Resource};
 
 pub(super) fn handle(call: Call, request: DescribeLogDirsRequest) -> Dispatch {
     if let Err(code) = call.authorise(Operation::Describe, Resource::Cluster) {
-        return call.ready(&DescribeLogDirsResponse { error_code: code.code(), ..DescribeLogDirsResponse::default() });
+        return call.ready(&DescribeLogDirsResponse::default().with_error_code(code.code()));
     }
     let asked = request.topics.as_deref();
     let image = call.image();
@@ -34,13 +33,13 @@ pub(super) fn handle(call: Call, request: DescribeLogDirsRequest) -> Dispatch {
         let (is_cordoned, full_in) = (is_cordoned(&dir), dir.full_in.filter(|_| tells_forecast));
         let mut result = describe(&call, dir, asked);
         result.unknown_tagged_fields.extend(full_in.map(|left| (FULL_IN_TAG, encode_full_in(left.0))));
-        DescribedLogDir { is_cordoned, result }
+        result.with_is_cordoned(is_cordoned)
     };
     let mut results: Vec<_> = call.node.logs.dirs().into_iter().map(described).collect();
     if request.unknown_tagged_fields.contains_key(&LOG_CLEANING_TAG) {
         add_log_cleaning(&call.node, &mut results);
     }
-    call.ready(&DescribeLogDirsResponse { results, ..DescribeLogDirsResponse::default() })
+    call.ready(&DescribeLogDirsResponse::default().with_results(results))
 }
 
 fn describe(call: &Call, dir: LogDirStatus, asked: Option<&[DescribableLogDirTopic]>) -> DescribeLogDirsResult {

@@ -18,7 +18,6 @@ use weir_protocol::messages::{
     JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, ListGroupsRequest, SyncGroupRequest,
     SyncGroupResponse,
 };
-use weir_protocol::newer_versions;
 use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use super::call::Call;
@@ -99,7 +98,7 @@ pub(super) fn delete_groups(call: Call, mut request: DeleteGroupsRequest) -> Dis
         let code = ErrorCode::GroupAuthorizationFailed.code();
         let refuse = |group| DeletableGroupResult::default().with_group_id(group).with_error_code(code);
         response.results.extend(denied.into_iter().map(refuse));
-        newer_versions::DeleteGroupsResponse::from(response)
+        response
     });
     send(call, reply)
 }

@@ -7,7 +7,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::log_cleaning::{CleaningPass, LOG_CLEANING_TAG, LogCleaning, NextPass, UnreadableSegment};
 use weir_protocol::messages::alter_replica_log_dirs_response::AlterReplicaLogDirPartitionResult;
-use weir_protocol::newer_versions::DescribedLogDir;
+use weir_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use weir_storage::manager::{self, CleaningStatus};
 
 use crate::broker::Broker;
@@ -34,8 +34,8 @@ pub(super) fn clean_soon(
 }
 
 /// Adds the state of its compaction to each partition.
-pub(super) fn add_log_cleaning(broker: &Broker, results: &mut [DescribedLogDir]) {
-    let topics = results.iter_mut().flat_map(|dir| &mut dir.result.topics);
+pub(super) fn add_log_cleaning(broker: &Broker, results: &mut [DescribeLogDirsResult]) {
+    let topics = results.iter_mut().flat_map(|dir| &mut dir.topics);
     let partitions = topics.flat_map(|topic| {
         let name: Arc<str> = (&**topic.name).into();
         topic.partitions.iter_mut().map(move |it| (TopicPartition::new(name.clone(), it.partition_index), it))

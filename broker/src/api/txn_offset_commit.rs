@@ -7,8 +7,12 @@ use weir_coordinator::{CONSUMER_OFFSETS, Producer, Reply};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use weir_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, TxnOffsetCommitRequest};
-use weir_protocol::newer_versions::{TxnOffsetCommitResponse, committed_topic_ids};
+use weir_protocol::messages::txn_offset_commit_response::{
+    TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
+};
+use weir_protocol::messages::{
+    OffsetCommitRequest, OffsetCommitResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
+};
 
 use super::call::Call;
 use super::offset_commit::{joined, refuse_unknown};
@@ -72,8 +76,7 @@ async fn append(
 
 /// The same offsets as an OffsetCommit, whose checks and records they share.
 fn as_offset_commit(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
-    let ids = committed_topic_ids(&request);
-    let topics = request.topics.into_iter().zip(ids).map(|(topic, id)| {
+    let topics = request.topics.into_iter().map(|topic| {
         let partitions = topic.partitions.into_iter().map(|partition| {
             OffsetCommitRequestPartition::default()
                 .with_partition_index(partition.partition_index)
@@ -83,7 +86,7 @@ fn as_offset_commit(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
         });
         OffsetCommitRequestTopic::default()
             .with_name(topic.name)
-            .with_topic_id(id)
+            .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
     OffsetCommitRequest::default()
@@ -95,18 +98,26 @@ fn as_offset_commit(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
 }
 
 /// The answer, in the error codes that the client knows.
-fn answer(call: &Call, mut committed: OffsetCommitResponse) -> TxnOffsetCommitResponse {
-    for partition in committed.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
-        let known = match ErrorCode::from_code(partition.error_code) {
-            ErrorCode::CoordinatorLoadInProgress if call.version() < FIRST_WITH_LOAD_IN_PROGRESS => {
-                ErrorCode::CoordinatorNotAvailable
-            }
-            ErrorCode::GroupIdNotFound | ErrorCode::StaleMemberEpoch if call.version() < FIRST_WITH_TOPIC_IDS => {
-                ErrorCode::IllegalGeneration
-            }
-            _ => continue,
-        };
-        partition.error_code = known.code();
-    }
-    TxnOffsetCommitResponse(committed)
+fn answer(call: &Call, committed: OffsetCommitResponse) -> TxnOffsetCommitResponse {
+    let known = |code: i16| match ErrorCode::from_code(code) {
+        ErrorCode::CoordinatorLoadInProgress if call.version() < FIRST_WITH_LOAD_IN_PROGRESS => {
+            ErrorCode::CoordinatorNotAvailable.code()
+        }
+        ErrorCode::GroupIdNotFound | ErrorCode::StaleMemberEpoch if call.version() < FIRST_WITH_TOPIC_IDS => {
+            ErrorCode::IllegalGeneration.code()
+        }
+        _ => code,
+    };
+    let topics = committed.topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|partition| {
+            TxnOffsetCommitResponsePartition::default()
+                .with_partition_index(partition.partition_index)
+                .with_error_code(known(partition.error_code))
+        });
+        TxnOffsetCommitResponseTopic::default()
+            .with_name(topic.name)
+            .with_topic_id(topic.topic_id)
+            .with_partitions(partitions.collect())
+    });
+    TxnOffsetCommitResponse::default().with_topics(topics.collect())
 }

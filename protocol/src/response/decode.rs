@@ -1,17 +1,16 @@
 //! Decodes responses, as a client does.
 //!
-//! All frames off a client's socket are decoded here: first the header, then a body that is walked before the codec
-//! crate sees it, exactly as for requests. A broker's bytes are trusted no more than a client's, since the other end
+//! All frames off a client's socket are decoded here: first the header, then a body that is walked before the
+//! decoder sees it, exactly as for requests. A broker's bytes are trusted no more than a client's, since the other end
 //! need not be a broker at all. The caller matches answers to requests.
 
 use bytes::{Buf, Bytes};
-use kafka_protocol::messages::ApiVersionsResponse;
-use kafka_protocol::protocol::{Decodable, HeaderVersion, Request};
 use thiserror::Error;
 
 use super::CORRELATION_ID_BYTES;
 use crate::admission::{self, AdmissionError};
 use crate::api::ApiKey;
+use crate::messages::{ApiVersionsResponse, Decodable, HeaderVersion, Request};
 
 /// Why a response cannot be decoded. The next frame can still be read.
 #[derive(Debug, Error)]
@@ -54,7 +53,7 @@ pub fn correlation_id(frame: &[u8]) -> Result<i32, DecodeError> {
 
 /// Decodes a whole frame (without its length) as the answer to a request of type `R` at `version`.
 pub fn frame<R: Request>(version: i16, frame: Bytes) -> Result<R::Response, DecodeError> {
-    let key = ApiKey::try_from(R::KEY).expect("every request type of the codec crate has a key");
+    let key = ApiKey::try_from(R::KEY).expect("every request type is described");
     let body = take_header(key, version, R::Response::header_version(version), frame)?;
     decode_body(key, version, body)
 }
@@ -94,9 +93,9 @@ fn decode_body<M: Decodable>(key: ApiKey, version: i16, mut body: Bytes) -> Resu
 mod tests {
     use super::*;
     use crate::error_code::ErrorCode;
+    use crate::messages::{ApiVersionsRequest, HeartbeatRequest, HeartbeatResponse, MetadataRequest};
     use crate::request::RequestHeader;
     use crate::response;
-    use kafka_protocol::messages::{ApiVersionsRequest, HeartbeatRequest, HeartbeatResponse, MetadataRequest};
 
     fn encoded<R: Request>(version: i16, answer: &R::Response) -> Bytes {
         let api_key = ApiKey::try_from(R::KEY).unwrap();

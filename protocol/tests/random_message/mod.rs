@@ -1,15 +1,14 @@
-//! Random bodies of requests and responses, made from the tables of shapes.
+//! Random bodies of requests and responses, made from their shapes.
 //!
 //! Every body has the shape of its version, with random fields. So it must pass the walk, decode to its end and come
-//! back from the codec crate byte for byte. Tagged fields never hold their default, because an encoder leaves such
+//! back from its codec byte for byte. Tagged fields never hold their default, because an encoder leaves such
 //! fields out.
 
 use bytes::{Bytes, BytesMut};
 use weir_protocol::admission::shape::{Field, Kind, Shape};
 use weir_protocol::admission::{self, AdmissionError, requests, responses};
 use weir_protocol::api::{self, ApiKey};
-use weir_protocol::messages::{Encodable, RequestKind, ResponseKind};
-use weir_protocol::newer_versions::{self, DeleteGroupsResponse, DescribeLogDirsResponse, TxnOffsetCommitResponse};
+use weir_protocol::messages::{RequestKind, ResponseKind};
 
 /// Every API at every version that is parsed, KRaft's own included.
 pub(crate) fn every_version() -> impl Iterator<Item = (ApiKey, i16)> {
@@ -25,15 +24,11 @@ pub(crate) enum Side {
     Response,
 }
 
-/// A message that the codec crate has decoded.
+/// A message that has been decoded.
 #[derive(Debug)]
 pub(crate) enum Decoded {
     Request(RequestKind),
     Response(ResponseKind),
-    // The responses that are declared by hand.
-    LogDirs(DescribeLogDirsResponse),
-    DeleteGroups(DeleteGroupsResponse),
-    TxnOffsetCommit(TxnOffsetCommitResponse),
 }
 
 impl Side {
@@ -55,19 +50,8 @@ impl Side {
 
     pub(crate) fn decode(self, key: ApiKey, version: i16, body: &mut Bytes) -> Result<Decoded, String> {
         let decoded = match self {
-            Side::Request => newer_versions::decode_request(key, version, body).map(Decoded::Request),
-            Side::Response if key == ApiKey::DescribeLogDirs => {
-                DescribeLogDirsResponse::decode(body, version).map(Decoded::LogDirs)
-            }
-            Side::Response if key == ApiKey::DeleteGroups => {
-                DeleteGroupsResponse::decode(body, version).map(Decoded::DeleteGroups)
-            }
-            Side::Response if key == ApiKey::TxnOffsetCommit => {
-                TxnOffsetCommitResponse::decode(body, version).map(Decoded::TxnOffsetCommit)
-            }
-            Side::Response => {
-                ResponseKind::decode(key, body, newer_versions::response_layout(key, version)).map(Decoded::Response)
-            }
+            Side::Request => RequestKind::decode(key, body, version).map(Decoded::Request),
+            Side::Response => ResponseKind::decode(key, body, version).map(Decoded::Response),
         };
         decoded.map_err(|error| error.root_cause().to_string())
     }
@@ -82,17 +66,8 @@ impl Decoded {
     pub(crate) fn encode(&self, version: i16) -> Result<BytesMut, String> {
         let mut bytes = BytesMut::new();
         let encoded = match self {
-            Decoded::Request(request) => newer_versions::encode_request(request, version, &mut bytes),
-            Decoded::Response(response @ ResponseKind::ListOffsets(_)) => {
-                response.encode(&mut bytes, newer_versions::response_layout(ApiKey::ListOffsets, version))
-            }
-            Decoded::Response(response @ ResponseKind::ApiVersions(_)) => {
-                response.encode(&mut bytes, newer_versions::response_layout(ApiKey::ApiVersions, version))
-            }
-            Decoded::DeleteGroups(response) => response.encode(&mut bytes, version),
-            Decoded::TxnOffsetCommit(response) => response.encode(&mut bytes, version),
+            Decoded::Request(request) => request.encode(&mut bytes, version),
             Decoded::Response(response) => response.encode(&mut bytes, version),
-            Decoded::LogDirs(response) => response.encode(&mut bytes, version),
         };
         encoded.map(|()| bytes).map_err(|error| error.root_cause().to_string())
     }
