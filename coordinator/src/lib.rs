@@ -9,7 +9,7 @@
 //! ```
 //!
 //! - `shard`: the traits of a pure core, its records and its answers, and the effects that its operations return;
-//!   `fields`: the types that records are made of; `transactional`: writes for a producer's transaction.
+//!   `transactional`: writes for a producer's transaction.
 //! - `runtime`: the shell around the shards of one topic. It loads, appends, replays, answers, runs timers and unloads.
 //! - `log`: the partitions as the runtime needs them. The broker implements it; this crate has no socket and no file.
 //! - `internal_topic`: the definition of every internal topic.
@@ -27,7 +27,6 @@
 //! the broker's `server::coordinators`. The rest of the broker asks its registry and names no internal topic.
 
 pub mod clock;
-pub(crate) mod fields;
 pub mod group;
 mod internal_topic;
 mod log;

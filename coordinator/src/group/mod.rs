@@ -32,7 +32,7 @@ pub use ids::{GroupId, InstanceId, MemberId};
 pub use record::{
     ClassicMembership, ConsumerRecord, CoordinatorRecord, CurrentAssignment, GroupEpoch, GroupMetadataValue,
     HeldPartitions, MemberMetadata, MemberState, MemberSubscription, OffsetCommitKey, OffsetCommitValue, Partitions,
-    RecordError, ResolvedPattern, TargetEpoch, TopicIdPartition,
+    ResolvedPattern, TargetEpoch, TopicIdPartition,
 };
 pub use shard::{
     Answer, ConsumerError, Effects, GroupCoordinatorShard, HeartbeatAnswer, JoinContext, ListFilter, PatternMatches,

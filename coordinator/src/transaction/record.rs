@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{PartitionIndex, ProducerEpoch, ProducerId};
 use weir_protocol::messages::StrBytes;
 
-use crate::fields::{Reader, RecordError, put_compact_array, put_compact_string, put_string, put_tags};
 use crate::{LogRecord, Producer};
 
 const KEY_TYPE: i16 = 0;
@@ -198,19 +198,19 @@ pub enum TransactionRecord {
 }
 
 impl LogRecord for TransactionRecord {
-    type Error = RecordError;
+    type Error = ReadError;
 
     fn encode_key(&self) -> Option<Bytes> {
         let TransactionRecord::State(id, _) = self else { return None };
-        let mut key = BytesMut::with_capacity(4 + id.len());
-        key.put_i16(KEY_TYPE);
-        put_string(&mut key, id);
+        let mut key = Writer::classic(Vec::with_capacity(4 + id.len()));
+        key.i16(KEY_TYPE);
+        key.string(id);
         Some(key.freeze())
     }
 
     fn encode_value(&self) -> Option<Bytes> {
         let TransactionRecord::State(_, Some(transaction)) = self else { return None };
-        let mut value = BytesMut::with_capacity(self.size_bound_bytes());
+        let mut value = Writer::flexible(Vec::with_capacity(self.size_bound_bytes()));
         transaction.put(&mut value);
         Some(value.freeze())
     }
@@ -225,12 +225,13 @@ impl LogRecord for TransactionRecord {
         FIXED_BYTES + id.len() + named.sum::<usize>()
     }
 
-    fn decode(key: Option<Bytes>, value: Option<Bytes>) -> Result<Self, RecordError> {
-        let mut key = Reader::new(key.ok_or(RecordError::NoKey)?);
+    fn decode(key: Option<Bytes>, value: Option<Bytes>) -> Result<Self, ReadError> {
+        let key = key.ok_or(ReadError::Null { field: "the key" })?;
+        let mut key = Reader::classic(&key);
         match key.i16()? {
             KEY_TYPE => {
-                let id = key.string("a transactional id")?;
-                let transaction = value.map(|value| Transaction::read(&mut Reader::new(value))).transpose()?;
+                let id = key.str_bytes("a transactional id")?;
+                let transaction = value.map(|value| Transaction::read(&mut Reader::classic(&value))).transpose()?;
                 Ok(TransactionRecord::State(id, transaction))
             }
             other => Ok(TransactionRecord::Unknown(other)),
@@ -246,33 +247,33 @@ impl LogRecord for TransactionRecord {
 }
 
 impl Transaction {
-    fn put(&self, out: &mut BytesMut) {
-        out.put_i16(VALUE_VERSION);
-        out.put_i64(self.producer.id.get());
-        out.put_i16(self.producer.epoch.get());
-        out.put_i32(self.timeout_ms);
-        out.put_i8(self.state as i8);
+    fn put(&self, out: &mut Writer) {
+        out.i16(VALUE_VERSION);
+        out.i64(self.producer.id.get());
+        out.i16(self.producer.epoch.get());
+        out.i32(self.timeout_ms);
+        out.i8(self.state as i8);
         if self.state == TransactionState::Empty {
             // Null, as Kafka writes it.
-            out.put_u8(0);
+            out.length(None);
         } else {
-            put_compact_array(out, self.partitions.topics(), |out, (name, indexes)| {
-                put_compact_string(out, name);
-                put_compact_array(out, indexes, |out, index| out.put_i32(*index));
-                put_tags(out);
+            out.array(self.partitions.topics(), |out, (name, indexes)| {
+                out.string(name);
+                out.array(indexes, |out, index| out.i32(*index));
+                out.no_tags();
             });
         }
-        out.put_i64(self.updated_ms);
-        out.put_i64(self.started_ms);
-        put_tags(out)
-            .with(PREVIOUS_ID_TAG, self.previous_id, |out, id| out.put_i64(id.get()))
-            .with(NEXT_ID_TAG, self.next_id, |out, id| out.put_i64(id.get()))
-            .with(VERSION_TAG, (self.version == TransactionVersion::Two).then_some(2), BytesMut::put_i16)
-            .with(LAST_EPOCH_TAG, self.last_epoch, |out, epoch| out.put_i16(epoch.get()))
-            .with(CLIENT_TAG, self.client.as_deref(), put_compact_string);
+        out.i64(self.updated_ms);
+        out.i64(self.started_ms);
+        out.tags()
+            .with(PREVIOUS_ID_TAG, self.previous_id, |out, id| out.i64(id.get()))
+            .with(NEXT_ID_TAG, self.next_id, |out, id| out.i64(id.get()))
+            .with(VERSION_TAG, (self.version == TransactionVersion::Two).then_some(2), Writer::i16)
+            .with(LAST_EPOCH_TAG, self.last_epoch, |out, epoch| out.i16(epoch.get()))
+            .with(CLIENT_TAG, self.client.as_deref(), Writer::string);
     }
 
-    fn read(value: &mut Reader) -> Result<Self, RecordError> {
+    fn read(value: &mut Reader<'_>) -> Result<Self, ReadError> {
         value.version("a transaction's state", VALUE_VERSION, VALUE_VERSION)?;
         let mut transaction = Transaction {
             producer: Producer::new(value.i64()?, value.i16()?),
@@ -287,14 +288,14 @@ impl Transaction {
             version: TransactionVersion::One,
             client: None,
         };
-        let id = |field: &mut Reader| field.i64().map(|id| (id >= 0).then_some(ProducerId(id)));
-        value.tagged_fields(|tag, field| {
+        let id = |field: &mut Reader<'_>| field.i64().map(|id| (id >= 0).then_some(ProducerId(id)));
+        value.tags(|tag, field| {
             match tag {
                 PREVIOUS_ID_TAG => transaction.previous_id = id(field)?,
                 NEXT_ID_TAG => transaction.next_id = id(field)?,
                 VERSION_TAG if field.i16()? >= 2 => transaction.version = TransactionVersion::Two,
                 LAST_EPOCH_TAG => transaction.last_epoch = Some(ProducerEpoch(field.i16()?)),
-                CLIENT_TAG => transaction.client = field.nullable_string("a client")?,
+                CLIENT_TAG => transaction.client = field.nullable_str_bytes("a client")?,
                 _ => {}
             }
             Ok(())
@@ -303,16 +304,16 @@ impl Transaction {
     }
 }
 
-fn read_state(value: &mut Reader) -> Result<TransactionState, RecordError> {
+fn read_state(value: &mut Reader<'_>) -> Result<TransactionState, ReadError> {
     let number = value.i8()?;
     let state = TransactionState::ALL.into_iter().find(|state| *state as i8 == number);
-    state.ok_or(RecordError::Value { field: "a transaction's status", value: number.into() })
+    state.ok_or(ReadError::Value { field: "a transaction's status", value: number.into() })
 }
 
-fn read_partitions(value: &mut Reader) -> Result<Partitions, RecordError> {
+fn read_partitions(value: &mut Reader<'_>) -> Result<Partitions, ReadError> {
     let mut partitions = Partitions::default();
-    value.array("topics", |topic| {
-        let (name, indexes) = (topic.string("a topic")?, topic.array("partitions", Reader::i32)?);
+    value.array_or_empty(|topic| {
+        let (name, indexes) = (topic.str_bytes("a topic")?, topic.array_or_empty(Reader::i32)?);
         partitions.extend(indexes.into_iter().map(|index| (name.as_str(), PartitionIndex(index))));
         topic.skip_tags()
     })?;

@@ -8,8 +8,9 @@ use std::fmt::Write;
 use bytes::Bytes;
 use serde_json::json;
 use weir_coordinator::LogRecord;
-use weir_coordinator::group::{CoordinatorRecord, GroupMetadataValue, MemberMetadata, OffsetCommitValue, RecordError};
+use weir_coordinator::group::{CoordinatorRecord, GroupMetadataValue, MemberMetadata, OffsetCommitValue};
 use weir_coordinator::transaction::{Transaction, TransactionRecord, TransactionState, TransactionVersion};
+use weir_protocol::codec::ReadError;
 use weir_protocol::records::Record;
 use weir_storage::identity::format_uuid;
 
@@ -51,7 +52,7 @@ fn array(objects: impl Iterator<Item = Object>) -> String {
 }
 
 /// The JSON of a record, or `None` if it is of another kind.
-pub(super) fn json(kind: Kind, record: &Record) -> Result<Option<String>, RecordError> {
+pub(super) fn json(kind: Kind, record: &Record) -> Result<Option<String>, ReadError> {
     let first = |bytes: &Option<Bytes>| Some(i16::from_be_bytes(*bytes.as_ref()?.first_chunk()?));
     let (Some(key_type), version) = (first(&record.key), first(&record.value).unwrap_or(0)) else { return Ok(None) };
     let (key, value) = (record.key.clone(), record.value.clone());
@@ -132,7 +133,7 @@ fn transaction(value: &Transaction) -> Object {
 mod tests {
     use super::*;
 
-    fn printed(kind: Kind, key: &'static [u8], value: Option<&'static [u8]>) -> Result<Option<String>, RecordError> {
+    fn printed(kind: Kind, key: &'static [u8], value: Option<&'static [u8]>) -> Result<Option<String>, ReadError> {
         let (key, value) = (Some(Bytes::from_static(key)), value.map(Bytes::from_static));
         json(kind, &Record { offset: 0, timestamp: 0, key, value, headers: Vec::new() })
     }

@@ -11,10 +11,9 @@
 
 use std::collections::BTreeSet;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::StrBytes;
-
-use crate::fields::{self, Reader, RecordError};
 
 /// The latest version of both.
 const LATEST_VERSION: i16 = 3;
@@ -24,9 +23,9 @@ pub(crate) type NamedPartitions = Vec<(StrBytes, Vec<i32>)>;
 
 /// The topics of one subscription, read as version 0; `None` if the bytes are not a consumer's subscription.
 pub(crate) fn subscribed_topics(metadata: &Bytes) -> Option<BTreeSet<StrBytes>> {
-    let mut reader = Reader::new(metadata.clone());
+    let mut reader = Reader::classic(metadata);
     reader.version("Subscription", i16::MAX, i16::MAX).ok()?;
-    let topics = reader.array("Subscription.topics", |reader| reader.string("Subscription.topics")).ok()?;
+    let topics = reader.array_or_empty(|reader| reader.str_bytes("Subscription.topics")).ok()?;
     // A valid subscription also contains the user data, which may be null.
     reader.i32().ok().map(|_| topics.into_iter().collect())
 }
@@ -43,16 +42,16 @@ pub(crate) struct EmbeddedSubscription {
 }
 
 impl EmbeddedSubscription {
-    pub(crate) fn decode(metadata: &Bytes) -> Result<Self, RecordError> {
-        let mut reader = Reader::new(metadata.clone());
+    pub(crate) fn decode(metadata: &Bytes) -> Result<Self, ReadError> {
+        let mut reader = Reader::classic(metadata);
         let version = reader.version("Subscription", i16::MAX, i16::MAX)?.min(LATEST_VERSION);
-        let topics = reader.array("Subscription.topics", |reader| reader.string("Subscription.topics"))?;
-        reader.skip_nullable_bytes("Subscription.userData")?;
+        let topics = reader.array_or_empty(|reader| reader.str_bytes("Subscription.topics"))?;
+        reader.nullable_bytes()?;
         let owned = if version >= 1 { named_partitions(&mut reader)? } else { Vec::new() };
         if version >= 2 {
             reader.i32()?;
         }
-        let rack = if version >= 3 { reader.nullable_string("Subscription.rackId")? } else { None };
+        let rack = if version >= 3 { reader.nullable_str_bytes("Subscription.rackId")? } else { None };
         Ok(Self { version, topics, owned, rack: rack.filter(|rack| !rack.is_empty()) })
     }
 }
@@ -67,33 +66,29 @@ pub(crate) struct EmbeddedAssignment {
 
 impl EmbeddedAssignment {
     /// Reads an assignment. A member that has none yet has no bytes.
-    pub(crate) fn decode(assignment: &Bytes) -> Result<Self, RecordError> {
+    pub(crate) fn decode(assignment: &Bytes) -> Result<Self, ReadError> {
         if assignment.is_empty() {
             return Ok(Self::default());
         }
-        let mut reader = Reader::new(assignment.clone());
+        let mut reader = Reader::classic(assignment);
         reader.version("Assignment", i16::MAX, i16::MAX)?;
         let partitions = named_partitions(&mut reader)?;
-        Ok(Self { partitions, has_user_data: reader.skip_nullable_bytes("Assignment.userData")? > 0 })
+        Ok(Self { partitions, has_user_data: reader.nullable_bytes()?.is_some_and(|data| !data.is_empty()) })
     }
 
     /// The bytes of an assignment without user data.
     pub(crate) fn encode(version: i16, partitions: &NamedPartitions) -> Bytes {
-        let mut out = BytesMut::new();
-        out.put_i16(version);
-        out.put_i32(partitions.len() as i32);
-        for (topic, indexes) in partitions {
-            fields::put_string(&mut out, topic);
-            out.put_i32(indexes.len() as i32);
-            indexes.iter().for_each(|index| out.put_i32(*index));
-        }
-        out.put_i32(-1);
+        let mut out = Writer::classic(Vec::new());
+        out.i16(version);
+        out.array(partitions, |out, (topic, indexes)| {
+            out.string(topic);
+            out.array(indexes.iter().copied(), Writer::i32);
+        });
+        out.length(None);
         out.freeze()
     }
 }
 
-fn named_partitions(reader: &mut Reader) -> Result<NamedPartitions, RecordError> {
-    reader.array("TopicPartitions", |reader| {
-        Ok((reader.string("TopicPartition.topic")?, reader.array("TopicPartition.partitions", Reader::i32)?))
-    })
+fn named_partitions(reader: &mut Reader<'_>) -> Result<NamedPartitions, ReadError> {
+    reader.array_or_empty(|reader| Ok((reader.str_bytes("TopicPartition.topic")?, reader.array_or_empty(Reader::i32)?)))
 }

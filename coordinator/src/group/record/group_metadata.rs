@@ -8,10 +8,10 @@
 //! v4 is v3 in compact form with tagged fields; v2 lacks the instance id, v1 the timestamp, v0 the rebalance timeout.
 //! ```
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::StrBytes;
 
-use crate::fields::{self, Reader, RecordError};
 use crate::group::ids::{GroupId, InstanceId, MemberId};
 
 /// A classic group as stored in the log.
@@ -63,14 +63,14 @@ pub(super) fn key_size_bytes(group: &GroupId) -> usize {
 }
 
 pub(super) fn encode_key(group: &GroupId) -> Bytes {
-    let mut out = BytesMut::with_capacity(key_size_bytes(group));
-    out.put_i16(KEY_TYPE);
-    fields::put_string(&mut out, group);
+    let mut out = Writer::classic(Vec::with_capacity(key_size_bytes(group)));
+    out.i16(KEY_TYPE);
+    out.string(group);
     out.freeze()
 }
 
-pub(super) fn decode_key(reader: &mut Reader) -> Result<GroupId, RecordError> {
-    reader.id("GroupMetadataKey.group")
+pub(super) fn decode_key(reader: &mut Reader<'_>) -> Result<GroupId, ReadError> {
+    reader.string("GroupMetadataKey.group")
 }
 
 impl GroupMetadataValue {
@@ -93,29 +93,26 @@ impl GroupMetadataValue {
     }
 
     pub(super) fn encode(&self) -> Bytes {
-        let mut out = BytesMut::with_capacity(self.size_bound_bytes());
-        out.put_i16(WRITTEN_VERSION);
-        fields::put_string(&mut out, self.protocol_type.as_deref().unwrap_or(""));
-        out.put_i32(self.generation);
-        fields::put_nullable_string(&mut out, self.protocol.as_deref());
-        fields::put_nullable_string(&mut out, self.leader.as_deref());
-        out.put_i64(self.current_state_timestamp_ms.unwrap_or(-1));
-        out.put_i32(self.members.len() as i32);
-        for member in &self.members {
-            member.encode(&mut out);
-        }
+        let mut out = Writer::classic(Vec::with_capacity(self.size_bound_bytes()));
+        out.i16(WRITTEN_VERSION);
+        out.string(self.protocol_type.as_deref().unwrap_or(""));
+        out.i32(self.generation);
+        out.nullable_string(self.protocol.as_deref());
+        out.nullable_string(self.leader.as_deref());
+        out.i64(self.current_state_timestamp_ms.unwrap_or(-1));
+        out.array(&self.members, |out, member| member.encode(out));
         out.freeze()
     }
 
-    pub(super) fn decode(bytes: Bytes) -> Result<Self, RecordError> {
-        let mut reader = Reader::new(bytes);
+    pub(super) fn decode(bytes: Bytes) -> Result<Self, ReadError> {
+        let mut reader = Reader::classic(&bytes);
         let version = reader.version("GroupMetadataValue", LATEST_VERSION, 4)?;
-        let protocol_type = Some(reader.string("GroupMetadataValue.protocolType")?).filter(|name| !name.is_empty());
+        let protocol_type = Some(reader.str_bytes("GroupMetadataValue.protocolType")?).filter(|name| !name.is_empty());
         let generation = reader.i32()?;
-        let protocol = reader.nullable_string("GroupMetadataValue.protocol")?;
-        let leader = reader.nullable_string("GroupMetadataValue.leader")?.map(|id| MemberId::from(id.as_str()));
+        let protocol = reader.nullable_str_bytes("GroupMetadataValue.protocol")?;
+        let leader = reader.nullable_string("GroupMetadataValue.leader")?;
         let current_state_timestamp_ms = if version >= 2 { Some(reader.i64()?).filter(|at| *at != -1) } else { None };
-        let members = reader.array("GroupMetadataValue.members", |reader| MemberMetadata::decode(reader, version))?;
+        let members = reader.array_or_empty(|reader| MemberMetadata::decode(reader, version))?;
         reader.skip_tags()?;
         Ok(GroupMetadataValue { protocol_type, generation, protocol, leader, current_state_timestamp_ms, members })
     }
@@ -128,26 +125,22 @@ impl MemberMetadata {
         4 * 2 + names + 4 + 4 + 4 + self.subscription.len() + 4 + self.assignment.len()
     }
 
-    fn encode(&self, out: &mut BytesMut) {
-        fields::put_string(out, &self.member_id);
-        fields::put_nullable_string(out, self.instance_id.as_deref());
-        fields::put_string(out, &self.client_id);
-        fields::put_string(out, &self.client_host);
-        out.put_i32(self.rebalance_timeout_ms);
-        out.put_i32(self.session_timeout_ms);
-        fields::put_bytes(out, &self.subscription);
-        fields::put_bytes(out, &self.assignment);
+    fn encode(&self, out: &mut Writer) {
+        out.string(&self.member_id);
+        out.nullable_string(self.instance_id.as_deref());
+        out.string(&self.client_id);
+        out.string(&self.client_host);
+        out.i32(self.rebalance_timeout_ms);
+        out.i32(self.session_timeout_ms);
+        out.bytes(&self.subscription);
+        out.bytes(&self.assignment);
     }
 
-    fn decode(reader: &mut Reader, version: i16) -> Result<Self, RecordError> {
-        let member_id = reader.id("MemberMetadata.memberId")?;
-        let instance_id = if version >= 3 {
-            reader.nullable_string("MemberMetadata.groupInstanceId")?.map(|id| InstanceId::from(id.as_str()))
-        } else {
-            None
-        };
-        let client_id = reader.string("MemberMetadata.clientId")?;
-        let client_host = reader.string("MemberMetadata.clientHost")?;
+    fn decode(reader: &mut Reader<'_>, version: i16) -> Result<Self, ReadError> {
+        let member_id = reader.string("MemberMetadata.memberId")?;
+        let instance_id = if version >= 3 { reader.nullable_string("MemberMetadata.groupInstanceId")? } else { None };
+        let client_id = reader.str_bytes("MemberMetadata.clientId")?;
+        let client_host = reader.str_bytes("MemberMetadata.clientHost")?;
         let rebalance_timeout_ms = if version >= 1 { reader.i32()? } else { -1 };
         let session_timeout_ms = reader.i32()?;
         let member = MemberMetadata {
@@ -158,8 +151,8 @@ impl MemberMetadata {
             // Version 0 has only the session timeout, which serves for both.
             rebalance_timeout_ms: if rebalance_timeout_ms == -1 { session_timeout_ms } else { rebalance_timeout_ms },
             session_timeout_ms,
-            subscription: reader.bytes("MemberMetadata.subscription")?,
-            assignment: reader.bytes("MemberMetadata.assignment")?,
+            subscription: Bytes::copy_from_slice(reader.bytes("MemberMetadata.subscription")?),
+            assignment: Bytes::copy_from_slice(reader.bytes("MemberMetadata.assignment")?),
         };
         reader.skip_tags()?;
         Ok(member)

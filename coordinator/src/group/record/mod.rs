@@ -11,6 +11,7 @@ mod group_metadata;
 mod offset_commit;
 
 use bytes::Bytes;
+use weir_protocol::codec::{ReadError, Reader};
 
 pub use consumer::{
     ClassicMembership, ConsumerRecord, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription,
@@ -22,8 +23,6 @@ pub use offset_commit::{OffsetCommitKey, OffsetCommitValue};
 
 use super::ids::GroupId;
 use crate::LogRecord;
-use crate::fields::Reader;
-pub use crate::fields::RecordError;
 
 /// One record of `__consumer_offsets`.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -57,7 +56,7 @@ pub enum CoordinatorRecord {
 }
 
 impl LogRecord for CoordinatorRecord {
-    type Error = RecordError;
+    type Error = ReadError;
 
     fn encode_key(&self) -> Option<Bytes> {
         match self {
@@ -92,8 +91,9 @@ impl LogRecord for CoordinatorRecord {
         }
     }
 
-    fn decode(key: Option<Bytes>, value: Option<Bytes>) -> Result<Self, RecordError> {
-        let mut reader = Reader::new(key.ok_or(RecordError::NoKey)?);
+    fn decode(key: Option<Bytes>, value: Option<Bytes>) -> Result<Self, ReadError> {
+        let key = key.ok_or(ReadError::Null { field: "the key" })?;
+        let mut reader = Reader::classic(&key);
         match reader.i16()? {
             OffsetCommitKey::TYPE | OffsetCommitKey::LEGACY_TYPE => Ok(CoordinatorRecord::OffsetCommit {
                 key: OffsetCommitKey::decode(&mut reader)?,

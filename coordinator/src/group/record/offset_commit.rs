@@ -12,11 +12,11 @@
 //! As Kafka 4.3 does, v1 is written when the request set a retention time, and v4 otherwise. A request's metadata may
 //! be long, but `offset.metadata.max.bytes` bounds it.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use uuid::Uuid;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::StrBytes;
 
-use crate::fields::{self, Reader, RecordError};
 use crate::group::ids::GroupId;
 
 /// The key of a committed offset: group, topic and partition.
@@ -61,19 +61,19 @@ impl OffsetCommitKey {
     }
 
     pub(super) fn encode(&self) -> Bytes {
-        let mut out = BytesMut::with_capacity(self.size_bytes());
-        out.put_i16(Self::TYPE);
-        fields::put_string(&mut out, &self.group);
-        fields::put_string(&mut out, &self.topic);
-        out.put_i32(self.partition);
+        let mut out = Writer::classic(Vec::with_capacity(self.size_bytes()));
+        out.i16(Self::TYPE);
+        out.string(&self.group);
+        out.string(&self.topic);
+        out.i32(self.partition);
         out.freeze()
     }
 
     /// Reads the fields after the type.
-    pub(super) fn decode(reader: &mut Reader) -> Result<Self, RecordError> {
+    pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         Ok(OffsetCommitKey {
-            group: reader.id("OffsetCommitKey.group")?,
-            topic: reader.string("OffsetCommitKey.topic")?,
+            group: reader.string("OffsetCommitKey.group")?,
+            topic: reader.str_bytes("OffsetCommitKey.topic")?,
             partition: reader.i32()?,
         })
     }
@@ -85,48 +85,40 @@ impl OffsetCommitValue {
     }
 
     pub(super) fn encode(&self) -> Bytes {
-        let mut out = BytesMut::with_capacity(self.size_bound_bytes());
+        let buffer = Vec::with_capacity(self.size_bound_bytes());
         match self.expire_timestamp_ms {
             Some(expire_timestamp_ms) => {
-                out.put_i16(1);
-                out.put_i64(self.offset);
-                fields::put_string(&mut out, &self.metadata);
-                out.put_i64(self.commit_timestamp_ms);
-                out.put_i64(expire_timestamp_ms);
+                let mut out = Writer::classic(buffer);
+                out.i16(1);
+                out.i64(self.offset);
+                out.string(&self.metadata);
+                out.i64(self.commit_timestamp_ms);
+                out.i64(expire_timestamp_ms);
+                out.freeze()
             }
             None => {
-                out.put_i16(LATEST_VERSION);
-                out.put_i64(self.offset);
-                out.put_i32(self.leader_epoch);
-                fields::put_compact_string(&mut out, &self.metadata);
-                out.put_i64(self.commit_timestamp_ms);
-                self.put_tags(&mut out);
+                let mut out = Writer::flexible(buffer);
+                out.i16(LATEST_VERSION);
+                out.i64(self.offset);
+                out.i32(self.leader_epoch);
+                out.string(&self.metadata);
+                out.i64(self.commit_timestamp_ms);
+                out.tags().with(TAG_TOPIC_ID, Some(&self.topic_id).filter(|id| !id.is_nil()), Writer::uuid);
+                out.freeze()
             }
         }
-        out.freeze()
     }
 
-    fn put_tags(&self, out: &mut BytesMut) {
-        if self.topic_id.is_nil() {
-            fields::put_unsigned_varint(out, 0);
-        } else {
-            fields::put_unsigned_varint(out, 1);
-            fields::put_unsigned_varint(out, TAG_TOPIC_ID);
-            fields::put_unsigned_varint(out, 16);
-            out.put_slice(self.topic_id.as_bytes());
-        }
-    }
-
-    pub(super) fn decode(bytes: Bytes) -> Result<Self, RecordError> {
-        let mut reader = Reader::new(bytes);
+    pub(super) fn decode(bytes: Bytes) -> Result<Self, ReadError> {
+        let mut reader = Reader::classic(&bytes);
         let version = reader.version("OffsetCommitValue", LATEST_VERSION, 4)?;
         let offset = reader.i64()?;
         let leader_epoch = if version >= 3 { reader.i32()? } else { -1 };
-        let metadata = reader.string("OffsetCommitValue.metadata")?;
+        let metadata = reader.str_bytes("OffsetCommitValue.metadata")?;
         let commit_timestamp_ms = reader.i64()?;
         let expire_timestamp_ms = if version == 1 { Some(reader.i64()?).filter(|at| *at != -1) } else { None };
         let mut topic_id = Uuid::nil();
-        reader.tagged_fields(|tag, field| {
+        reader.tags(|tag, field| {
             if tag == TAG_TOPIC_ID {
                 topic_id = field.uuid()?;
             }

@@ -185,11 +185,11 @@ fn damaged_records_are_errors_and_never_panic() {
             }
         }
     }
-    assert_eq!(CoordinatorRecord::decode(None, None), Err(RecordError::NoKey));
-    assert_eq!(CoordinatorRecord::decode(Some(bytes("00")), None), Err(RecordError::Truncated));
+    assert_eq!(CoordinatorRecord::decode(None, None), Err(ReadError::Null { field: "the key" }));
+    assert_eq!(CoordinatorRecord::decode(Some(bytes("00")), None), Err(ReadError::Short { needed: 2, left: 1 }));
     assert_eq!(
         CoordinatorRecord::decode(Some(bytes(GROUP_KEY)), Some(bytes("0005"))),
-        Err(RecordError::Version { record: "GroupMetadataValue", version: 5 })
+        Err(ReadError::Version { record: "GroupMetadataValue", version: 5 })
     );
 }
 

@@ -8,11 +8,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::{BufMut, BytesMut};
 use uuid::Uuid;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 
 use super::Value;
-use crate::fields::{self, Reader, RecordError};
 
 const TAG_ASSIGNMENT_EPOCHS: u32 = 0;
 
@@ -90,16 +89,16 @@ impl TopicIdPartition {
 impl Value for Partitions {
     const NAME: &'static str = "ConsumerGroupTargetAssignmentMemberValue";
 
-    fn put(&self, out: &mut BytesMut) {
-        fields::put_compact_array(out, TopicIdPartition::by_topic(self.iter().copied()), |out, (topic, indexes)| {
-            out.put_slice(topic.as_bytes());
-            fields::put_compact_array(out, indexes, BytesMut::put_i32);
-            fields::put_tags(out);
+    fn put(&self, out: &mut Writer) {
+        out.array(TopicIdPartition::by_topic(self.iter().copied()), |out, (topic, indexes)| {
+            out.uuid(&topic);
+            out.array(indexes, Writer::i32);
+            out.no_tags();
         });
-        fields::put_tags(out);
+        out.no_tags();
     }
 
-    fn read(reader: &mut Reader) -> Result<Self, RecordError> {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let partitions = read_held(reader, 0)?.into_keys().collect();
         reader.skip_tags().map(|()| partitions)
     }
@@ -108,16 +107,16 @@ impl Value for Partitions {
 impl Value for CurrentAssignment {
     const NAME: &'static str = "ConsumerGroupCurrentMemberAssignmentValue";
 
-    fn put(&self, out: &mut BytesMut) {
-        out.put_i32(self.epoch);
-        out.put_i32(self.previous_epoch);
-        out.put_i8(self.state as i8);
+    fn put(&self, out: &mut Writer) {
+        out.i32(self.epoch);
+        out.i32(self.previous_epoch);
+        out.i8(self.state as i8);
         put_held(out, &self.assigned);
         put_held(out, &self.revoking);
-        fields::put_tags(out);
+        out.no_tags();
     }
 
-    fn read(reader: &mut Reader) -> Result<Self, RecordError> {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let (epoch, previous_epoch) = (reader.i32()?, reader.i32()?);
         let state = match reader.i8()? {
             0 => MemberState::Stable,
@@ -130,25 +129,25 @@ impl Value for CurrentAssignment {
     }
 }
 
-fn put_held(out: &mut BytesMut, held: &HeldPartitions) {
-    fields::put_compact_array(out, TopicIdPartition::by_topic(held.keys().copied()), |out, (topic, indexes)| {
-        out.put_slice(topic.as_bytes());
-        fields::put_compact_array(out, indexes.iter().copied(), BytesMut::put_i32);
+fn put_held(out: &mut Writer, held: &HeldPartitions) {
+    out.array(TopicIdPartition::by_topic(held.keys().copied()), |out, (topic, indexes)| {
+        out.uuid(&topic);
+        out.array(indexes.iter().copied(), Writer::i32);
         let epochs = indexes.into_iter().map(|index| held[&TopicIdPartition { topic, index }]);
-        let put_epochs = |out: &mut BytesMut, epochs| fields::put_compact_array(out, epochs, BytesMut::put_i32);
-        fields::put_tags(out).with(TAG_ASSIGNMENT_EPOCHS, Some(epochs), put_epochs);
+        let put_epochs = |out: &mut Writer, epochs| out.array(epochs, Writer::i32);
+        out.tags().with(TAG_ASSIGNMENT_EPOCHS, Some(epochs), put_epochs);
     });
 }
 
 /// Reads partitions. Kafka before 4.3 stored no epochs with them; they get `default_epoch`.
-fn read_held(reader: &mut Reader, default_epoch: i32) -> Result<HeldPartitions, RecordError> {
+fn read_held(reader: &mut Reader<'_>, default_epoch: i32) -> Result<HeldPartitions, ReadError> {
     let mut held = HeldPartitions::new();
-    reader.array("TopicPartitions", |reader| {
-        let (topic, indexes) = (reader.uuid()?, reader.array("TopicPartitions.partitions", Reader::i32)?);
+    reader.array_or_empty(|reader| {
+        let (topic, indexes) = (reader.uuid()?, reader.array_or_empty(Reader::i32)?);
         let mut epochs = Vec::new();
-        reader.tagged_fields(|tag, field| {
+        reader.tags(|tag, field| {
             if tag == TAG_ASSIGNMENT_EPOCHS {
-                epochs = field.array("TopicPartitions.assignmentEpochs", Reader::i32)?;
+                epochs = field.array_or_empty(Reader::i32)?;
             }
             Ok(())
         })?;

@@ -8,11 +8,10 @@
 //!
 //! The cause is Weir's own. Kafka's tools skip a tag that they do not know.
 
-use bytes::{BufMut, BytesMut};
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::StrBytes;
 
 use super::{Value, put_names, read_names};
-use crate::fields::{self, Reader, RecordError};
 
 /// The epoch of a group without records. Members cannot have a lower one: 0 stands for a member that joins.
 const FIRST_EPOCH: i32 = 1;
@@ -67,19 +66,21 @@ impl Default for TargetEpoch {
 impl Value for GroupEpoch {
     const NAME: &'static str = "ConsumerGroupMetadataValue";
 
-    fn put(&self, out: &mut BytesMut) {
-        out.put_i32(self.epoch);
-        fields::put_tags(out)
-            .with(TAG_METADATA_HASH, Some(self.metadata_hash).filter(|hash| *hash != 0), BytesMut::put_i64)
-            .with(TAG_CAUSE, self.cause.as_deref(), fields::put_compact_string);
+    fn put(&self, out: &mut Writer) {
+        out.i32(self.epoch);
+        out.tags().with(TAG_METADATA_HASH, Some(self.metadata_hash).filter(|hash| *hash != 0), Writer::i64).with(
+            TAG_CAUSE,
+            self.cause.as_deref(),
+            Writer::string,
+        );
     }
 
-    fn read(reader: &mut Reader) -> Result<Self, RecordError> {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let mut value = Self { epoch: reader.i32()?, ..Self::default() };
-        reader.tagged_fields(|tag, field| {
+        reader.tags(|tag, field| {
             match tag {
                 TAG_METADATA_HASH => value.metadata_hash = field.i64()?,
-                TAG_CAUSE => value.cause = field.nullable_string("ConsumerGroupMetadataValue.cause")?,
+                TAG_CAUSE => value.cause = field.nullable_str_bytes("ConsumerGroupMetadataValue.cause")?,
                 _ => {}
             }
             Ok(())
@@ -91,14 +92,14 @@ impl Value for GroupEpoch {
 impl Value for TargetEpoch {
     const NAME: &'static str = "ConsumerGroupTargetAssignmentMetadataValue";
 
-    fn put(&self, out: &mut BytesMut) {
-        out.put_i32(self.epoch);
-        fields::put_tags(out).with(TAG_TIMESTAMP, Some(self.timestamp_ms).filter(|at| *at != 0), BytesMut::put_i64);
+    fn put(&self, out: &mut Writer) {
+        out.i32(self.epoch);
+        out.tags().with(TAG_TIMESTAMP, Some(self.timestamp_ms).filter(|at| *at != 0), Writer::i64);
     }
 
-    fn read(reader: &mut Reader) -> Result<Self, RecordError> {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let mut value = Self { epoch: reader.i32()?, timestamp_ms: 0 };
-        reader.tagged_fields(|tag, field| {
+        reader.tags(|tag, field| {
             if tag == TAG_TIMESTAMP {
                 value.timestamp_ms = field.i64()?;
             }
@@ -111,14 +112,14 @@ impl Value for TargetEpoch {
 impl Value for ResolvedPattern {
     const NAME: &'static str = "ConsumerGroupRegularExpressionValue";
 
-    fn put(&self, out: &mut BytesMut) {
+    fn put(&self, out: &mut Writer) {
         put_names(out, &self.topics);
-        out.put_i64(self.version);
-        out.put_i64(self.timestamp_ms);
-        fields::put_tags(out);
+        out.i64(self.version);
+        out.i64(self.timestamp_ms);
+        out.no_tags();
     }
 
-    fn read(reader: &mut Reader) -> Result<Self, RecordError> {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let topics = read_names(reader, "ConsumerGroupRegularExpressionValue.topics")?;
         let value = Self { topics, version: reader.i64()?, timestamp_ms: reader.i64()? };
         reader.skip_tags().map(|()| value)

@@ -16,14 +16,14 @@ mod assignment;
 mod group;
 mod subscription;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::StrBytes;
 
 pub use assignment::{CurrentAssignment, HeldPartitions, MemberState, Partitions, TopicIdPartition};
 pub use group::{GroupEpoch, ResolvedPattern, TargetEpoch};
 pub use subscription::{ClassicMembership, MemberSubscription};
 
-use crate::fields::{self, Reader, RecordError};
 use crate::group::ids::{GroupId, MemberId};
 
 const GROUP_EPOCH: i16 = 3;
@@ -57,9 +57,9 @@ trait Value: Sized {
     /// Kafka's name of the value.
     const NAME: &'static str;
 
-    fn put(&self, out: &mut BytesMut);
+    fn put(&self, out: &mut Writer);
 
-    fn read(reader: &mut Reader) -> Result<Self, RecordError>;
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError>;
 }
 
 impl ConsumerRecord {
@@ -85,11 +85,11 @@ impl ConsumerRecord {
             Self::Current(member, _) => (CURRENT, Some(member.as_str())),
             Self::Pattern(pattern, _) => (PATTERN, Some(pattern.as_str())),
         };
-        let mut out = BytesMut::new();
-        out.put_i16(key_type);
-        fields::put_string(&mut out, group);
+        let mut out = Writer::classic(Vec::new());
+        out.i16(key_type);
+        out.string(group);
         if let Some(part) = part {
-            fields::put_string(&mut out, part);
+            out.string(part);
         }
         out.freeze()
     }
@@ -108,36 +108,36 @@ impl ConsumerRecord {
     /// Reads a record whose key is read up to its type; `None` if the type is not one of a consumer group.
     pub(super) fn decode(
         key_type: i16,
-        key: &mut Reader,
+        key: &mut Reader<'_>,
         value: Option<Bytes>,
-    ) -> Result<Option<(GroupId, Self)>, RecordError> {
+    ) -> Result<Option<(GroupId, Self)>, ReadError> {
         if ![GROUP_EPOCH, SUBSCRIPTION, TARGET_EPOCH, TARGET, CURRENT, PATTERN].contains(&key_type) {
             return Ok(None);
         }
-        let group = GroupId::from(key.string("ConsumerGroupKey.groupId")?.as_str());
-        let mut member = || key.string("ConsumerGroupKey.memberId").map(|id| MemberId::from(id.as_str()));
+        let group = key.string::<GroupId>("ConsumerGroupKey.groupId")?;
+        let mut member = || key.string::<MemberId>("ConsumerGroupKey.memberId");
         let record = match key_type {
             GROUP_EPOCH => Self::GroupEpoch(decode(value)?),
             SUBSCRIPTION => Self::Subscription(member()?, decode(value)?),
             TARGET_EPOCH => Self::TargetEpoch(decode(value)?),
             TARGET => Self::Target(member()?, decode(value)?),
             CURRENT => Self::Current(member()?, decode(value)?),
-            _ => Self::Pattern(key.string("ConsumerGroupKey.regularExpression")?, decode(value)?),
+            _ => Self::Pattern(key.str_bytes("ConsumerGroupKey.regularExpression")?, decode(value)?),
         };
         Ok(Some((group, record)))
     }
 }
 
 fn encode<V: Value>(value: &V) -> Bytes {
-    let mut out = BytesMut::new();
-    out.put_i16(VERSION);
+    let mut out = Writer::flexible(Vec::new());
+    out.i16(VERSION);
     value.put(&mut out);
     out.freeze()
 }
 
-fn decode<V: Value>(value: Option<Bytes>) -> Result<Option<V>, RecordError> {
-    let read = |bytes| {
-        let mut reader = Reader::new(bytes);
+fn decode<V: Value>(value: Option<Bytes>) -> Result<Option<V>, ReadError> {
+    let read = |bytes: Bytes| {
+        let mut reader = Reader::classic(&bytes);
         reader.version(V::NAME, VERSION, VERSION)?;
         V::read(&mut reader)
     };
@@ -145,10 +145,10 @@ fn decode<V: Value>(value: Option<Bytes>) -> Result<Option<V>, RecordError> {
 }
 
 /// Reads names, and returns them sorted, each once.
-fn read_names(reader: &mut Reader, field: &'static str) -> Result<Vec<StrBytes>, RecordError> {
-    Ok(MemberSubscription::sorted(reader.array(field, |reader| reader.string(field))?))
+fn read_names(reader: &mut Reader<'_>, field: &'static str) -> Result<Vec<StrBytes>, ReadError> {
+    Ok(MemberSubscription::sorted(reader.array_or_empty(|reader| reader.str_bytes(field))?))
 }
 
-fn put_names(out: &mut BytesMut, names: &[StrBytes]) {
-    fields::put_compact_array(out, names, |out, name| fields::put_compact_string(out, name));
+fn put_names(out: &mut Writer, names: &[StrBytes]) {
+    out.array(names, |out, name| out.string(name));
 }

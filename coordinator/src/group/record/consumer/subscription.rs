@@ -8,11 +8,11 @@
 //!
 //! Tag 0 is always written: without it, Kafka reads a classic member that has no protocols.
 
-use bytes::{BufMut, BytesMut};
+use bytes::Bytes;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::StrBytes;
 
 use super::{Value, put_names, read_names};
-use crate::fields::{self, Reader, RecordError};
 use crate::group::classic::Protocol;
 use crate::group::ids::InstanceId;
 
@@ -63,31 +63,31 @@ impl MemberSubscription {
 impl Value for MemberSubscription {
     const NAME: &'static str = "ConsumerGroupMemberMetadataValue";
 
-    fn put(&self, out: &mut BytesMut) {
-        fields::put_compact_nullable_string(out, self.instance_id.as_deref());
-        fields::put_compact_nullable_string(out, self.rack.as_deref());
-        fields::put_compact_string(out, &self.client_id);
-        fields::put_compact_string(out, &self.client_host);
+    fn put(&self, out: &mut Writer) {
+        out.nullable_string(self.instance_id.as_deref());
+        out.nullable_string(self.rack.as_deref());
+        out.string(&self.client_id);
+        out.string(&self.client_host);
         put_names(out, &self.topics);
-        fields::put_compact_string(out, self.pattern.as_deref().unwrap_or_default());
-        out.put_i32(self.rebalance_timeout_ms);
-        fields::put_compact_nullable_string(out, self.assignor.as_deref());
-        fields::put_tags(out).with(TAG_CLASSIC, Some(self.classic.as_ref()), put_classic);
+        out.string(self.pattern.as_deref().unwrap_or_default());
+        out.i32(self.rebalance_timeout_ms);
+        out.nullable_string(self.assignor.as_deref());
+        out.tags().with(TAG_CLASSIC, Some(self.classic.as_ref()), put_classic);
     }
 
-    fn read(reader: &mut Reader) -> Result<Self, RecordError> {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let mut value = Self {
-            instance_id: reader.nullable_string("MemberMetadata.instanceId")?.as_deref().map(InstanceId::from),
-            rack: reader.nullable_string("MemberMetadata.rackId")?,
-            client_id: reader.string("MemberMetadata.clientId")?,
-            client_host: reader.string("MemberMetadata.clientHost")?,
+            instance_id: reader.nullable_string("MemberMetadata.instanceId")?,
+            rack: reader.nullable_str_bytes("MemberMetadata.rackId")?,
+            client_id: reader.str_bytes("MemberMetadata.clientId")?,
+            client_host: reader.str_bytes("MemberMetadata.clientHost")?,
             topics: read_names(reader, "MemberMetadata.subscribedTopicNames")?,
-            pattern: reader.nullable_string("MemberMetadata.subscribedTopicRegex")?.filter(|it| !it.is_empty()),
+            pattern: reader.nullable_str_bytes("MemberMetadata.subscribedTopicRegex")?.filter(|it| !it.is_empty()),
             rebalance_timeout_ms: reader.i32()?,
-            assignor: reader.nullable_string("MemberMetadata.serverAssignor")?,
+            assignor: reader.nullable_str_bytes("MemberMetadata.serverAssignor")?,
             classic: None,
         };
-        reader.tagged_fields(|tag, field| {
+        reader.tags(|tag, field| {
             if tag == TAG_CLASSIC && field.i8()? > 0 {
                 value.classic = Some(read_classic(field)?);
             }
@@ -97,22 +97,23 @@ impl Value for MemberSubscription {
     }
 }
 
-fn put_classic(out: &mut BytesMut, classic: Option<&ClassicMembership>) {
-    out.put_i8(classic.is_some().into());
+fn put_classic(out: &mut Writer, classic: Option<&ClassicMembership>) {
+    out.bool(classic.is_some());
     let Some(classic) = classic else { return };
-    out.put_i32(classic.session_timeout_ms);
-    fields::put_compact_array(out, &classic.protocols, |out, protocol| {
-        fields::put_compact_string(out, &protocol.name);
-        fields::put_compact_bytes(out, &protocol.metadata);
-        fields::put_tags(out);
+    out.i32(classic.session_timeout_ms);
+    out.array(&classic.protocols, |out, protocol| {
+        out.string(&protocol.name);
+        out.bytes(&protocol.metadata);
+        out.no_tags();
     });
-    fields::put_tags(out);
+    out.no_tags();
 }
 
-fn read_classic(reader: &mut Reader) -> Result<ClassicMembership, RecordError> {
+fn read_classic(reader: &mut Reader<'_>) -> Result<ClassicMembership, ReadError> {
     let session_timeout_ms = reader.i32()?;
-    let protocols = reader.array("ClassicMemberMetadata.supportedProtocols", |reader| {
-        let (name, metadata) = (reader.string("ClassicProtocol.name")?, reader.bytes("ClassicProtocol.metadata")?);
+    let protocols = reader.array_or_empty(|reader| {
+        let name = reader.str_bytes("ClassicProtocol.name")?;
+        let metadata = Bytes::copy_from_slice(reader.bytes("ClassicProtocol.metadata")?);
         reader.skip_tags().map(|()| Protocol { name, metadata })
     })?;
     reader.skip_tags().map(|()| ClassicMembership { session_timeout_ms, protocols })
