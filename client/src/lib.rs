@@ -85,7 +85,7 @@ pub use placement::{Election, Reassignment};
 pub use producer::{Acks, Delivery, NewRecord, Producer, ProducerConfig};
 pub use retry::{Attempt, RetryListener};
 pub use serial::SerialConnection;
-pub use tls::{AesLibrary, Identity, Offer, SslKeys, TlsConfig, TlsConfigError, Trust, TrustStore, signatures};
+pub use tls::{Identity, Offer, SslKeys, TlsConfig, TlsConfigError, Trust, TrustStore, signatures};
 pub use transactions::TransactionDescription;
 pub use users::{PrivateApiError, ScramUsers};
 pub use versions::BrokerVersions;

@@ -1,7 +1,6 @@
 //! TLS for connections to brokers, and the parts that a broker's listeners share with it: the own certificate, the
 //! trust store, and the `ssl.*` keys that name them.
 
-mod ciphers;
 mod error;
 mod host_name;
 mod identity;
@@ -21,7 +20,6 @@ use std::sync::{Arc, PoisonError, RwLock};
 use super::key_store::Store;
 use super::x509::Revocations;
 
-pub use ciphers::AesLibrary;
 pub use error::TlsConfigError;
 pub use identity::Identity;
 pub use offer::Offer;

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
-use rustix::io::{Errno, ReadWriteFlags, preadv, preadv2};
+use rustix::io::{Errno, ReadWriteFlags, pread, preadv2};
 use tokio::sync::Semaphore;
 
 use super::response::FileSlice;
@@ -134,23 +134,10 @@ fn warm(file: &File, mut position: u64, until: u64) -> io::Result<()> {
 
 /// Reads the front of a slice if it is in the page cache (`EAGAIN` if not).
 pub(super) fn read_hot(slice: &FileSlice, buffer: &mut [u8]) -> Result<usize, Errno> {
-    read_hot_vectored::<1>(slice, &mut [IoSliceMut::new(buffer)])
-}
-
-/// [`read_hot`] into the first `N` of several buffers.
-pub(super) fn read_hot_vectored<const N: usize>(
-    slice: &FileSlice,
-    buffers: &mut [IoSliceMut<'_>],
-) -> Result<usize, Errno> {
-    let (mut buffers, mut left) = (buffers.iter_mut(), slice.length as usize);
-    let mut parts: [_; N] = std::array::from_fn(|_| {
-        let buffer = buffers.next().map_or(&mut [][..], |buffer| buffer);
-        let length = buffer.len().min(left);
-        left -= length;
-        IoSliceMut::new(&mut buffer[..length])
-    });
-    match preadv2(&slice.file, &mut parts, slice.position, ReadWriteFlags::NOWAIT) {
-        Err(Errno::OPNOTSUPP | Errno::INVAL | Errno::NOSYS) => preadv(&slice.file, &mut parts, slice.position),
+    let most = buffer.len().min(slice.length as usize);
+    let buffer = &mut buffer[..most];
+    match preadv2(&slice.file, &mut [IoSliceMut::new(buffer)], slice.position, ReadWriteFlags::NOWAIT) {
+        Err(Errno::OPNOTSUPP | Errno::INVAL | Errno::NOSYS) => pread(&slice.file, buffer, slice.position),
         read => read,
     }
 }

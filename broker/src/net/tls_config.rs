@@ -117,8 +117,6 @@ impl TlsServerConfig {
         config.ticketer = Ticketer::new().map_err(TlsConfigError::Tickets)?;
         // A resumed session gets a new ticket, so one is enough, and each costs a part of the handshake's time.
         config.send_tls13_tickets = 1;
-        // For `transport::tls::bulk`. The keys stay in this process.
-        config.enable_secret_extraction = true;
         let handshakes = Handshakes { config: Arc::new(config), trust_store, rules, next };
         Ok(TlsServerConfig { current: ArcSwap::from_pointee(handshakes) })
     }

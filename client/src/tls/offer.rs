@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ConfigBuilder, ConfigSide, SupportedCipherSuite, SupportedProtocolVersion, WantsVerifier, WantsVersions};
 
-use super::{AesLibrary, TlsConfigError};
+use super::TlsConfigError;
 
 /// Versions and cipher suites. The default is TLS 1.2 and 1.3 with every safe suite.
 #[derive(Clone, Debug)]
@@ -18,11 +19,7 @@ pub struct Offer {
 
 impl Default for Offer {
     fn default() -> Self {
-        Self {
-            provider: Arc::new(AesLibrary::fastest().provider()),
-            versions: vec![&TLS13, &TLS12],
-            passed_over: Vec::new(),
-        }
+        Self { provider: Arc::new(default_provider()), versions: vec![&TLS13, &TLS12], passed_over: Vec::new() }
     }
 }
 
@@ -37,7 +34,7 @@ impl Offer {
             let reason = "must name TLSv1.2 or TLSv1.3; older versions are not spoken";
             return Err(TlsConfigError::Setting { key: "ssl.enabled.protocols", reason });
         }
-        let mut provider = AesLibrary::fastest().provider();
+        let mut provider = default_provider();
         let offered: Vec<String> = provider.cipher_suites.iter().map(standard_name).collect();
         let passed_over = cipher_suites.iter().map(|asked| (*asked).to_owned()).filter(|it| !offered.contains(it));
         let passed_over: Vec<_> = passed_over.collect();

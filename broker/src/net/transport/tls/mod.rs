@@ -4,10 +4,9 @@
 //! only an incomplete record stays with the connection. Sending: chunks and file contents are encrypted into another buffer
 //! of the thread, which is sent at once; only bytes that the socket did not accept stay with the connection.
 
-mod bulk;
 mod session;
 
-use std::io::{self, IoSliceMut, Read};
+use std::io::{self, Read};
 use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -20,28 +19,24 @@ use rustix::io::Errno;
 use rustix::net::sockopt::socket_send_buffer_size;
 use rustix::net::{SendFlags, send};
 use rustls::pki_types::CertificateDer;
-use rustls::{CommonState, ContentType, HandshakeKind, ServerConfig};
+use rustls::{ContentType, HandshakeKind, ServerConfig};
 use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::{Received, SEND_TURN_BYTES};
 use crate::net::buffer_pool;
-use crate::net::cold_read::{Warmth, read_hot_vectored};
+use crate::net::cold_read::{Warmth, read_hot};
 use crate::net::frame_reader::FrameReader;
 use crate::net::open_sockets::OpenSocket;
 use crate::net::outbox::Outbox;
 use crate::net::response::Chunk;
-use crate::net::scratch::{self, MAX_TLS_SEND_BYTES, PLAINTEXT_OUT_BYTES};
+use crate::net::scratch::{self, MAX_TLS_SEND_BYTES};
 use crate::net::tls_config::Handshakes;
 use session::Session;
 
 /// Linux calls a socket writable while this share of its send buffer is free.
 const SHARE_OF_SEND_BUFFER: usize = 3;
-/// Content of a full TLS record.
-const RECORD_CONTENT_BYTES: usize = 16 * 1024;
-/// Records that are filled and encrypted together. They are few enough to stay in the processor's cache meanwhile.
-const RECORDS_AT_ONCE: usize = PLAINTEXT_OUT_BYTES / RECORD_CONTENT_BYTES;
 /// Time for which input is discarded after the last record is sent, so that the peer can read that record.
 const LINGER: Duration = Duration::from_millis(500);
 /// The most bytes of key updates and tickets that a peer can make this side queue before it reads them.
@@ -75,15 +70,6 @@ impl HandshakeError {
     pub(in crate::net) fn is_broken_off(&self) -> bool {
         matches!(self, Self::PeerClosed | Self::BrokerStops | Self::MakesWay)
     }
-}
-
-/// Result of decrypting received bytes.
-#[derive(Debug, PartialEq, Eq)]
-struct Opened {
-    /// Bytes of the complete records at their front.
-    used: usize,
-    /// Whether the peer has ended the session.
-    is_closed: bool,
 }
 
 /// Result of encrypting.
@@ -157,7 +143,7 @@ impl TlsTransport {
 
     /// The mapped name of the client, once the handshake with these settings is complete.
     pub(in crate::net) fn client_name(&self, settings: &Handshakes) -> Result<Option<String>, HandshakeError> {
-        let is_resumed = self.session.handshake().and_then(CommonState::handshake_kind) == Some(HandshakeKind::Resumed);
+        let is_resumed = self.session.handshake().handshake_kind() == Some(HandshakeKind::Resumed);
         settings.client_name(self.peer_certificates(), is_resumed)
     }
 
@@ -166,7 +152,7 @@ impl TlsTransport {
     }
 
     pub(in crate::net::transport) fn peer_certificates(&self) -> &[CertificateDer<'static>] {
-        self.session.handshake().and_then(CommonState::peer_certificates).unwrap_or_default()
+        self.session.handshake().peer_certificates().unwrap_or_default()
     }
 
     pub(in crate::net::transport) fn poll_receive(
@@ -269,7 +255,8 @@ impl TlsTransport {
     /// there was read from disk instead.
     fn poll_encrypt(&mut self, context: &mut Context<'_>, outbox: &mut Outbox) -> Poll<io::Result<usize>> {
         let gathered = scratch::ciphertext_out(|ciphertext| {
-            let Sealed { content_bytes, record_bytes } = self.fill(outbox, ciphertext)?;
+            let Sealed { content_bytes, record_bytes } =
+                scratch::plaintext_out(|plaintext| self.fill(outbox, plaintext, ciphertext))?;
             if record_bytes > 0 {
                 self.offer(&ciphertext[..record_bytes])?;
             }
@@ -283,19 +270,21 @@ impl TlsTransport {
         Poll::Ready(Ok(gathered))
     }
 
-    /// Fills `ciphertext` from the outbox, for one system call.
-    fn fill(&mut self, outbox: &mut Outbox, ciphertext: &mut [u8]) -> io::Result<Sealed> {
+    /// Fills `ciphertext` from the outbox, for one system call. The content passes through `plaintext`, which is small
+    /// enough to stay in the processor's cache.
+    fn fill(&mut self, outbox: &mut Outbox, plaintext: &mut [u8], ciphertext: &mut [u8]) -> io::Result<Sealed> {
         let (mut all, mut limit) = (Sealed::default(), None);
         loop {
-            let sealed = self.session.encrypt(&mut self.incoming, &mut ciphertext[all.record_bytes..], |rooms| {
+            let taken = match gather(outbox, plaintext) {
+                Ok(taken) if taken > 0 => taken,
+                Err(error) if all.content_bytes == 0 => return Err(error),
                 // The next call meets an error again, when the records before it are sent.
-                gather(outbox, rooms).or_else(|error| if all.content_bytes == 0 { Err(error) } else { Ok(0) })
-            })?;
-            all.content_bytes += sealed.content_bytes;
-            all.record_bytes += sealed.record_bytes;
-            if sealed.content_bytes < PLAINTEXT_OUT_BYTES
-                || all.content_bytes + PLAINTEXT_OUT_BYTES > *limit.get_or_insert_with(|| self.send_limit())
-            {
+                _ => return Ok(all),
+            };
+            let room = &mut ciphertext[all.record_bytes..];
+            all.record_bytes += self.session.encrypt(&mut self.incoming, &plaintext[..taken], room)?;
+            all.content_bytes += taken;
+            if taken < plaintext.len() || all.content_bytes + taken > *limit.get_or_insert_with(|| self.send_limit()) {
                 return Ok(all);
             }
         }
@@ -352,17 +341,18 @@ impl TlsTransport {
     }
 }
 
-/// Moves chunks from the front of the outbox into `rooms`, up to a cold slice. One record for many chunks costs
+/// Moves chunks from the front of the outbox into `plaintext`, up to a cold slice. One record for many chunks costs
 /// less than one for each, and wears the key out later. An error is returned only if its chunk is the first, so that
 /// the chunks before it are sent.
-fn gather(outbox: &mut Outbox, mut rooms: &mut [IoSliceMut<'_>]) -> io::Result<usize> {
+fn gather(outbox: &mut Outbox, plaintext: &mut [u8]) -> io::Result<usize> {
     let mut gathered = 0;
-    while !rooms.is_empty()
+    while gathered < plaintext.len()
         && let Some(chunk) = outbox.front()
     {
+        let room = &mut plaintext[gathered..];
         let taken = match chunk {
-            Chunk::Bytes(bytes) => Read::read_vectored(&mut &bytes[..], rooms)?,
-            Chunk::Records(slice) => match read_hot_vectored::<RECORDS_AT_ONCE>(slice, rooms) {
+            Chunk::Bytes(bytes) => Read::read(&mut &bytes[..], room)?,
+            Chunk::Records(slice) => match read_hot(slice, room) {
                 Ok(read) if read > 0 => read,
                 Err(Errno::AGAIN) => break,
                 _ if gathered > 0 => break,
@@ -374,7 +364,6 @@ fn gather(outbox: &mut Outbox, mut rooms: &mut [IoSliceMut<'_>]) -> io::Result<u
             },
         };
         outbox.advance(taken);
-        IoSliceMut::advance_slices(&mut rooms, taken);
         gathered += taken;
     }
     Ok(gathered)
