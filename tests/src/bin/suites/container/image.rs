@@ -1,10 +1,11 @@
-//! The image by itself: its size, the time until it is ready, `docker run -p 9092:9092`, and the users that its volumes
-//! may belong to.
+//! The image by itself: its binary and size, the time until it is ready, `docker run -p 9092:9092`, and the users that its
+//! volumes may belong to.
 
 use std::fs;
 use std::os::unix::fs::chown;
 use std::path::Path;
 
+use weir_tests::paths;
 use weir_tests::verdict::Verdict;
 
 use super::engine::Engine;
@@ -20,6 +21,7 @@ const SECONDS_PER_DAY: f64 = 86_400.0;
 
 pub(super) fn run(engine: &Engine, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     print_size(engine)?;
+    binary(engine, verdict)?;
     clients(engine, verdict)?;
     users(engine, dir, verdict)
 }
@@ -28,6 +30,14 @@ fn print_size(engine: &Engine) -> Result<(), AnyError> {
     let bytes: u64 = engine.docker(&["image", "inspect", "--format", "{{.Size}}", IMAGE])?.trim().parse()?;
     let compressed: u64 = engine.shell(r#"docker save "$0" | gzip | wc -c"#, IMAGE)?.trim().parse()?;
     println!("container: the image has {:.1} MB, compressed {:.1} MB", bytes as f64 / 1e6, compressed as f64 / 1e6);
+    Ok(())
+}
+
+/// Users run the binary that is tested and measured, with its symbols.
+fn binary(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let built = engine.shell(r#"sha256sum <"$0""#, &paths::weir_binary().to_string_lossy())?;
+    let packed = engine.docker(&["run", "--rm", "--entrypoint", "sh", IMAGE, "-c", "sha256sum </usr/bin/weir"])?;
+    verdict.holds("the image has the binary as it was built", packed == built, || format!("{packed} is not {built}"));
     Ok(())
 }
 
