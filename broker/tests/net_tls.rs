@@ -242,7 +242,7 @@ fn the_oldest_of_too_many_unfinished_handshakes_makes_room_after_its_time() {
 }
 
 #[test]
-fn a_rush_of_handshakes_waits_for_room_and_none_is_cut_off() {
+fn a_burst_of_handshakes_waits_for_room_and_none_is_cut_off() {
     let authority = Authority::new();
     let server = with_two_handshakes(&authority, Duration::from_secs(3600));
     let mut clients = [(); 8].map(|()| authority.connect(&server, &TLS13, false));

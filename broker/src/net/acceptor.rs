@@ -20,7 +20,7 @@ use super::listener::Listener;
 use super::metrics::NetworkThreadMetrics;
 use super::network_thread::Accepted;
 use super::open_sockets::OpenSockets;
-use super::placement::{self, Arrivals, ThreadView};
+use super::placement::{self, ThreadView};
 use super::thread_load::ThreadLoad;
 
 /// Pause while the process or the host has no handles or memory for another connection.
@@ -47,12 +47,11 @@ pub(super) struct Acceptor {
     pub(super) quota: Arc<ConnectionQuota>,
     pub(super) threads: Arc<ArcSwap<Vec<ThreadHandle>>>,
     pub(super) stop: watch::Receiver<Option<Instant>>,
-    pub(super) arrivals: Arrivals,
 }
 
 impl Acceptor {
     /// Accepts connections until the broker stops.
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(self) {
         let mut stop = self.stop.clone();
         tokio::select! {
             _ = stop.wait_for(Option::is_some) => {}
@@ -62,7 +61,7 @@ impl Acceptor {
         }
     }
 
-    async fn accept(&mut self) -> io::Result<()> {
+    async fn accept(&self) -> io::Result<()> {
         let mut exhausted = false;
         let socket = loop {
             match self.listener.socket.try_clone().and_then(TcpListener::from_std) {
@@ -96,7 +95,7 @@ impl Acceptor {
         tokio::time::sleep(EXHAUSTED_PAUSE).await;
     }
 
-    async fn admit(&mut self, stream: TcpStream, peer_address: SocketAddr) {
+    async fn admit(&self, stream: TcpStream, peer_address: SocketAddr) {
         let listener = Arc::clone(&self.listener);
         if let Err(wait) = self.quota.admit(peer_address.ip(), listener.is_protected) {
             listener.metrics.refused.fetch_add(1, Ordering::Relaxed);
@@ -122,10 +121,9 @@ impl Acceptor {
             Some(pending) => Some(pending.admit_handshake(id, slot.usage()).await),
             None => None,
         };
-        let is_rush = self.arrivals.note(Instant::now().into_std());
         loop {
             let threads = self.threads.load_full();
-            let thread = &threads[placement::choose(&threads.iter().map(view).collect::<Vec<_>>(), is_rush)];
+            let thread = &threads[placement::choose(&threads.iter().map(view).collect::<Vec<_>>())];
             // A thread that takes nothing over may be replaced meanwhile.
             match tokio::time::timeout(HAND_OVER_LOOK, thread.accepted.reserve()).await {
                 Err(_) => continue,

@@ -31,7 +31,6 @@ use super::connection_use::ConnectionUse;
 use super::context::ConnectionContext;
 use super::frame_reader::FrameReader;
 use super::handler::Handler;
-use super::late_wake;
 use super::metrics;
 use super::network_thread::ThreadShared;
 use super::outbox::Outbox;
@@ -157,7 +156,7 @@ impl<H: Handler> Connection<H> {
     pub(super) async fn run(mut self) -> CloseReason {
         let reason = poll_fn(|context| {
             let now = Instant::now();
-            let polled = late_wake::after(|| self.poll(context, now));
+            let polled = self.poll(context, now);
             self.handler.turn_ended(&self.context, now.into_std());
             polled
         })

@@ -20,13 +20,11 @@ use super::acceptor::{Acceptor, ThreadHandle};
 use super::config::NetworkConfig;
 use super::connection_quota::ConnectionQuota;
 use super::handler::Handler;
-use super::late_wake;
 use super::listener::Listener;
 use super::memory_budget::MemoryBudget;
 use super::metrics::NetworkMetrics;
 use super::network_thread::{self, MAX_HANDED_OVER, ThreadSetup};
 use super::open_sockets::OpenSockets;
-use super::placement::Arrivals;
 use super::thread_load::{HeldWatch, ThreadLoad};
 
 /// The most threads that a process replaces. Further blocked threads wait for their disks.
@@ -109,7 +107,6 @@ impl<H: Handler> NetworkThreads<H> {
             quota: Arc::clone(&self.parts.quota),
             threads: Arc::clone(&self.handles),
             stop: self.parts.stop.clone(),
-            arrivals: Arrivals::new(Instant::now()),
         };
         self.parts.listeners.iter().map(acceptor).collect()
     }
@@ -146,7 +143,6 @@ impl<H: Handler> NetworkThreads<H> {
 
 impl<H: Handler> SuperviseThreads for NetworkThreads<H> {
     fn look(&self, now: Instant) {
-        late_wake::wake_all();
         let handles = self.handles.load();
         for (handle, (_, watch)) in handles.iter().zip(&mut self.running.lock().threads) {
             watch.look(now, &handle.load, &handle.metrics);

@@ -29,7 +29,6 @@ use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 use super::Transactions;
 use super::markers::MARKER_TIMEOUT;
 use super::{DiskThreads, append_marker};
-use crate::net::woken_after_answers;
 use crate::peers::other_metadata_than;
 
 /// Delay after the first failure; it doubles with each one. New metadata ends it.
@@ -46,8 +45,7 @@ pub(crate) async fn finish_transactions(
     mut decisions: mpsc::UnboundedReceiver<Decided>,
 ) {
     let disks = Arc::new(disks);
-    // The answer to EndTxn does not wait for markers, so it leaves first.
-    while let Some((decision, leader_epoch)) = woken_after_answers(decisions.recv()).await {
+    while let Some((decision, leader_epoch)) = decisions.recv().await {
         let marker = decision.marker(leader_epoch);
         let (node, disks, decision) = (node.clone(), disks.clone(), Arc::new(decision));
         let (attempt, warn_at) = (next_attempt(&node), Instant::now() + WARNING_INTERVAL);
