@@ -20,8 +20,8 @@ use rustls::pki_types::ServerName;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use weir_broker::net::{
-    BoundNetwork, Chunk, ClientAuth, ConnectionContext, Dispatch, FileSlice, Frame, Handler, ListenerConfig,
-    ListenerSecurity, NetworkConfig, TlsServerConfig,
+    BoundNetwork, Chunk, ClientAuth, Connection, ConnectionContext, Dispatch, FileSlice, Frame, Handler,
+    ListenerConfig, ListenerSecurity, NetworkConfig, TlsServerConfig,
 };
 use weir_client::Offer;
 
@@ -176,7 +176,11 @@ impl Bench {
 struct Server(Arc<Bench>);
 
 impl Handler for Server {
-    fn dispatch(&self, _connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
+    type State = ();
+
+    fn connected(&self, _context: &ConnectionContext) {}
+
+    fn dispatch(&self, _connection: &Rc<Connection<()>>, mut frame: Frame) -> Dispatch {
         if frame.len() > 1000 {
             // Shares the frame for the codec and then reclaims it, as the produce path does.
             drop(frame.share().slice(100..));

@@ -14,19 +14,16 @@ use weir_protocol::sasl::{Secret, random_bytes};
 use weir_protocol::usage::USAGE_TOPIC;
 
 use super::call::refuse_private;
+use super::connection_state::Connection;
 use crate::cluster::administration::Administration;
-use crate::net::{ConnectionContext, Dispatch, Response};
+use crate::net::{Dispatch, Response};
 use crate::security::access::Access;
 use crate::security::{Operation, Resource};
 
 /// The largest request: a name, with every character escaped.
 const MAX_REQUEST_BYTES: usize = 256 * 1024;
 
-pub(super) fn handle(
-    node: Arc<Administration>,
-    connection: Rc<ConnectionContext>,
-    request: &PrivateRequest,
-) -> Dispatch {
+pub(super) fn handle(node: Arc<Administration>, connection: Rc<Connection>, request: &PrivateRequest) -> Dispatch {
     let PrivateRequest { version, correlation_id, ref body, .. } = *request;
     let body = Some(body).filter(|body| version == VERSION && body.len() <= MAX_REQUEST_BYTES);
     let Some(request) = body.and_then(|body| serde_json::from_slice(body).ok()) else {
@@ -43,13 +40,13 @@ pub(super) fn handle(
 
 async fn answer(
     node: &Administration,
-    connection: &ConnectionContext,
+    connection: &Connection,
     request: AccountsRequest,
 ) -> Result<AccountsResponse, ApiError> {
-    let access = || Access { security: &node.security, connection, api: &PrivateApi::Accounts, client_id: None };
+    let access = || Access::new(&node.security, connection, &PrivateApi::Accounts, None);
     let authorise = |operation| access().authorise(|| Some(node.image()), operation, Resource::Cluster);
     match request {
-        AccountsRequest::Principal => Ok(AccountsResponse::Principal(connection.session.principal().to_string())),
+        AccountsRequest::Principal => Ok(AccountsResponse::Principal(connection.state.session.principal().to_string())),
         AccountsRequest::GuardedTopics => {
             let allows = |operation, name| access().allows(|| Some(node.image()), operation, Resource::Topic(name));
             let own = node.security.audit.topic().into_iter().chain([USAGE_TOPIC]);

@@ -9,10 +9,11 @@ use weir_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatur
 use weir_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, StrBytes};
 
 use super::call::Call;
+use super::connection_state::ClientSoftware;
 use super::table::{self, ListenerKind};
 use crate::cluster::administration::Administration;
 use crate::cluster::features::FEATURES;
-use crate::net::{ClientSoftware, Dispatch};
+use crate::net::Dispatch;
 
 /// First version in which a feature with a minimum level of 0 may be listed.
 const FIRST_VERSION_WITH_LEVEL_ZERO: i16 = 4;
@@ -37,7 +38,7 @@ pub(super) fn handle(call: Call<Administration>, request: ApiVersionsRequest) ->
             version: kept(&request.client_software_version),
         };
         // A client may send ApiVersions twice; the first name is kept.
-        let _ = call.connection.client_software.set(software);
+        let _ = call.connection.state.client_software.set(software);
     }
     if call.version() >= FIRST_VERSION_WITH_BROKER
         && let Err(code) = check_intended(&call, &request)
@@ -54,7 +55,7 @@ fn check_intended(call: &Call<Administration>, request: &ApiVersionsRequest) -> 
         (Some(cluster_id), Some(node_id)) => (cluster_id, BrokerId(node_id)),
         _ => return Err(ErrorCode::InvalidRequest),
     };
-    if call.listener_kind == ListenerKind::Controller || call.connection.session.awaits_login() {
+    if call.listener_kind == ListenerKind::Controller || call.connection.state.session.awaits_login() {
         return Ok(());
     }
     let is_this_cluster = call.image().cluster_id().is_none_or(|id| id.to_string() == cluster_id.as_str());

@@ -10,21 +10,22 @@ use weir_controller::decide::ApiError;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::private_api::PrivateApi;
 
+use super::connection_state::Connection;
 use crate::cluster::administration::Administration;
 use crate::config::serverless::ENABLE;
-use crate::net::{ConnectionContext, Dispatch, Response};
+use crate::net::{Dispatch, Response};
 use crate::security::access::Access;
 use crate::security::{Operation, Resource};
 
-pub(super) fn handle(node: Arc<Administration>, connection: Rc<ConnectionContext>, correlation_id: i32) -> Dispatch {
+pub(super) fn handle(node: Arc<Administration>, connection: Rc<Connection>, correlation_id: i32) -> Dispatch {
     Dispatch::Waiting(Box::pin(async move {
         let body = serde_json::to_vec(&answer(&node, &connection).await);
         body.map_or_else(|_| Response::close(), |body| Response::private(correlation_id, body.into()))
     }))
 }
 
-async fn answer(node: &Administration, connection: &ConnectionContext) -> Result<Status, ApiError> {
-    let access = Access { security: &node.security, connection, api: &PrivateApi::Autoscale, client_id: None };
+async fn answer(node: &Administration, connection: &Connection) -> Result<Status, ApiError> {
+    let access = Access::new(&node.security, connection, &PrivateApi::Autoscale, None);
     access.authorise(|| Some(node.image()), Operation::Describe, Resource::Cluster)?;
     if !node.settings.flag(ENABLE) {
         let message = format!("broker {} does not run in serverless mode", node.id);

@@ -13,10 +13,11 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::request::RequestHeader;
 use weir_protocol::response::{self, ResponseError};
 
+use super::connection_state::Connection;
 use super::table::{self, ListenerKind};
 use crate::broker::Broker;
 use crate::cluster::administration::Administration;
-use crate::net::{ConnectionContext, Dispatch, Response};
+use crate::net::{Dispatch, Response};
 use crate::security::access::Access;
 use crate::security::{Operation, Principal, Resource};
 
@@ -26,7 +27,7 @@ pub struct Call<N = Broker> {
     /// The answering node, reduced to what the API needs.
     pub node: Arc<N>,
     /// The connection that the request came over.
-    pub connection: Rc<ConnectionContext>,
+    pub connection: Rc<Connection>,
     /// The kind of listener that the request came to.
     pub listener_kind: ListenerKind,
     /// The request's header.
@@ -61,15 +62,15 @@ impl<N: AsRef<Administration>> Call<N> {
     /// The endpoint of `broker` on the client's listener; for this broker, one that fits the client's connection.
     pub(super) fn endpoint(&self, broker: &BrokerRegistration) -> Option<BrokerEndpoint> {
         let (node, registered) = ((*self.node).as_ref(), broker.endpoint(&self.connection.listener)?);
-        Some(match broker.id == node.id {
-            true => node.client_addresses.endpoint(&self.connection, registered),
-            false => registered.clone(),
-        })
+        if broker.id != node.id {
+            return Some(registered.clone());
+        }
+        Some(node.client_addresses.endpoint(&self.connection, &self.connection.state.can_use_address_again, registered))
     }
 
     /// The client's identity.
     pub(super) fn principal(&self) -> &Principal {
-        self.connection.session.principal()
+        self.connection.state.session.principal()
     }
 
     /// Checks that the client may perform `operation` on `resource`. The error is Kafka's code for the answer.
@@ -99,7 +100,7 @@ impl<N: AsRef<Administration>> Call<N> {
     /// This request, as the authoriser and the audit log see it.
     pub(super) fn access(&self) -> Access<'_> {
         let (security, client_id) = (&(*self.node).as_ref().security, self.header.client_id.as_deref());
-        Access { security, connection: &self.connection, api: &self.header.api_key, client_id }
+        Access::new(security, &self.connection, &self.header.api_key, client_id)
     }
 
     fn assert_listed(&self, operation: Operation, resource: Resource<'_>) {
@@ -161,7 +162,7 @@ impl<N: AsRef<Administration> + 'static> Call<N> {
 }
 
 /// Closes the connection of a private request that is malformed, or not for this listener.
-pub(super) fn refuse_private(connection: &ConnectionContext) -> Dispatch {
+pub(super) fn refuse_private(connection: &Connection) -> Dispatch {
     tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
     Dispatch::Close
 }

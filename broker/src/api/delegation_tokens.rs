@@ -179,7 +179,7 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeDelegationTo
 
 fn check_client(call: &Call<Administration>) -> Result<(), ErrorCode> {
     let is_anonymous = !call.connection.security_protocol.uses_sasl() && call.principal() == Principal::ANONYMOUS;
-    match is_anonymous || call.connection.session.is_by_delegation_token() {
+    match is_anonymous || call.connection.state.session.is_by_delegation_token() {
         true => Err(ErrorCode::DelegationTokenRequestNotAllowed),
         false => Ok(()),
     }

@@ -12,6 +12,7 @@ use weir_protocol::request::{self, RequestError, RequestHeader};
 use weir_protocol::{private_api, response};
 
 use super::call::{Call, refuse_private};
+use super::connection_state::{Connection, ConnectionState};
 use super::table::{self, ApiHandler, ListenerKind};
 use super::throttling::meter_without_call;
 use super::{accounts, autoscale};
@@ -20,6 +21,7 @@ use crate::cluster::administration::Administration;
 use crate::metering::request_metrics::RequestMetrics;
 use crate::net::{ConnectionContext, Dispatch, Frame, Handler};
 use crate::security::gate::Gated;
+use crate::security::{Session, WithSession};
 
 /// Every API of a broker, on the listeners for clients and brokers.
 #[derive(Debug)]
@@ -41,7 +43,13 @@ impl Gated for Apis {
 }
 
 impl Handler for Apis {
-    fn dispatch(&self, connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
+    type State = ConnectionState;
+
+    fn connected(&self, context: &ConnectionContext) -> ConnectionState {
+        ConnectionState::new(Session::of(context))
+    }
+
+    fn dispatch(&self, connection: &Rc<Connection>, mut frame: Frame) -> Dispatch {
         let (arrived, administration) = (Instant::now(), &self.broker.administration);
         if private_api::is_private(frame.as_slice()) {
             meter_without_call(connection, &administration.quotas, arrived);
@@ -74,8 +82,8 @@ impl Handler for Apis {
         timed(administration, api, arrived, dispatched)
     }
 
-    fn turn_ended(&self, connection: &ConnectionContext, began: Instant) {
-        if let Some(accounts) = connection.accounts.get() {
+    fn turn_ended(&self, connection: &Connection, began: Instant) {
+        if let Some(accounts) = connection.state.accounts.get() {
             accounts.end_turn(&self.broker.administration.quotas, began);
         }
     }
@@ -99,7 +107,13 @@ impl ControllerApis {
 }
 
 impl Handler for ControllerApis {
-    fn dispatch(&self, connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
+    type State = ConnectionState;
+
+    fn connected(&self, context: &ConnectionContext) -> ConnectionState {
+        ConnectionState::new(Session::of(context))
+    }
+
+    fn dispatch(&self, connection: &Rc<Connection>, mut frame: Frame) -> Dispatch {
         let offered = |handler| match handler {
             ApiHandler::AnyNode(answer) => Some(answer),
             ApiHandler::Broker(_) => None,
@@ -134,7 +148,7 @@ fn timed(administration: &Arc<Administration>, api: ApiKey, arrived: Instant, di
 
 /// Decodes a request. Returns it with its handler, if the listener has `offered` it, or else the action to take.
 fn open<H>(
-    connection: &ConnectionContext,
+    connection: &Connection,
     frame: &mut Frame,
     requests: &RequestMetrics,
     offered: impl FnOnce(ApiHandler) -> Option<H>,
@@ -158,7 +172,7 @@ fn open<H>(
 
 /// Closes the connection of a request that cannot be decoded, as Kafka does. An ApiVersions request of an unsupported
 /// version is answered instead (KIP-511).
-fn refused(connection: &ConnectionContext, requests: &RequestMetrics, error: &RequestError) -> Dispatch {
+fn refused(connection: &Connection, requests: &RequestMetrics, error: &RequestError) -> Dispatch {
     if let RequestError::UnsupportedApi { api, correlation_id } = error
         && api.is_api_versions()
         && let Ok(answer) = response::unsupported_api_versions(*correlation_id)

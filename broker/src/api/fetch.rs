@@ -69,7 +69,7 @@ impl FetchParams {
         let (requester, reader) = match replica {
             0.. => {
                 let (broker, broker_epoch) = (BrokerId(replica), BrokerEpoch(broker_epoch));
-                let sent_after = RollCall(call.connection.roll_call.get());
+                let sent_after = RollCall(call.connection.state.roll_call.get());
                 (Requester::Follower { broker, broker_epoch, sent_after }, Reader::Follower)
             }
             _ => {
@@ -87,7 +87,7 @@ impl FetchParams {
             min_bytes: (request.min_bytes.max(0) as usize).min(max_bytes),
             max_bytes,
             by_id: version >= FIRST_VERSION_WITH_TOPIC_IDS,
-            accounts: call.connection.accounts.keep(),
+            accounts: call.connection.state.accounts.keep(),
         }
     }
 

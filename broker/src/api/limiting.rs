@@ -58,7 +58,7 @@ impl<N: AsRef<Administration>> Call<N> {
             return true;
         }
         let new = || Box::new(Tenancy::new(limits, self.principal().as_str(), arrived));
-        let tenancy = self.connection.accounts.tenancy.get_or_init(new);
+        let tenancy = self.connection.state.accounts.tenancy.get_or_init(new);
         // An operator's tool finds the brokers before it changes a limit.
         let finds_brokers = || matches!(api, ApiKey::Metadata | ApiKey::DescribeCluster) && is_operator();
         if api != ApiKey::ApiVersions && !tenancy.count_connection() && !finds_brokers() {
@@ -109,7 +109,7 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// The connection's part in the limits; `None` outside of serverless mode, and for other brokers.
     pub(super) fn tenancy(&self) -> Option<&Tenancy> {
-        self.connection.accounts.tenancy.get().map(Box::as_ref)
+        self.connection.state.accounts.tenancy.get().map(Box::as_ref)
     }
 
     /// The same, if the limits apply to this partition.

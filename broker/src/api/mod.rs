@@ -18,6 +18,7 @@ mod authorisation_tests;
 mod autoscale;
 mod call;
 mod client_quotas;
+mod connection_state;
 mod consumer_groups;
 mod create_partitions;
 mod create_topics;
@@ -67,6 +68,7 @@ mod wire;
 mod write_txn_markers;
 
 pub use call::Call;
+pub use connection_state::{ClientSoftware, ConnectionState};
 pub use dispatch::Apis;
 pub(crate) use dispatch::ControllerApis;
 pub use table::ListenerKind;

@@ -21,12 +21,13 @@ use weir_protocol::messages::RequestKind;
 use weir_protocol::quota::QuotaKey;
 
 use super::call::Call;
+use super::connection_state::Connection;
 use super::limiting::LimitedRead;
 use super::table::ListenerKind;
 use crate::cluster::administration::Administration;
 use crate::metering::limits::Tenancy;
 use crate::metering::quota::{ClientAccounts, Quotas};
-use crate::net::{ConnectionContext, Response};
+use crate::net::Response;
 use crate::security::{Operation, Resource};
 
 /// First version of AddPartitionsToTxn that only brokers send (KIP-890).
@@ -36,9 +37,9 @@ impl<N: AsRef<Administration>> Call<N> {
     /// Finds the accounts for a request, before its handler runs, and charges the bytes of a Produce request. Returns
     /// false if a limit closes the connection.
     pub(super) fn meter(&self, request: &RequestKind, frame_bytes: usize, arrived: Instant) -> bool {
-        let (quotas, accounts) = (self.quotas(), &self.connection.accounts);
+        let (quotas, accounts) = (self.quotas(), &self.connection.state.accounts);
         // Before its login a client has no user whose quota could pay.
-        if accounts.is_unused(quotas) || self.connection.session.awaits_login() {
+        if accounts.is_unused(quotas) || self.connection.state.session.awaits_login() {
             return true;
         }
         if self.is_of_audit_log(request) || self.is_of_usage(request) {
@@ -50,7 +51,7 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     fn meter_quotas(&self, request: &RequestKind, frame_bytes: usize, arrived: Instant) {
-        let (quotas, accounts) = (self.quotas(), &self.connection.accounts);
+        let (quotas, accounts) = (self.quotas(), &self.connection.state.accounts);
         accounts.update(quotas, (self.principal().name(), self.header.client_id.as_deref().unwrap_or("")), arrived);
         let Some(accounts) = accounts.get() else { return };
         accounts.begin_request(!self.is_time_exempt(request));
@@ -92,7 +93,7 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// Encodes an answer with the longest time that a quota makes the client wait, and mutes the connection for it.
     pub(super) fn throttled<M: Answer>(&self, message: &M, encode: impl FnOnce(&M) -> Response) -> Response {
-        let Some(accounts) = self.connection.accounts.get() else { return encode(message) };
+        let Some(accounts) = self.connection.state.accounts.get() else { return encode(message) };
         let own = (self.header.api_key == ApiKey::Produce).then_some(QuotaKey::ProducerByteRate);
         // A handler sets only the time that the controller has answered.
         match self.wait_ms(&accounts, own, Instant::now()).max(message.throttle_time_ms()) {
@@ -107,7 +108,7 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// The most bytes of records that the quotas and limits allow a consumer's fetch.
     pub(super) fn max_fetch_bytes(&self) -> Option<usize> {
-        let of_quota = self.connection.accounts.get()?.max_fetch_bytes(self.quotas());
+        let of_quota = self.connection.state.accounts.get()?.max_fetch_bytes(self.quotas());
         of_quota.into_iter().chain(self.tenancy().map(Tenancy::max_fetch_bytes)).min()
     }
 
@@ -137,7 +138,7 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// A change of topics as it is submitted: with its client, if a quota or a limit applies to it.
     pub(super) fn metered(&self, request: impl Into<ControllerRequest>, is_strict: bool) -> ControllerRequest {
-        let accounts = self.connection.accounts.get();
+        let accounts = self.connection.state.accounts.get();
         let limits = self.cluster_limits();
         let Some(payer) =
             accounts.filter(|it| limits.is_some() || it.account(QuotaKey::ControllerMutationRate).is_some())
@@ -155,7 +156,7 @@ impl<N: AsRef<Administration>> Call<N> {
     ) -> (Result<ControllerResponse, ErrorCode>, i32) {
         match (*self.node).as_ref().submit(request).await {
             Ok(ControllerResponse::Metered(metered)) => {
-                let (key, accounts) = (QuotaKey::ControllerMutationRate, self.connection.accounts.get());
+                let (key, accounts) = (QuotaKey::ControllerMutationRate, self.connection.state.accounts.get());
                 let account = accounts.as_ref().and_then(|accounts| accounts.account(key));
                 match &metered.refused_by {
                     Some(limit) => self.note_limit(limit),
@@ -183,22 +184,22 @@ impl<N: AsRef<Administration>> Call<N> {
 }
 
 /// Applies `request_percentage` to a request that becomes no call: a private one, or one of an unknown version.
-pub(super) fn meter_without_call(connection: &ConnectionContext, quotas: &Quotas, arrived: Instant) {
-    if connection.accounts.is_unused(quotas) || connection.session.awaits_login() {
+pub(super) fn meter_without_call(connection: &Connection, quotas: &Quotas, arrived: Instant) {
+    if connection.state.accounts.is_unused(quotas) || connection.state.session.awaits_login() {
         return;
     }
-    connection.accounts.update(quotas, (connection.session.principal().name(), ""), arrived);
-    if let Some(accounts) = connection.accounts.get() {
+    connection.state.accounts.update(quotas, (connection.state.session.principal().name(), ""), arrived);
+    if let Some(accounts) = connection.state.accounts.get() {
         accounts.begin_request(true);
         mute_while_in_debt(connection, &accounts, quotas, arrived);
     }
 }
 
-fn mute_while_in_debt(connection: &ConnectionContext, accounts: &ClientAccounts, quotas: &Quotas, now: Instant) {
+fn mute_while_in_debt(connection: &Connection, accounts: &ClientAccounts, quotas: &Quotas, now: Instant) {
     mute(connection, accounts.throttle_time_ms(quotas, QuotaKey::RequestPercentage, now), now);
 }
 
-fn mute(connection: &ConnectionContext, time_ms: i32, now: Instant) {
+fn mute(connection: &Connection, time_ms: i32, now: Instant) {
     if time_ms > 0 {
         connection.mute_until(now + duration(time_ms));
     }

@@ -3,16 +3,17 @@
 use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::usage::{UsageResponse, VERSION};
 
+use super::connection_state::Connection;
 use crate::cluster::administration::Administration;
-use crate::net::{ConnectionContext, Dispatch, Response};
+use crate::net::{Dispatch, Response};
 use crate::security::access::Access;
 use crate::security::{Operation, Resource};
 
-pub(super) fn handle(node: &Administration, connection: &ConnectionContext, request: &PrivateRequest) -> Dispatch {
+pub(super) fn handle(node: &Administration, connection: &Connection, request: &PrivateRequest) -> Dispatch {
     if request.version != VERSION {
         return Dispatch::Close;
     }
-    let access = Access { security: &node.security, connection, api: &PrivateApi::Usage, client_id: None };
+    let access = Access::new(&node.security, connection, &PrivateApi::Usage, None);
     let authorised = access.authorise(|| Some(node.image()), Operation::DescribeConfigs, Resource::Cluster);
     let answer = match (authorised, &node.quotas.limits) {
         (Err(code), _) => UsageResponse::Refused(code),

@@ -17,6 +17,7 @@
 //! several nodes, which know of each other only what is registered. Where no engine publishes ports (on the host's own
 //! network, in Kubernetes), every client is told the address that it used.
 
+use std::cell::OnceCell;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -78,10 +79,16 @@ impl ClientAddresses {
     }
 
     /// The endpoint that the client is told for this broker, which is registered with the endpoint `registered`.
-    pub(crate) fn endpoint(&self, connection: &ConnectionContext, registered: &BrokerEndpoint) -> BrokerEndpoint {
+    /// `can_use_address_again` belongs to the connection, and saves reading the machine's routes a second time.
+    pub(crate) fn endpoint(
+        &self,
+        connection: &ConnectionContext,
+        can_use_address_again: &OnceCell<bool>,
+        registered: &BrokerEndpoint,
+    ) -> BrokerEndpoint {
         let (client, used) = (connection.peer_address.ip().to_canonical(), connection.local_address);
         let can_use_again = || {
-            *connection.can_use_address_again.get_or_init(|| {
+            *can_use_address_again.get_or_init(|| {
                 !self.has_published_ports || is_neighbour(client, used.ip().to_canonical(), Networks::of_this_machine)
             })
         };
@@ -264,9 +271,13 @@ fd000000000000000000000000000000 40 00000000000000000000000000000000 00 00000000
             connection.local_address = "172.17.0.2:9092".parse().unwrap();
             connection.peer_address = format!("{client}:50000").parse().unwrap();
             // The routes of the machine that runs the test must not count.
-            connection.can_use_address_again.set(client == "172.17.0.3").unwrap();
+            let can_use_again = OnceCell::from(client == "172.17.0.3");
             let (name, host) = ("PLAINTEXT".into(), "c0ffee".into());
-            addresses.endpoint(&connection, &BrokerEndpoint { name, host, port: 9092, security_protocol: 0 });
+            addresses.endpoint(
+                &connection,
+                &can_use_again,
+                &BrokerEndpoint { name, host, port: 9092, security_protocol: 0 },
+            );
             let mut policy = crate::config::serverless::policy_at_start(&config.settings).unwrap();
             let troubles = crate::process::troubles::Troubles::default();
             let problem = crate::serverless::published_ports::limit(&mut policy, &addresses, &troubles);

@@ -28,7 +28,7 @@ use weir_protocol::frame::FrameError;
 
 use super::answers::Answers;
 use super::connection_use::ConnectionUse;
-use super::context::ConnectionContext;
+use super::context::Connection;
 use super::frame_reader::FrameReader;
 use super::handler::Handler;
 use super::metrics;
@@ -98,7 +98,7 @@ enum Receiving {
 }
 
 /// A connection's task.
-pub(super) struct Connection<H: Handler> {
+pub(super) struct ConnectionTask<H: Handler> {
     transport: Transport,
     reader: FrameReader,
     /// Exists until the client has logged in.
@@ -106,7 +106,7 @@ pub(super) struct Connection<H: Handler> {
     answers: Answers,
     outbox: Outbox,
     handler: Arc<H>,
-    context: Rc<ConnectionContext>,
+    connection: Rc<Connection<H::State>>,
     thread: Rc<ThreadShared>,
     /// The time of the last use, and whether the connection must make way for others.
     usage: Arc<ConnectionUse>,
@@ -121,27 +121,27 @@ pub(super) struct Connection<H: Handler> {
     counted_in_flight: usize,
 }
 
-impl<H: Handler> Connection<H> {
+impl<H: Handler> ConnectionTask<H> {
     pub(super) fn new(
         transport: Transport,
         reader: FrameReader,
         login: Option<PendingLogin>,
         handler: Arc<H>,
-        context: Rc<ConnectionContext>,
+        connection: Rc<Connection<H::State>>,
         thread: Rc<ThreadShared>,
         usage: Arc<ConnectionUse>,
-    ) -> Connection<H> {
+    ) -> ConnectionTask<H> {
         let now = Instant::now();
         usage.note(now);
         let first_check = thread.config.connections_max_idle.unwrap_or(NO_LIMIT);
-        Connection {
+        ConnectionTask {
             transport,
             reader,
             login,
             answers: Answers::default(),
             outbox: Outbox::default(),
             handler,
-            context,
+            connection,
             thread,
             usage,
             is_stalled: false,
@@ -157,7 +157,7 @@ impl<H: Handler> Connection<H> {
         let reason = poll_fn(|context| {
             let now = Instant::now();
             let polled = self.poll(context, now);
-            self.handler.turn_ended(&self.context, now.into_std());
+            self.handler.turn_ended(&self.connection, now.into_std());
             polled
         })
         .await;
@@ -229,7 +229,7 @@ impl<H: Handler> Connection<H> {
             if let Some(frame) = self.reader.next() {
                 turn.requests += 1;
                 metrics::add(&self.thread.metrics.requests, 1);
-                let dispatched = self.handler.dispatch(&self.context, frame);
+                let dispatched = self.handler.dispatch(&self.connection, frame);
                 self.answers.push(dispatched, &mut self.outbox);
                 continue;
             }
@@ -260,7 +260,7 @@ impl<H: Handler> Connection<H> {
 
     fn may_receive(&self, now: Instant) -> bool {
         !self.answers.ended()
-            && !self.context.is_held.get()
+            && !self.connection.is_held.get()
             && (self.muted_until(now).is_none() || self.reader.is_far_into_frame())
             && !self.takes_no_more()
             && !self.is_pipeline_full()
@@ -270,7 +270,7 @@ impl<H: Handler> Connection<H> {
 
     /// The end of the mute, if there is one and it is not over.
     fn muted_until(&self, now: Instant) -> Option<Instant> {
-        let by_handler = self.context.muted_until.get().map(Instant::from_std).filter(|until| now < *until);
+        let by_handler = self.connection.muted_until.get().map(Instant::from_std).filter(|until| now < *until);
         self.answers.muted_until(now).max(by_handler)
     }
 
@@ -285,7 +285,7 @@ impl<H: Handler> Connection<H> {
 
     fn poll_answers(&mut self, context: &mut Context<'_>) {
         self.answers.poll(context, &mut self.outbox);
-        if self.login.take_if(|_| !self.context.session.awaits_login()).is_some() {
+        if self.login.take_if(|_| self.handler.has_logged_in(&self.connection.state)).is_some() {
             self.reader.set_limits(self.thread.config.socket_request_max_bytes, self.thread.reservation());
         }
         self.count_in_flight(self.answers.len());
@@ -339,7 +339,7 @@ impl<H: Handler> Connection<H> {
             }
             let muted_until = self.muted_until(now);
             // A password may wait long for its turn to be hashed.
-            if self.is_pipeline_full() || (self.login.is_some() && self.context.is_held.get()) {
+            if self.is_pipeline_full() || (self.login.is_some() && self.connection.is_held.get()) {
                 if now >= self.looked_at + HANG_UP_LOOK {
                     if self.transport.is_hung_up() {
                         return Poll::Ready(CloseReason::PeerClosed);
@@ -388,10 +388,10 @@ impl<H: Handler> Connection<H> {
     }
 }
 
-impl<H: Handler> Drop for Connection<H> {
+impl<H: Handler> Drop for ConnectionTask<H> {
     fn drop(&mut self) {
         self.count_in_flight(0);
-        self.handler.disconnected(&self.context);
+        self.handler.disconnected(&self.connection);
     }
 }
 

@@ -2,15 +2,14 @@
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Instant;
 
 use rustls::pki_types::CertificateDer;
 
-use crate::metering::quota::ConnectionAccounts;
-use crate::net::alarm::Alarm;
-use crate::security::Session;
+use super::alarm::Alarm;
 
 /// Kafka's `SecurityProtocol`, as `listener.security.protocol.map` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -47,16 +46,15 @@ impl SecurityProtocol {
     }
 }
 
-/// The software that a client names in ApiVersions (KIP-511).
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClientSoftware {
-    /// `client_software_name`.
-    pub name: String,
-    /// `client_software_version`.
-    pub version: String,
+/// One connection with the handler's state for it. Lives on the connection's thread, behind an `Rc`.
+#[derive(Debug)]
+pub struct Connection<S> {
+    pub(super) context: ConnectionContext,
+    /// The value that [`Handler::connected`](super::Handler::connected) returned.
+    pub state: S,
 }
 
-/// One connection, as the handler sees it. Lives on the connection's thread, behind an `Rc`.
+/// The network's facts about a connection, and the handler's means to pause it.
 #[derive(Debug)]
 pub struct ConnectionContext {
     /// Unique in this process.
@@ -75,33 +73,37 @@ pub struct ConnectionContext {
     pub peer_certificates: Vec<CertificateDer<'static>>,
     /// The name in that certificate, mapped by `ssl.principal.mapping.rules`; `None` if the client sent none.
     pub(crate) certificate_name: Option<String>,
-    /// The client's identity, and the state of its login.
-    pub(crate) session: Session,
-    /// Set by the ApiVersions handler.
-    pub client_software: OnceCell<ClientSoftware>,
-    /// Whether the client can connect again to `local_address`, once that has been asked.
-    pub(crate) can_use_address_again: OnceCell<bool>,
-    /// Whether the client has sent a Metadata request over this connection.
-    pub has_asked_for_metadata: Cell<bool>,
-    /// The number of the broker's last roll call when a follower's fetch was last answered here.
-    pub(crate) roll_call: Cell<u64>,
     /// The timer that the connection's waiting requests use, one after the other.
     pub alarm: RefCell<Alarm>,
     /// Whether a [`Hold`] exists.
     pub(super) is_held: Cell<bool>,
-    /// The accounts of the client's quotas.
-    pub(crate) accounts: ConnectionAccounts,
     /// The end of the last mute by [`ConnectionContext::mute_until`].
     pub(super) muted_until: Cell<Option<Instant>>,
 }
 
 /// Keeps later requests of a connection from their ordered stage until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Hold(Rc<ConnectionContext>);
+pub(crate) struct Hold<S>(Rc<Connection<S>>);
 
-impl Drop for Hold {
+impl<S> Drop for Hold<S> {
     fn drop(&mut self) {
         self.0.is_held.set(false);
+    }
+}
+
+impl<S> Connection<S> {
+    /// Extends the ordered stage of the current request into its waiting stage, which must own the result.
+    pub(crate) fn hold_later_requests(self: &Rc<Self>) -> Hold<S> {
+        self.is_held.set(true);
+        Hold(self.clone())
+    }
+}
+
+impl<S> Deref for Connection<S> {
+    type Target = ConnectionContext;
+
+    fn deref(&self) -> &ConnectionContext {
+        &self.context
     }
 }
 
@@ -116,12 +118,6 @@ impl ConnectionContext {
         self.muted_until.set(self.muted_until.get().max(Some(until)));
     }
 
-    /// Extends the ordered stage of the current request into its waiting stage, which must own the result.
-    pub(crate) fn hold_later_requests(self: &Rc<Self>) -> Hold {
-        self.is_held.set(true);
-        Hold(self.clone())
-    }
-
     /// A context for handler tests: a loopback plaintext connection.
     pub fn for_tests(id: u64) -> ConnectionContext {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
@@ -134,14 +130,8 @@ impl ConnectionContext {
             client_host: OnceCell::new(),
             peer_certificates: Vec::new(),
             certificate_name: None,
-            session: Session::without_login(None),
-            client_software: OnceCell::new(),
-            can_use_address_again: OnceCell::new(),
-            has_asked_for_metadata: Cell::new(false),
-            roll_call: Cell::new(0),
             alarm: RefCell::default(),
             is_held: Cell::new(false),
-            accounts: Default::default(),
             muted_until: Cell::new(None),
         }
     }

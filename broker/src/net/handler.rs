@@ -11,7 +11,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Instant;
 
-use super::context::ConnectionContext;
+use super::context::{Connection, ConnectionContext};
 use super::frame::Frame;
 use super::response::Response;
 
@@ -45,21 +45,30 @@ impl fmt::Debug for Dispatch {
 
 /// The request side of the broker, shared by every network thread.
 pub trait Handler: Send + Sync + 'static {
-    /// Called before the first request of a connection, after its TLS handshake.
-    fn connected(&self, _connection: &ConnectionContext) {}
+    /// The handler's state of one connection. It never leaves the connection's thread.
+    type State: 'static;
+
+    /// Makes the state of a connection before its first request, after its TLS handshake.
+    fn connected(&self, context: &ConnectionContext) -> Self::State;
+
+    /// Whether the client has logged in. Asked only on a listener with SASL, where a connection has tighter limits of
+    /// size and time until then.
+    fn has_logged_in(&self, _state: &Self::State) -> bool {
+        false
+    }
 
     /// Runs the ordered stage of one request: called in arrival order for each connection, on the connection's thread.
     ///
     /// `frame` is the request without its four length bytes. This must not block, and may run for as long as an append
-    /// to the page cache takes. The context may be kept (`Rc::clone`) by a waiting response.
-    fn dispatch(&self, connection: &Rc<ConnectionContext>, frame: Frame) -> Dispatch;
+    /// to the page cache takes. The connection may be kept (`Rc::clone`) by a waiting response.
+    fn dispatch(&self, connection: &Rc<Connection<Self::State>>, frame: Frame) -> Dispatch;
 
     /// Called at the end of each turn of a connection on its thread. All time since `began` went into receiving, handling
     /// and answering its requests.
-    fn turn_ended(&self, _connection: &ConnectionContext, _began: Instant) {}
+    fn turn_ended(&self, _connection: &Connection<Self::State>, _began: Instant) {}
 
     /// Called after a connection has ended and its waiting responses have been dropped.
-    fn disconnected(&self, _connection: &ConnectionContext) {}
+    fn disconnected(&self, _connection: &Connection<Self::State>) {}
 
     /// Called once at the start of a shutdown, from the thread that shuts the network down. Every waiting response
     /// should resolve at once (parked fetches with the data they have).

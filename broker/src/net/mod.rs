@@ -1,9 +1,9 @@
 //! Listeners, transports and pipelined connections: everything between a socket and a [`Handler`].
 //!
 //! Owns sockets, frames, buffers, the order of answers, and the bounds on all of them. Never looks inside a frame
-//! beyond its length: it knows no Kafka API. Requests reach the handler as [`Frame`]s, in the order of their arrival
-//! and on the thread that their connection is pinned to. Each [`Response`] leaves in that order too. Corresponds to
-//! Kafka's `SocketServer` and `RequestChannel`, without the channel.
+//! beyond its length: it knows no Kafka API, and imports no other room. Requests reach the handler as [`Frame`]s, in the
+//! order of their arrival and on the thread that their connection is pinned to. Each [`Response`] leaves in that order
+//! too. Corresponds to Kafka's `SocketServer` and `RequestChannel`, without the channel.
 //!
 //! ```text
 //!  acceptor (per listener) --> network thread (one of num.network.threads) --> connection (one task each)
@@ -39,7 +39,6 @@ mod outbox;
 mod pending_login;
 mod placement;
 mod port_holder;
-mod principal_rules;
 mod response;
 mod scratch;
 mod server;
@@ -51,14 +50,13 @@ mod transport;
 pub use address_rate::AddressRate;
 pub use config::{ListenerConfig, ListenerSecurity, NetworkConfig};
 pub use connection_quota::{ConnectionLimits, ConnectionQuota, ListenerLimits};
-pub use context::{ClientSoftware, ConnectionContext, SecurityProtocol};
+pub use context::{Connection, ConnectionContext, SecurityProtocol};
 pub use frame::{Frame, FrameShared};
 pub use handler::{Dispatch, Handler, WaitingResponse};
 pub use listener::BindError;
 pub use metrics::{ListenerMetrics, NetworkMetrics, NetworkThreadMetrics};
-pub use principal_rules::{InvalidRule, PrincipalRules};
 pub use response::{Chunk, FileSlice, Response};
 pub use server::{BoundNetwork, Network, SHUTDOWN_BOUND};
 pub use threads::SuperviseThreads;
 pub(crate) use tls_config::NEXT_CERTIFICATE_PROTOCOL;
-pub use tls_config::{ClientAuth, TlsConfigError, TlsServerConfig, TlsSettings};
+pub use tls_config::{ClientAuth, NameMapping, TlsConfigError, TlsServerConfig, TlsSettings};

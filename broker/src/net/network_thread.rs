@@ -20,10 +20,10 @@ use tokio::time::{Instant, timeout};
 
 use super::cold_read::BLOCKING_THREADS;
 use super::config::{ListenerSecurity, NetworkConfig};
-use super::connection::{CloseReason, Connection};
+use super::connection::{CloseReason, ConnectionTask};
 use super::connection_quota::ConnectionSlot;
 use super::connection_use::ConnectionUse;
-use super::context::ConnectionContext;
+use super::context::{Connection, ConnectionContext};
 use super::frame_reader::FrameReader;
 use super::handler::Handler;
 use super::listener::Listener;
@@ -33,7 +33,6 @@ use super::open_sockets::OpenSocket;
 use super::pending_login::PendingLogin;
 use super::thread_load::ThreadLoad;
 use super::transport::{HandshakeError, PlaintextTransport, TlsTransport, Transport};
-use crate::security::Session;
 
 /// The most accepted connections that a thread has not yet taken over.
 pub(super) const MAX_HANDED_OVER: usize = 256;
@@ -221,9 +220,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
             return;
         }
     };
-    let session =
-        if login.is_some() { Session::awaiting_login() } else { Session::without_login(certificate_name.as_deref()) };
-    let context = Rc::new(ConnectionContext {
+    let context = ConnectionContext {
         id,
         listener: Arc::clone(&listener.name),
         security_protocol: listener.security_protocol(),
@@ -232,20 +229,15 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         client_host: OnceCell::new(),
         peer_certificates: transport.peer_certificates(),
         certificate_name,
-        session,
-        client_software: OnceCell::new(),
-        can_use_address_again: OnceCell::new(),
-        has_asked_for_metadata: Cell::new(false),
-        roll_call: Cell::new(0),
         alarm: RefCell::default(),
         is_held: Cell::new(false),
-        accounts: Default::default(),
         muted_until: Cell::new(None),
-    });
-    handler.connected(&context);
-    let reason =
-        Box::pin(Connection::new(transport, reader, login, handler, Rc::clone(&context), thread, usage).run()).await;
-    log_closed(&context, &reason);
+    };
+    let connection = Rc::new(Connection { state: handler.connected(&context), context });
+    let serving =
+        Box::pin(ConnectionTask::new(transport, reader, login, handler, Rc::clone(&connection), thread, usage).run());
+    let reason = serving.await;
+    log_closed(&connection, &reason);
 }
 
 /// Returns the transport, and the mapped name of a client that has sent a certificate.

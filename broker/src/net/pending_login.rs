@@ -5,7 +5,7 @@
 //! connections keep no client out.
 //!
 //! On a listener with TLS alone, the handshake is the login, and only the number is bounded here. A new connection waits
-//! until the oldest handshake has had its time, so that a rush of clients is slowed down and not cut off.
+//! until the oldest handshake has had its time, so that a burst of clients is slowed down and not cut off.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

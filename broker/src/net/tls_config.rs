@@ -4,6 +4,7 @@
 //! connections run. Each version of them encrypts session tickets with a key of its own, so a session resumes only
 //! under the trust store and revocation lists that admitted it.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -16,7 +17,6 @@ use weir_client::x509::{Certificate, Revocations};
 use weir_client::{Identity, Offer, Store, TrustStore};
 
 use super::client_certificates::TrustedClients;
-use super::principal_rules::PrincipalRules;
 use super::transport::HandshakeError;
 
 /// A node that offers this protocol (ALPN) is shown the certificate that the listener waits to take, if there is one. So
@@ -52,6 +52,12 @@ pub enum TlsConfigError {
     Tickets(rustls::Error),
 }
 
+/// Maps the distinguished name in a client's certificate to the name of its principal.
+pub trait NameMapping: Debug + Send + Sync {
+    /// The principal's name; `None` fails the handshake.
+    fn map(&self, distinguished_name: &str) -> Option<String>;
+}
+
 /// The TLS settings of a listener.
 #[derive(Debug, Clone)]
 pub struct TlsSettings {
@@ -61,8 +67,8 @@ pub struct TlsSettings {
     pub trust_store: Option<Arc<TrustStore>>,
     /// The clients that must show a certificate.
     pub client_auth: ClientAuth,
-    /// Map the names in clients' certificates to those of principals.
-    pub rules: PrincipalRules,
+    /// Without rules, a principal has the whole name in its certificate.
+    pub rules: Option<Arc<dyn NameMapping>>,
     /// Versions and cipher suites.
     pub offer: Offer,
 }
@@ -78,7 +84,7 @@ pub struct TlsServerConfig {
 pub(super) struct Handshakes {
     pub(super) config: Arc<ServerConfig>,
     trust_store: Option<Arc<TrustStore>>,
-    rules: PrincipalRules,
+    rules: Option<Arc<dyn NameMapping>>,
     next: Arc<ArcSwapOption<SingleCertAndKey>>,
 }
 
@@ -131,8 +137,7 @@ impl TlsServerConfig {
         let identity = Identity::new(&Store::new("the chain", chain), &Store::new("the key", key), None)?;
         let trusting = |pem| TrustStore::new(&Store::new("the authorities", pem), Revocations::default()).map(Arc::new);
         let trust_store = authorities.map(trusting).transpose()?;
-        let (rules, offer) = (PrincipalRules::default(), Offer::default());
-        Self::new(TlsSettings { identity, trust_store, client_auth, rules, offer })
+        Self::new(TlsSettings { identity, trust_store, client_auth, rules: None, offer: Offer::default() })
     }
 
     /// Uses the settings of `other` for all later handshakes.
@@ -181,7 +186,8 @@ impl Handshakes {
         }
         let name = Certificate::parse(own).and_then(|certificate| certificate.subject_name());
         let name = name.map_err(|_| HandshakeError::Tls(CertificateError::BadEncoding.into()))?;
-        self.rules.apply(&name).map(Some).ok_or(HandshakeError::NoRule(name))
+        let Some(rules) = &self.rules else { return Ok(Some(name)) };
+        rules.map(&name).map(Some).ok_or(HandshakeError::NoRule(name))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Asks the authoriser about one operation of one connection, and tells the audit log.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -7,23 +8,34 @@ use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::usage::USAGE_TOPIC;
 
-use crate::net::ConnectionContext;
+use crate::net::{Connection, ConnectionContext};
 use crate::security::audit::{Event, Kind};
-use crate::security::{Operation, Resource, Security};
+use crate::security::{Operation, Resource, Security, Session, WithSession};
 
 /// The most bytes of a resource's name in the log.
 const MAX_LOGGED_NAME_BYTES: usize = 256;
 
 /// A request that needs rights.
 pub(crate) struct Access<'a> {
-    pub(crate) security: &'a Security,
-    pub(crate) connection: &'a ConnectionContext,
+    security: &'a Security,
+    connection: &'a ConnectionContext,
+    session: &'a Session,
     /// The request's API.
-    pub(crate) api: &'a dyn std::fmt::Debug,
-    pub(crate) client_id: Option<&'a str>,
+    api: &'a dyn Debug,
+    client_id: Option<&'a str>,
 }
 
-impl Access<'_> {
+impl<'a> Access<'a> {
+    /// A request of `api` on `connection`.
+    pub(crate) fn new(
+        security: &'a Security,
+        connection: &'a Connection<impl WithSession>,
+        api: &'a dyn Debug,
+        client_id: Option<&'a str>,
+    ) -> Self {
+        Self { security, connection, session: connection.state.session(), api, client_id }
+    }
+
     /// Decides as [`Access::allows`], and records the decision. The error is Kafka's code for the answer.
     pub(crate) fn authorise(
         &self,
@@ -45,7 +57,7 @@ impl Access<'_> {
         resource: Resource<'_>,
     ) -> bool {
         let Some(authoriser) = &self.security.authoriser else { return true };
-        let (image, asker) = (image(), self.connection.session.asker(self.connection.peer_address.ip()));
+        let (image, asker) = (image(), self.session.asker(self.connection.peer_address.ip()));
         let allows =
             |operation, resource| authoriser.allows(image.as_ref().map(|it| it.acls()), asker, operation, resource);
         // A right to write to all topics must not include the audit log or the bill.
@@ -71,12 +83,12 @@ impl Access<'_> {
         } else if !self.security.audit.records(kind) {
             return;
         }
-        if kind != Kind::Change && !self.connection.session.audited.is_new((operation, resource, is_allowed)) {
+        if kind != Kind::Change && !self.session.audited.is_new((operation, resource, is_allowed)) {
             return;
         }
         let (resource_type, name) = (resource.resource_type().name(), resource.name());
         if !is_allowed {
-            let (principal, peer) = (self.connection.session.principal().as_str(), self.connection.peer_address);
+            let (principal, peer) = (self.session.principal().as_str(), self.connection.peer_address);
             let name = name.map(|name| &name[..name.floor_char_boundary(MAX_LOGGED_NAME_BYTES)]);
             tracing::info!(principal, %peer, api = ?self.api, %operation, resource_type, resource = name, "denied");
         }
@@ -99,7 +111,7 @@ impl Access<'_> {
     fn record(&self, kind: Kind, event: Event<'_>) {
         let api = format!("{:?}", self.api);
         let event = Event {
-            principal: Some(self.connection.session.principal().as_str()),
+            principal: Some(self.session.principal().as_str()),
             client: Some(self.connection.peer_address),
             listener: Some(&self.connection.listener),
             client_id: self.client_id,

@@ -29,7 +29,7 @@ pub(crate) use delegation::DelegationTokens;
 pub(crate) use principal::Principal;
 pub(crate) use resource::Resource;
 pub(crate) use sealing::SealingKey;
-pub(crate) use session::{Expiry, Progress, Session};
+pub(crate) use session::{Expiry, Progress, Session, WithSession};
 pub(crate) use weir_protocol::acl::{Operation, ResourceType};
 
 /// The security of one node.

@@ -17,6 +17,15 @@ use super::audit::Seen;
 use super::decisions::Decisions;
 use super::sasl::Exchange;
 use super::{Asker, Principal};
+use crate::net::ConnectionContext;
+
+/// A handler's state of a connection, which includes the session.
+pub(crate) trait WithSession: 'static {
+    /// The state of a new connection.
+    fn new(session: Session) -> Self;
+
+    fn session(&self) -> &Session;
+}
 
 /// The state.
 #[derive(Debug)]
@@ -63,13 +72,12 @@ pub(crate) struct Expiry {
 }
 
 impl Session {
-    /// The session of a connection that must log in with SASL.
-    pub(crate) fn awaiting_login() -> Self {
-        Self::new(OnceCell::new(), Progress::AwaitsHandshake { api_versions: 0 })
-    }
-
-    /// The session of a connection without SASL, with the name in its client's certificate if there is one.
-    pub(crate) fn without_login(certificate_name: Option<&str>) -> Self {
+    /// The session of a new connection. Without SASL, its principal has the name in the client's certificate, if any.
+    pub(crate) fn of(context: &ConnectionContext) -> Self {
+        if context.security_protocol.uses_sasl() {
+            return Self::new(OnceCell::new(), Progress::AwaitsHandshake { api_versions: 0 });
+        }
+        let certificate_name = context.certificate_name.as_deref();
         let principal = certificate_name.map_or_else(|| Principal::ANONYMOUS.clone(), Principal::user);
         Self::new(principal.into(), Progress::LoggedIn(None))
     }

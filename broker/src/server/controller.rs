@@ -21,6 +21,7 @@ use weir_storage::manager::{LogManager, MetadataLogRecord};
 
 use super::listeners::net_listeners;
 use super::security::login_max_bytes;
+use crate::api::ControllerApis;
 use crate::cluster::features::FEATURES;
 use crate::config::catalog::Catalog;
 use crate::config::connection_limits::listener_limits;
@@ -56,7 +57,7 @@ const HEADER_BYTES: usize = 64 * 1024;
 pub(super) struct RunningController {
     pub(super) controller: Arc<Controller>,
     /// The controller listeners, on a node with other controllers.
-    pub(super) network: Option<Network<Gate<ControllerListener>>>,
+    pub(super) network: Option<Network<Gate<ControllerListener<ControllerApis>>>>,
     pub(super) client: Arc<ControllerClient>,
 }
 

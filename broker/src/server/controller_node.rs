@@ -34,7 +34,7 @@ use crate::serverless::Scaling;
 /// A running controller without a broker.
 pub struct ControllerNode {
     administration: Arc<Administration>,
-    network: Option<Network<Gate<ControllerListener>>>,
+    network: Option<Network<Gate<ControllerListener<ControllerApis>>>>,
     logs: Arc<LogManager>,
     addresses: Vec<(Arc<str>, SocketAddr)>,
     http: HttpServer,
@@ -75,7 +75,7 @@ impl ControllerNode {
         });
         start_security(&administration);
         if let Some(network) = &network {
-            network.handler().inner.set_apis(Arc::new(ControllerApis::new(administration.clone())));
+            network.handler().inner.set_apis(ControllerApis::new(administration.clone()));
         }
         http.has_started(Arc::new(Monitor(administration.clone())));
         let scaling = Scaling::start(config, &administration)?;

@@ -57,7 +57,7 @@ pub struct Server {
     broker: Arc<Broker>,
     network: Network<Gate<Apis>>,
     /// Network of the controller listeners, on a node with other controllers.
-    controller_network: Option<Network<Gate<ControllerListener>>>,
+    controller_network: Option<Network<Gate<ControllerListener<ControllerApis>>>>,
     addresses: Vec<(Arc<str>, SocketAddr)>,
     /// Registered for the client listeners. A node with other controllers may learn of its own registration later.
     endpoints: Vec<BrokerEndpoint>,
@@ -109,7 +109,7 @@ impl Server {
         })?;
         http.has_started(Arc::new(Exposition::new(broker.clone(), network.metrics())));
         if let Some(controllers) = &quorum.network {
-            controllers.handler().inner.set_apis(Arc::new(ControllerApis::new(broker.administration.clone())));
+            controllers.handler().inner.set_apis(ControllerApis::new(broker.administration.clone()));
         }
         let tasks = Tasks::start(TaskInputs {
             config,

@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_broker::net::{
-    BoundNetwork, Chunk, ConnectionContext, Dispatch, FileSlice, Frame, Handler, ListenerConfig, ListenerSecurity,
-    Network, NetworkConfig, NetworkMetrics, Response,
+    BoundNetwork, Chunk, Connection, ConnectionContext, Dispatch, FileSlice, Frame, Handler, ListenerConfig,
+    ListenerSecurity, Network, NetworkConfig, NetworkMetrics, Response,
 };
 
 /// Longest wait for an expected event.
@@ -120,7 +120,11 @@ impl ToyHandler {
 pub struct Toy(pub Arc<ToyHandler>);
 
 impl Handler for Toy {
-    fn dispatch(&self, connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
+    type State = ();
+
+    fn connected(&self, _context: &ConnectionContext) {}
+
+    fn dispatch(&self, connection: &Rc<Connection<()>>, mut frame: Frame) -> Dispatch {
         let handler = &self.0;
         let body = frame.share();
         let split = body.iter().position(|&byte| byte == b' ').unwrap_or(body.len());
@@ -170,7 +174,7 @@ impl Handler for Toy {
         }
     }
 
-    fn disconnected(&self, _connection: &ConnectionContext) {
+    fn disconnected(&self, _connection: &Connection<()>) {
         self.0.change(|state| state.disconnected += 1);
     }
 

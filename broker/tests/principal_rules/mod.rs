@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use weir_broker::net::PrincipalRules;
+use weir_broker::security::tls::PrincipalRules;
 
 /// `kafka.tsv` has rules, a name, and what kafka-clients 4.3.1 on JDK 25 or 17 makes of them.
 #[test]

@@ -30,7 +30,7 @@ pub(super) fn answer(call: &Call, plan: &FetchPlan, params: &FetchParams, result
     let with_results = |throttle_time_ms| with_results(call, plan, params, results, throttle_time_ms);
     match params.is_follower() {
         true => {
-            call.connection.roll_call.set(call.node.partitions.local().last_roll_call().0);
+            call.connection.state.roll_call.set(call.node.partitions.local().last_roll_call().0);
             with_results(0)
         }
         false => call.throttled_fetch(params.accounts.as_deref(), limited, with_results, |throttle_time_ms| {

@@ -26,11 +26,11 @@ use weir_protocol::ids::{BrokerId, Offset};
 use weir_protocol::private_api::{self, PrivateApi, PrivateRequest};
 
 use super::session_calls::{SessionCalls, TakeCall};
-use crate::net::{ConnectionContext, Dispatch, Frame, Handler, Response};
+use crate::net::{Connection, ConnectionContext, Dispatch, Frame, Handler, Response};
 use crate::peers::load_exchange::LoadExchange;
 use crate::security::access::Access;
 use crate::security::gate::Gated;
-use crate::security::{Operation, Resource, Security};
+use crate::security::{Operation, Resource, Security, Session, WithSession};
 
 /// Version of all private APIs.
 const VERSION: i16 = 0;
@@ -38,15 +38,15 @@ const VERSION: i16 = 0;
 /// A forwarded change with the controller that decides it, and the answer to the load that came with it.
 type Taken = (Arc<Controller>, ControllerRequest, Option<Claims>);
 
-/// Handles the requests on controller listeners.
-pub(crate) struct ControllerListener {
+/// Handles the requests on controller listeners. `A` answers those of administrators.
+pub(crate) struct ControllerListener<A> {
     security: Arc<Security>,
     service: PeerService,
     session_calls: Arc<SessionCalls>,
     /// Set once the controller is ready.
     controller: OnceLock<Arc<Controller>>,
     /// The administration APIs, set once the node is ready.
-    apis: OnceLock<Arc<dyn Handler>>,
+    apis: OnceLock<A>,
     sessions: Sessions,
     exchange: Arc<LoadExchange>,
 }
@@ -79,7 +79,7 @@ impl Sessions {
     }
 }
 
-impl ControllerListener {
+impl<A: Handler<State: WithSession>> ControllerListener<A> {
     pub(crate) fn new(
         security: Arc<Security>,
         service: PeerService,
@@ -104,13 +104,13 @@ impl ControllerListener {
     }
 
     /// Answers administration requests from now on.
-    pub(crate) fn set_apis(&self, apis: Arc<dyn Handler>) {
+    pub(crate) fn set_apis(&self, apis: A) {
         // Called once, by the server that made both.
         let _ = self.apis.set(apis);
     }
 
-    fn answer(&self, connection: &ConnectionContext, request: PrivateRequest) -> Result<Dispatch, String> {
-        let access = Access { security: &self.security, connection, api: &request.api, client_id: None };
+    fn answer(&self, connection: &Connection<A::State>, request: PrivateRequest) -> Result<Dispatch, String> {
+        let access = Access::new(&self.security, connection, &request.api, None);
         // A node probes its own address before it has any metadata. A probe changes nothing, so it is then judged as if
         // there were no ACL.
         let probe = (PeerRpcKind::Probe as i16).to_be_bytes();
@@ -119,7 +119,7 @@ impl ControllerListener {
         if access.authorise(image, Operation::ClusterAction, Resource::Cluster).is_err() {
             return Err(format!(
                 "{} is not a node of this cluster: if it is, add it to super.users",
-                connection.session.principal()
+                connection.state.session().principal()
             ));
         }
         if request.version != VERSION {
@@ -165,10 +165,10 @@ impl ControllerListener {
     }
 }
 
-impl ControllerListener {
+impl<A: Handler<State: WithSession>> ControllerListener<A> {
     /// Submits a forwarded change. It is decoded on the connection's thread, so that a large one does not hold up the
     /// quorum.
-    fn submit(&self, connection: u64, body: &[u8]) -> impl Future<Output = ForwardedOutcome> + use<> {
+    fn submit(&self, connection: u64, body: &[u8]) -> impl Future<Output = ForwardedOutcome> + use<A> {
         let taken = self.take(connection, body);
         async move {
             let (controller, request, claims) = match taken {
@@ -204,7 +204,7 @@ impl ControllerListener {
     }
 
     /// Answers a request about the quorum itself.
-    fn ask(&self, body: &[u8]) -> impl Future<Output = QuorumOutcome> + use<> {
+    fn ask(&self, body: &[u8]) -> impl Future<Output = QuorumOutcome> + use<A> {
         let taken = ForwardedQuorumRequest::decode(body).map_err(|error| ForwardRefusal::Unreadable(error.to_string()));
         let asked = taken.and_then(|asked| Ok(self.controller_of(&asked.cluster_id)?.ask(asked.request)));
         async move {
@@ -227,14 +227,20 @@ impl ControllerListener {
     }
 }
 
-impl Gated for ControllerListener {
+impl<A: Handler<State: WithSession>> Gated for ControllerListener<A> {
     fn image(&self) -> Option<Arc<MetadataImage>> {
         self.controller.get().map(|controller| controller.image())
     }
 }
 
-impl Handler for ControllerListener {
-    fn dispatch(&self, connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
+impl<A: Handler<State: WithSession>> Handler for ControllerListener<A> {
+    type State = A::State;
+
+    fn connected(&self, context: &ConnectionContext) -> A::State {
+        A::State::new(Session::of(context))
+    }
+
+    fn dispatch(&self, connection: &Rc<Connection<A::State>>, mut frame: Frame) -> Dispatch {
         let answered = match (private_api::is_private(frame.as_slice()), self.apis.get()) {
             (true, _) => private_api::decode(frame.share())
                 .map_err(|error| error.to_string())
@@ -248,7 +254,7 @@ impl Handler for ControllerListener {
         })
     }
 
-    fn disconnected(&self, connection: &ConnectionContext) {
+    fn disconnected(&self, connection: &Connection<A::State>) {
         let heard = self.sessions.0.lock().remove(&connection.id);
         if let (Some((broker, incarnation)), Some(controller)) = (heard, self.controller.get()) {
             controller.broker_session_closed(broker, incarnation);

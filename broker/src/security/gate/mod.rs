@@ -29,10 +29,10 @@ use weir_protocol::request::{self, RequestHeader};
 use weir_protocol::response;
 use weir_protocol::sasl::Mechanism;
 
-use crate::net::{Chunk, ConnectionContext, Dispatch, Frame, Handler, Response};
+use crate::net::{Chunk, Connection, ConnectionContext, Dispatch, Frame, Handler, Response};
 use crate::security::audit::{Event, Kind};
 use crate::security::sasl::{Attempt, Exchange, Identity, ListenerLogins, Refusal, Step};
-use crate::security::{Expiry, Principal, Progress, Security};
+use crate::security::{Expiry, Principal, Progress, Security, Session, WithSession};
 
 /// The most ApiVersions requests before a login. Kafka answers one, after any number that it refuses; this leaves a client
 /// room to try each version.
@@ -45,7 +45,7 @@ const MAX_EXCHANGE: Duration = Duration::from_secs(30);
 const MAX_SESSION: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// A handler that can stand behind a [`Gate`].
-pub(crate) trait Gated: Handler {
+pub(crate) trait Gated: Handler<State: WithSession> {
     /// The current metadata; `None` while the node has not read it.
     fn image(&self) -> Option<Arc<MetadataImage>>;
 }
@@ -57,14 +57,22 @@ pub(crate) struct Gate<H> {
 }
 
 impl<H: Gated> Handler for Gate<H> {
-    fn connected(&self, connection: &ConnectionContext) {
-        if !connection.session.awaits_login() && connection.certificate_name.is_some() {
-            note_login(&self.security, connection, "TLS", Ok(connection.session.principal()));
+    type State = H::State;
+
+    fn connected(&self, context: &ConnectionContext) -> H::State {
+        let state = self.inner.connected(context);
+        if self.has_logged_in(&state) && context.certificate_name.is_some() {
+            note_login(&self.security, context, "TLS", Ok(state.session().principal()));
         }
+        state
     }
 
-    fn dispatch(&self, connection: &Rc<ConnectionContext>, mut frame: Frame) -> Dispatch {
-        let progress = &connection.session.progress;
+    fn has_logged_in(&self, state: &H::State) -> bool {
+        !state.session().awaits_login()
+    }
+
+    fn dispatch(&self, connection: &Rc<Connection<H::State>>, mut frame: Frame) -> Dispatch {
+        let progress = &connection.state.session().progress;
         if matches!(*progress.borrow(), Progress::LoggedIn(None)) {
             return self.inner.dispatch(connection, frame);
         }
@@ -122,12 +130,12 @@ impl<H: Gated> Handler for Gate<H> {
         }
     }
 
-    fn turn_ended(&self, connection: &ConnectionContext, began: std::time::Instant) {
+    fn turn_ended(&self, connection: &Connection<H::State>, began: std::time::Instant) {
         self.inner.turn_ended(connection, began);
     }
 
-    fn disconnected(&self, connection: &ConnectionContext) {
-        if let Progress::Exchanging { exchange, .. } = &*connection.session.progress.borrow()
+    fn disconnected(&self, connection: &Connection<H::State>) {
+        if let Progress::Exchanging { exchange, .. } = &*connection.state.session().progress.borrow()
             && let Some(refusal) = exchange.pending_refusal()
         {
             note_login(&self.security, connection, exchange.mechanism.name(), Err(refusal));
@@ -142,7 +150,12 @@ impl<H: Gated> Handler for Gate<H> {
 
 impl<H: Gated> Gate<H> {
     /// Answers SaslHandshake. A client that logs in again must use its `earlier` mechanism.
-    fn handshake(&self, connection: &Rc<ConnectionContext>, frame: &mut Frame, earlier: Option<Mechanism>) -> Dispatch {
+    fn handshake(
+        &self,
+        connection: &Rc<Connection<H::State>>,
+        frame: &mut Frame,
+        earlier: Option<Mechanism>,
+    ) -> Dispatch {
         let listener = self.security.logins.listeners.get(&*connection.listener);
         let (Some((header, RequestKind::SaslHandshake(request))), Some(listener)) =
             (decode(frame, ApiKey::SaslHandshake), listener)
@@ -154,7 +167,11 @@ impl<H: Gated> Gate<H> {
         let chosen = Mechanism::from_name(&request.mechanism).filter(|chosen| listener.offers(*chosen));
         if let Some(mechanism) = chosen.filter(|chosen| earlier.is_none_or(|earlier| earlier == *chosen)) {
             let (exchange, is_bare) = (Box::new(Exchange::new(mechanism)), header.api_version == 0);
-            connection.session.progress.replace(Progress::Exchanging { exchange, is_bare, began: Instant::now() });
+            connection.state.session().progress.replace(Progress::Exchanging {
+                exchange,
+                is_bare,
+                began: Instant::now(),
+            });
             return Dispatch::Ready(encode(&header, &response));
         }
         let reason = match (chosen, &*request.mechanism) {
@@ -170,7 +187,7 @@ impl<H: Gated> Gate<H> {
     }
 
     /// Sends `response` after the delay of a failed login, and closes the connection.
-    fn fail(&self, connection: &Rc<ConnectionContext>, response: Response) -> Dispatch {
+    fn fail(&self, connection: &Rc<Connection<H::State>>, response: Response) -> Dispatch {
         let (hold, delay) = (connection.hold_later_requests(), self.security.logins.failure_delay);
         Dispatch::Waiting(Box::pin(async move {
             sleep(delay).await;
@@ -182,7 +199,7 @@ impl<H: Gated> Gate<H> {
     /// Answers one message of an exchange. It has no `header` if it came as a bare frame.
     fn step(
         &self,
-        connection: &Rc<ConnectionContext>,
+        connection: &Rc<Connection<H::State>>,
         (mut exchange, began): (Box<Exchange>, Instant),
         header: Option<RequestHeader>,
         message: &[u8],
@@ -200,30 +217,25 @@ impl<H: Gated> Gate<H> {
             let (listener_name, local_address) = (&*connection.listener, connection.local_address.ip());
             let attempt =
                 Attempt { logins, listener, listener_name, local_address, image: image.as_deref(), now_ms: now_ms() };
-            let is_renewal = !connection.session.awaits_login();
+            let session = connection.state.session();
+            let is_renewal = !session.awaits_login();
             let step = match message {
                 Some(message) => exchange.step(&attempt, &message).await,
                 None => Err(Refusal::new(format!("the message has more than {} bytes", exchange.max_message_bytes()))),
             };
             let outcome = match step {
                 Ok(Step::Continue(answer)) => {
-                    connection.session.progress.replace(Progress::Exchanging {
-                        exchange,
-                        is_bare: header.is_none(),
-                        began,
-                    });
+                    session.progress.replace(Progress::Exchanging { exchange, is_bare: header.is_none(), began });
                     Ok((answer, None))
                 }
-                Ok(Step::Done(answer, identity)) => {
-                    log_in(&connection, listener, mechanism, &identity).map(|session| {
-                        note_login(&security, &connection, mechanism.name(), Ok(connection.session.principal()));
-                        (answer, session)
-                    })
-                }
+                Ok(Step::Done(answer, identity)) => log_in(session, listener, mechanism, &identity).map(|lifetime| {
+                    note_login(&security, &connection, mechanism.name(), Ok(session.principal()));
+                    (answer, lifetime)
+                }),
                 Err(refusal) => Err(refusal),
             };
             match outcome {
-                Ok((answer, session)) => accepted(header.as_ref(), answer.into(), session),
+                Ok((answer, lifetime)) => accepted(header.as_ref(), answer.into(), lifetime),
                 Err(refusal) => {
                     note_login(&security, &connection, mechanism.name(), Err(&refusal));
                     sleep_until(refuse_at).await;
@@ -234,9 +246,9 @@ impl<H: Gated> Gate<H> {
     }
 }
 
-/// Gives the connection its principal. Returns the lifetime of the session, if it is limited.
+/// Gives the session its principal. Returns its lifetime, if it is limited.
 fn log_in(
-    connection: &ConnectionContext,
+    session: &Session,
     listener: &ListenerLogins,
     mechanism: Mechanism,
     identity: &Identity,
@@ -246,7 +258,7 @@ fn log_in(
     let of_token =
         identity.expires_ms.map(|at| Duration::from_millis(at.saturating_sub(now_ms()).max(1).unsigned_abs()));
     let lifetime = configured.into_iter().chain(of_token).min().map(|lifetime| lifetime.min(MAX_SESSION));
-    let (session, now) = (&connection.session, Instant::now());
+    let now = Instant::now();
     let renewable_from = if session.awaits_login() { now } else { now + MIN_RENEWAL_INTERVAL };
     let expiry = lifetime.map(|lifetime| Expiry { at: now + lifetime, renewable_from, mechanism });
     if session.log_in(&Principal::user(&identity.user), identity.is_by_delegation_token, expiry) {

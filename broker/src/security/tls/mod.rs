@@ -21,6 +21,7 @@ mod flaws;
 mod in_use;
 mod nodes;
 mod peers;
+mod principal_rules;
 mod reload;
 mod report;
 mod source;
@@ -52,6 +53,7 @@ use reload::Reload;
 use source::{Source, Uses};
 
 pub use error::TlsSettingsError;
+pub use principal_rules::{InvalidRule, PrincipalRules};
 
 /// Interval at which the files are looked at.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);

@@ -11,11 +11,12 @@ use weir_client::{Identity, SslKeys, StoreFault, TlsConfig, TrustStore};
 
 use super::error::Fault;
 use super::expiry::Expiries;
+use super::principal_rules::PrincipalRules;
 use crate::config::broker_keys::broker_key;
 use crate::config::effective::Layers;
 use crate::config::providers::{self, LookupError};
 use crate::config::{ConfigError, key};
-use crate::net::{ClientAuth, PrincipalRules, TlsServerConfig, TlsSettings};
+use crate::net::{ClientAuth, NameMapping, TlsServerConfig, TlsSettings};
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const RULES: &str = "ssl.principal.mapping.rules";
@@ -167,7 +168,7 @@ impl Source {
             tracing::warn!(suites, "these of ssl.cipher.suites are not implemented, and are passed over");
         }
         let accepting = own.map(|identity| {
-            let (trust_store, rules) = (trust_store.clone(), rules.clone());
+            let (trust_store, rules) = (trust_store.clone(), Some(Arc::new(rules.clone()) as Arc<dyn NameMapping>));
             TlsServerConfig::new(TlsSettings { identity, trust_store, client_auth: self.client_auth, rules, offer })
         });
         let accepting = accepting.transpose()?.map(Arc::new);

@@ -15,6 +15,8 @@ use std::str::FromStr;
 
 use fancy_regex::{Captures, Error, Regex, RegexBuilder};
 
+use crate::net::NameMapping;
+
 /// The most steps back in one match of a pattern with look-around or back references. Others take linear time.
 const MAX_BACKTRACKS: usize = 100_000;
 
@@ -56,6 +58,12 @@ pub struct InvalidRule {
 }
 
 const FORM: &str = "is neither DEFAULT nor RULE:pattern/replacement/ with an optional L or U at its end";
+
+impl NameMapping for PrincipalRules {
+    fn map(&self, distinguished_name: &str) -> Option<String> {
+        self.apply(distinguished_name)
+    }
+}
 
 impl Default for PrincipalRules {
     fn default() -> Self {

@@ -1,0 +1,53 @@
+//! The state that the APIs keep for each connection. The network holds it, and never looks inside.
+
+use std::cell::{Cell, OnceCell};
+
+use crate::metering::quota::ConnectionAccounts;
+use crate::net;
+use crate::security::{Session, WithSession};
+
+/// A connection, as the APIs see it.
+pub(super) type Connection = net::Connection<ConnectionState>;
+
+/// The state of one connection.
+#[derive(Debug)]
+pub struct ConnectionState {
+    /// The client's identity, and the state of its login.
+    pub(super) session: Session,
+    /// The accounts of the client's quotas.
+    pub(super) accounts: ConnectionAccounts,
+    /// Set by the ApiVersions handler.
+    pub client_software: OnceCell<ClientSoftware>,
+    /// Whether the client can connect again to the address that it has used, once that has been asked.
+    pub(super) can_use_address_again: OnceCell<bool>,
+    /// Whether the client has sent a Metadata request over this connection.
+    pub(super) has_asked_for_metadata: Cell<bool>,
+    /// The number of the broker's last roll call when a follower's fetch was last answered here.
+    pub(super) roll_call: Cell<u64>,
+}
+
+/// The software that a client names in ApiVersions (KIP-511).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClientSoftware {
+    /// `client_software_name`.
+    pub name: String,
+    /// `client_software_version`.
+    pub version: String,
+}
+
+impl WithSession for ConnectionState {
+    fn new(session: Session) -> Self {
+        Self {
+            session,
+            accounts: ConnectionAccounts::default(),
+            client_software: OnceCell::new(),
+            can_use_address_again: OnceCell::new(),
+            has_asked_for_metadata: Cell::new(false),
+            roll_call: Cell::new(0),
+        }
+    }
+
+    fn session(&self) -> &Session {
+        &self.session
+    }
+}
