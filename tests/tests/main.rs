@@ -12,6 +12,7 @@ mod foreign_directories;
 mod frozen_disk;
 mod full_data_disk;
 mod full_disk;
+mod idle;
 mod internal_topics;
 mod large_batches;
 mod limits;

@@ -134,6 +134,11 @@ impl Coordinators {
         }
     }
 
+    /// The topics of all coordinators.
+    pub(crate) fn topics(&self) -> Vec<&'static InternalTopic> {
+        self.0.iter().map(|coordinator| coordinator.topic()).collect()
+    }
+
     /// Runs the timers of all shards on `runtime`.
     pub(crate) fn spawn_timers(&self, runtime: &Handle) {
         self.0.iter().for_each(|coordinator| coordinator.clone().spawn_timers(runtime));

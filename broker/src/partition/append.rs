@@ -134,6 +134,9 @@ impl Partition {
                 info
             }
         };
+        if BatchHeader::parse(records).is_ok_and(|header| header.is_transactional()) {
+            self.local.transaction_news().notify_one();
+        }
         self.traffic.produced.add(info.record_count, info.bytes);
         Ok(Appended { info, required_offset: info.last_offset + 1, leader_epoch })
     }

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use uuid::Uuid;
 use weir_controller::decide::{IsrMember, ReplicaDirectory};
 use weir_controller::image::MetadataImage;
@@ -38,6 +38,7 @@ pub struct LocalBroker {
     started: Instant,
     committed: Arc<Purgatory<PartitionKey>>,
     appended: Arc<Purgatory<PartitionKey>>,
+    transaction_news: Notify,
     roll_calls: AtomicU64,
     isr_requests: mpsc::UnboundedSender<Arc<Partition>>,
     isr_request_queue: Mutex<Option<mpsc::UnboundedReceiver<Arc<Partition>>>>,
@@ -65,6 +66,7 @@ impl LocalBroker {
             started: Instant::now(),
             committed: Arc::default(),
             appended: Arc::default(),
+            transaction_news: Notify::new(),
             roll_calls: AtomicU64::new(RollCall::NONE.0),
             isr_requests,
             isr_request_queue: Mutex::new(Some(isr_request_queue)),
@@ -126,6 +128,12 @@ impl LocalBroker {
     /// The rate limits of throttled replicas.
     pub fn throttles(&self) -> &Throttles {
         &self.throttles
+    }
+
+    /// Notified when a transaction may have become open in a partition that this broker leads: a transactional batch was
+    /// appended, a log was opened, or a role has changed.
+    pub(crate) fn transaction_news(&self) -> &Notify {
+        &self.transaction_news
     }
 
     /// Ends every wait.

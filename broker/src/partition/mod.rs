@@ -200,6 +200,7 @@ impl Partition {
         self.following.lock().may_be_stale =
             self.local.logs.is_in_doubt() && log.log_end_offset() > log.log_start_offset();
         self.replica.open(log);
+        self.local.transaction_news().notify_one();
         self.opened_log().ok_or_else(|| ErrorCode::NotLeaderOrFollower.into()).and_then(available)
     }
 

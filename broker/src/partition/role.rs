@@ -29,6 +29,7 @@ impl Partition {
             self.report_directory(&log);
         }
         self.refresh_leadership(image);
+        self.local.transaction_news().notify_one();
         if change.ends_role() {
             // Waiting requests find that this broker no longer leads.
             self.wake_all();

@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 pub(crate) mod kernel_thread;
+pub(crate) mod lazy_thread;
 pub mod logging;
 pub(crate) mod runtime_thread;
 mod start_error;

@@ -8,7 +8,6 @@ use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::runtime::Handle;
 use weir_client::ClientError;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::{BrokerId, Offset, PartitionEpoch, TopicId, TopicPartition};
@@ -20,6 +19,7 @@ use weir_storage::manager::CleanedEverywhere;
 use crate::partition::PartitionTable;
 use crate::partition::decide::{CleanedReplica, cleaned_by_all};
 use crate::peers::{ImageSource, Peers, Purpose};
+use crate::process::lazy_thread::LazyHandle;
 
 /// Time that a broker has to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ pub(crate) struct OtherReplicas {
     image: ImageSource,
     peers: Arc<Peers>,
     /// Runs the tasks that ask, while a thread of the cleaner waits.
-    runtime: Handle,
+    runtime: LazyHandle,
 }
 
 impl OtherReplicas {
@@ -39,7 +39,7 @@ impl OtherReplicas {
         partitions: &Arc<PartitionTable>,
         image: ImageSource,
         peers: Arc<Peers>,
-        runtime: Handle,
+        runtime: LazyHandle,
     ) -> Self {
         Self { partitions: Arc::downgrade(partitions), image, peers, runtime }
     }
@@ -69,7 +69,8 @@ impl OtherReplicas {
         let (tell, told) = mpsc::channel();
         for broker in asked.replicas.iter().copied().filter(|broker| *broker != local.id()) {
             let (peers, partition, tell) = (self.peers.clone(), partition.clone(), tell.clone());
-            self.runtime.spawn(async move {
+            let runtime = self.runtime.start().ok_or("no thread can ask the other replicas")?;
+            runtime.spawn(async move {
                 match ask(&peers, broker, &partition).await {
                     // The receiver waits for all senders.
                     Ok(state) => drop(tell.send(answer(broker, topic_id, state))),

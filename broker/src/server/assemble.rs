@@ -34,6 +34,7 @@ use crate::partition::fetch_session::FetchSessionCache;
 use crate::partition::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
 use crate::partition::{LeaderWorkers, LocalBroker, PartitionTable, Throttles};
 use crate::peers::{ImageSource, PeerListener, Peers};
+use crate::process::lazy_thread::LazyHandle;
 use crate::process::troubles::Troubles;
 use crate::process::{StartError, StartInterrupt};
 use crate::replication::files::FileTask;
@@ -57,7 +58,7 @@ pub(super) struct Foundation<'a> {
     pub(super) disks: &'a Disks,
     pub(super) quorum: &'a RunningController,
     pub(super) side: &'a Handle,
-    pub(super) survey: &'a Handle,
+    pub(super) survey: &'a LazyHandle,
 }
 
 /// A broker that is registered, and the queues that its tasks must read.

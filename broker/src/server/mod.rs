@@ -37,6 +37,7 @@ use crate::net::Network;
 use crate::observe::http::HttpServer;
 use crate::observe::metrics::Exposition;
 use crate::peers::quorum::ControllerListener;
+use crate::process::lazy_thread::LazyThread;
 use crate::process::runtime_thread::RuntimeThread;
 use crate::process::troubles::Troubles;
 use crate::process::{StartError, StartInterrupt};
@@ -66,7 +67,7 @@ pub struct Server {
     /// Runs requests to the controller, and tasks that wait for replicas.
     side: RuntimeThread,
     /// Looks at disks and asks other brokers, for metrics.
-    survey: RuntimeThread,
+    survey: LazyThread,
     tasks: Tasks,
 }
 
@@ -88,7 +89,7 @@ impl Server {
         let disks = Disks::open(config)?;
         let http = HttpServer::start(http).map_err(StartError::Thread)?;
         let side = RuntimeThread::spawn("weir-side").map_err(StartError::Thread)?;
-        let survey = RuntimeThread::spawn("weir-survey").map_err(StartError::Thread)?;
+        let survey = LazyThread::new("weir-survey");
 
         let quorum = controller::start(config, &security, disks.metadata(), controllers, &certificates, interrupt)?;
         disks.record_cluster_id(quorum.controller.cluster_id())?;

@@ -1,13 +1,18 @@
 //! The list of a broker's background tasks: how each starts, and at which stage of a stop it ends.
 //!
-//! A task whose feature is off returns `None`, and costs nothing.
+//! A task whose feature is off returns `None`, and costs nothing. A task whose feature needs no setting gets its thread
+//! at the first use.
 
 use std::io;
 use std::sync::{Arc, mpsc};
 
 use bytes::Bytes;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
+use weir_controller::image::{MetadataDelta, MetadataImage};
+use weir_controller::quorum::MetadataPublisher;
 use weir_coordinator::transaction::Decided;
+use weir_coordinator::{InternalTopic, TRANSACTION_STATE};
 
 use super::recovery::spawn_files_thread;
 use crate::broker::Broker;
@@ -17,6 +22,7 @@ use crate::net::NetworkMetrics;
 use crate::observe::audit_topic::write_audit_topic;
 use crate::peers::Peers;
 use crate::process::StartError;
+use crate::process::lazy_thread::{LazyHandle, LazyThread};
 use crate::process::runtime_thread::RuntimeThread;
 use crate::replication::files::FileTask;
 use crate::serverless::usage::UsageWriter;
@@ -104,20 +110,49 @@ fn on_thread(name: &'static str, task: impl Future<Output = ()> + Send + 'static
     Ok(Some(dropping(thread)))
 }
 
-fn timers(inputs: &mut TaskInputs<'_>) -> Started {
-    let thread = RuntimeThread::spawn("weir-timers").map_err(StartError::Thread)?;
-    inputs.broker.coordinators.spawn_timers(thread.handle());
+/// Runs `task` on a thread of its own, once the cluster has one of `topics`.
+fn on_thread_with_topic(
+    broker: &Broker,
+    topics: Vec<&'static InternalTopic>,
+    name: &'static str,
+    task: impl Future<Output = ()> + Send + 'static,
+) -> Started {
+    let thread = LazyThread::with_task(name, task);
+    broker.controller().subscribe(Box::new(StartWithTopic { topics, thread: thread.handle().clone() }));
     Ok(Some(dropping(thread)))
+}
+
+/// Starts a thread when the metadata has one of the topics. A cluster creates each at the first use of its feature.
+struct StartWithTopic {
+    topics: Vec<&'static InternalTopic>,
+    thread: LazyHandle,
+}
+
+impl MetadataPublisher for StartWithTopic {
+    fn on_delta(&self, _delta: &MetadataDelta, image: &Arc<MetadataImage>) {
+        if self.topics.iter().any(|topic| image.topic_by_name(topic.name).is_some()) {
+            self.thread.start();
+        }
+    }
+}
+
+fn timers(inputs: &mut TaskInputs<'_>) -> Started {
+    let coordinators = inputs.broker.coordinators.clone();
+    let topics = coordinators.topics();
+    let task = async move { coordinators.spawn_timers(&Handle::current()) };
+    on_thread_with_topic(inputs.broker, topics, "weir-timers", task)
 }
 
 fn markers(inputs: &mut TaskInputs<'_>) -> Started {
     let Some(decisions) = inputs.decisions.take() else { return Ok(None) };
-    let disks = DiskThreads::spawn(&inputs.broker.logs).map_err(StartError::Thread)?;
-    on_thread("weir-markers", finish_transactions(inputs.broker.transactions.clone(), disks, decisions))
+    let task =
+        finish_transactions(inputs.broker.transactions.clone(), DiskThreads::new(&inputs.broker.logs), decisions);
+    on_thread_with_topic(inputs.broker, vec![TRANSACTION_STATE], "weir-markers", task)
 }
 
 fn hanging_transactions(inputs: &mut TaskInputs<'_>) -> Started {
-    on_thread("weir-hanging", abort_hanging_transactions(inputs.broker.transactions.clone()))
+    let task = abort_hanging_transactions(inputs.broker.transactions.clone());
+    on_thread_with_topic(inputs.broker, vec![TRANSACTION_STATE], "weir-hanging", task)
 }
 
 fn audit_topic(inputs: &mut TaskInputs<'_>) -> Started {

@@ -232,7 +232,24 @@ impl LogManager {
                 }
             })?;
         *self.housekeeper.lock() = Some(thread);
-        Cleaning::start_threads(&self.shared)
+        Ok(())
+    }
+
+    /// Starts the cleaner's threads if `config` is that of a compacted log. A node without such logs has none.
+    fn start_cleaner_for(&self, config: &LogConfig) {
+        if config.cleanup.compact {
+            self.shared.cleaning.note_compacted_log();
+            self.start_cleaner();
+        }
+    }
+
+    fn start_cleaner(&self) {
+        if self.shared.config.background
+            && !self.shared.is_closed()
+            && let Err(error) = Cleaning::start_threads(&self.shared)
+        {
+            tracing::warn!(%error, "cannot start a thread of the log cleaner: raise the limit of processes (ulimit -u)");
+        }
     }
 
     /// Writes the id of the cluster into every directory, once it is known.
@@ -297,7 +314,9 @@ impl LogManager {
         on_ready: &(dyn Fn(&Arc<Log>) + Sync),
     ) -> LoadSummary {
         let _loading = self.loading.lock();
-        load::load(&self.shared, load::Metadata { assign, directory_of }, on_ready)
+        let summary = load::load(&self.shared, load::Metadata { assign, directory_of }, on_ready);
+        self.logs().iter().for_each(|log| self.start_cleaner_for(&log.config()));
+        summary
     }
 
     /// Partitions that had records at the last checkpoint, and whose folders are gone. The first call must precede the load.
@@ -343,6 +362,7 @@ impl LogManager {
         config: Arc<LogConfig>,
         directory: Option<Uuid>,
     ) -> Result<Arc<Log>, CreateError> {
+        self.start_cleaner_for(&config);
         partitions::create(&self.shared, partition, topic_id, config, directory)
     }
 
@@ -426,6 +446,7 @@ impl LogManager {
         };
         if let Some(log) = changed {
             self.shared.note_flush_ms(config.flush_ms);
+            self.start_cleaner_for(&config);
             self.shared.cleaning.note_change();
             if log.unflushed_bytes() > 0 {
                 // A new `flush.ms` also applies to records that were written before.
@@ -450,12 +471,7 @@ impl LogManager {
     /// Changes the settings of the log cleaner.
     pub fn set_cleaner_config(&self, config: CleanerConfig) {
         self.shared.cleaning.set_config(config);
-        if self.shared.config.background
-            && !self.shared.is_closed()
-            && let Err(error) = Cleaning::start_threads(&self.shared)
-        {
-            tracing::warn!(%error, "cannot start a thread of the log cleaner: raise the limit of processes (ulimit -u)");
-        }
+        self.start_cleaner();
     }
 
     /// How far a partition was cleaned, and when the next pass comes. `None` if the partition is not here or not

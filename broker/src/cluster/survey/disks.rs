@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 use weir_protocol::ids::Offset;
 use weir_storage::manager::usable_bytes;
 
 use crate::partition::Partition;
+use crate::process::lazy_thread::LazyHandle;
 
 /// Longest wait for disks. What they tell later is lost. Another broker that asks for the times of records gives up after
 /// a second, and must get the rest of its answer before.
@@ -25,17 +25,16 @@ const THREADS_PER_DIRECTORY: usize = 8;
 pub(crate) type Place = (Option<Arc<Partition>>, Offset);
 
 /// The threads that read.
-#[derive(Debug)]
 pub(super) struct Disks {
     /// The runtime whose blocking threads these are.
-    runtime: Handle,
+    runtime: LazyHandle,
     /// Free threads by directory.
     threads: Mutex<HashMap<PathBuf, Arc<Semaphore>>>,
 }
 
 impl Disks {
     /// The threads will be those of `runtime`.
-    pub(super) fn new(runtime: Handle) -> Self {
+    pub(super) fn new(runtime: LazyHandle) -> Self {
         Self { runtime, threads: Mutex::default() }
     }
 
@@ -81,12 +80,13 @@ impl Disks {
     {
         // Holds one outcome for each read.
         let (sender, receiver) = mpsc::unbounded_channel();
+        let Some(runtime) = self.runtime.start() else { return receiver };
         for (dir, reads) in reads {
             let mut threads = self.threads.lock();
             let threads = threads.entry(dir).or_insert_with(|| Arc::new(Semaphore::new(THREADS_PER_DIRECTORY)));
             let Ok(thread) = Arc::clone(threads).try_acquire_owned() else { continue };
             let sender = sender.clone();
-            self.runtime.spawn_blocking(move || {
+            runtime.spawn_blocking(move || {
                 for outcome in reads {
                     // The receiver is gone once the time is over.
                     if sender.send(outcome).is_err() {
@@ -118,6 +118,7 @@ mod tests {
     use std::sync::mpsc::{Sender, channel};
 
     use super::*;
+    use crate::process::lazy_thread::LazyThread;
 
     /// The reads of a directory, each of which ends when the test sends its outcome.
     fn directory(name: &str) -> (Sender<u32>, (PathBuf, std::sync::mpsc::IntoIter<u32>)) {
@@ -128,7 +129,8 @@ mod tests {
     #[test]
     fn a_disk_that_does_not_answer_holds_up_no_other_and_few_threads() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        let disks = Disks::new(runtime.handle().clone());
+        let thread = LazyThread::new("survey");
+        let disks = Disks::new(thread.handle().clone());
         let (silent, reads_of_silent) = directory("silent");
         let (quick, reads_of_quick) = directory("quick");
         silent.send(1).unwrap();

@@ -18,7 +18,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::runtime::Handle;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout};
 
@@ -27,6 +26,7 @@ pub(crate) use lag::GroupLag;
 pub(crate) use leaders::{RECORD_TIMES_TAG, decode_numbers};
 pub(crate) use surveyor::Surveyor;
 
+use crate::process::lazy_thread::LazyHandle;
 use disks::Disks;
 use leaders::encode_numbers;
 
@@ -38,7 +38,7 @@ const MAX_AGE: Duration = Duration::from_secs(300);
 
 /// Runs surveys, one at a time.
 pub(crate) struct Surveys {
-    thread: Handle,
+    thread: LazyHandle,
     /// Locked by the survey that runs.
     surveyor: Arc<Mutex<Surveyor>>,
     latest: watch::Sender<Option<(Arc<Survey>, Instant)>>,
@@ -56,7 +56,7 @@ pub(crate) struct Survey {
 
 impl Surveys {
     /// They will run on `thread`, and read from disks on the blocking threads beside it.
-    pub(crate) fn new(thread: Handle, surveyor: Surveyor) -> Self {
+    pub(crate) fn new(thread: LazyHandle, surveyor: Surveyor) -> Self {
         let disks = Arc::new(Disks::new(thread.clone()));
         Self { thread, surveyor: Arc::new(Mutex::new(surveyor)), latest: watch::Sender::new(None), disks }
     }
@@ -65,9 +65,11 @@ impl Surveys {
     pub(crate) async fn latest(&self, with_lags: bool) -> Arc<Survey> {
         let mut latest = self.latest.subscribe();
         // Without the lock, the survey of another scrape runs, and its outcome is awaited.
-        if let Ok(mut surveyor) = self.surveyor.clone().try_lock_owned() {
+        if let Ok(mut surveyor) = self.surveyor.clone().try_lock_owned()
+            && let Some(thread) = self.thread.start()
+        {
             let (told, disks) = (self.latest.clone(), self.disks.clone());
-            self.thread.spawn(async move {
+            thread.spawn(async move {
                 let survey = surveyor.survey(&disks, with_lags).await;
                 told.send_replace(Some((Arc::new(survey), Instant::now())));
             });

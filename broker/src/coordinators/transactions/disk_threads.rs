@@ -4,8 +4,6 @@
 //! disks and of other brokers go on. A broker with one directory has no such threads: all its shards lie on that disk, so
 //! the change of thread would gain nothing.
 
-use std::io;
-
 use tokio::runtime::Handle;
 use uuid::Uuid;
 use weir_protocol::ids::PartitionIndex;
@@ -13,20 +11,20 @@ use weir_storage::manager::LogManager;
 
 use super::Transactions;
 use crate::partition::Placement;
-use crate::process::runtime_thread::RuntimeThread;
+use crate::process::lazy_thread::LazyThread;
 
-/// The threads, each with the id of its directory. They end when this is dropped.
-pub(crate) struct DiskThreads(Vec<(Uuid, RuntimeThread)>);
+/// The threads, each with the id of its directory. Each starts at its first use, and all end when this is dropped.
+pub(crate) struct DiskThreads(Vec<(Uuid, LazyThread)>);
 
 impl DiskThreads {
-    pub(crate) fn spawn(logs: &LogManager) -> io::Result<Self> {
+    pub(crate) fn new(logs: &LogManager) -> Self {
         let dirs = logs.dirs();
         let threads = dirs.iter().filter(|_| dirs.len() > 1);
-        threads.map(|dir| Ok((dir.id, RuntimeThread::spawn("weir-mark-disk")?))).collect::<Result<_, _>>().map(Self)
+        Self(threads.map(|dir| (dir.id, LazyThread::new("weir-mark-disk"))).collect())
     }
 
     /// The thread of the directory that has this partition; `None` if the caller's own thread will do.
-    pub(super) fn of(&self, node: &Transactions, topic: &str, index: PartitionIndex) -> Option<&Handle> {
+    pub(super) fn of(&self, node: &Transactions, topic: &str, index: PartitionIndex) -> Option<Handle> {
         let first = self.0.first()?;
         let directory = match node.partitions.find(&node.image(), topic, index) {
             Placement::Local(partition) => partition.opened_log().and_then(|log| node.logs.directory_id(&log)),
@@ -34,6 +32,6 @@ impl DiskThreads {
         };
         // A log that is not open yet has no directory.
         let (_, thread) = self.0.iter().find(|(id, _)| Some(*id) == directory).unwrap_or(first);
-        Some(thread.handle())
+        thread.handle().start()
     }
 }

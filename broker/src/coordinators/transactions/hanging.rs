@@ -43,10 +43,14 @@ struct Found {
     since: Instant,
 }
 
-/// Searches the partitions that this broker leads. Runs until it is dropped, and may wait for any disk.
+/// Searches the partitions that this broker leads, and sleeps while no transaction is open. Runs until it is dropped, and
+/// may wait for any disk.
 pub(crate) async fn abort_hanging_transactions(node: Arc<Transactions>) {
     let mut first_seen = AHashMap::new();
     loop {
+        if first_seen.is_empty() && !has_unstable_records(&node) {
+            node.partitions.local().transaction_news().notified().await;
+        }
         tokio::time::sleep(SEARCH_INTERVAL).await;
         if node.image().topic_by_name(TRANSACTION_STATE.name).is_none() {
             continue;
@@ -86,6 +90,12 @@ pub(super) fn has_earlier(node: &Transactions, producer: Producer, partitions: &
         node.partitions.get(image.topic_id(topic)?, index)?.opened_log()?.open_transaction(producer.id).ok()?
     });
     open.any(|open| open.producer_epoch < producer.epoch)
+}
+
+/// Whether a transaction may be open in any log, also above the high watermark.
+fn has_unstable_records(node: &Transactions) -> bool {
+    let partitions = node.partitions.all();
+    partitions.iter().filter_map(|it| it.opened_log()).any(|log| log.last_stable_offset() < log.log_end_offset())
 }
 
 fn search(node: &Transactions, first_seen: &AHashMap<(PartitionKey, Offset), Instant>, now: Instant) -> Vec<Found> {

@@ -4,7 +4,7 @@
 //! the same time as one with a wrong password.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -20,15 +20,15 @@ const MAX_KEPT: usize = 2 * MAX_DELEGATION_TOKENS;
 /// Processors for each password that may be hashed at one time.
 const PROCESSORS_PER_HASH: usize = 4;
 
-/// The state of one node.
+/// The state of one node. Random keys are made at the first login, so a node without logins seeds no generator.
 #[derive(Debug)]
 pub(crate) struct Credentials {
     /// `sasl.scram.first.credentials`.
     pub(crate) first: Vec<UserScramCredentialRecord>,
     /// The key from which made-up salts follow.
-    decoy_key: Secret,
+    decoy_key: OnceLock<Secret>,
     /// The key of `right_passwords`, which leaves this process never.
-    process_key: Secret,
+    process_key: OnceLock<Secret>,
     /// By user: a keyed hash of the credential and of the last password that fitted it.
     right_passwords: Mutex<HashMap<String, Secret>>,
     of_tokens: Mutex<HashMap<(String, ScramMechanism), Arc<ScramCredential>>>,
@@ -38,12 +38,11 @@ pub(crate) struct Credentials {
 impl Credentials {
     /// With the same `decoy_key`, all nodes make up the same salt for a name, as they would tell the same real one.
     pub(crate) fn new(first: Vec<UserScramCredentialRecord>, decoy_key: Option<Secret>) -> Self {
-        let random = || Secret::new(random_bytes::<32>());
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             first,
-            decoy_key: decoy_key.unwrap_or_else(random),
-            process_key: random(),
+            decoy_key: decoy_key.map_or_else(OnceLock::new, OnceLock::from),
+            process_key: OnceLock::new(),
             right_passwords: Mutex::default(),
             of_tokens: Mutex::default(),
             hashing: Arc::new(Semaphore::new(processors.div_ceil(PROCESSORS_PER_HASH))),
@@ -52,7 +51,7 @@ impl Credentials {
 
     /// A credential that no password fits.
     pub(super) fn decoy(&self, user: &str, mechanism: ScramMechanism) -> Arc<ScramCredential> {
-        let salt = scram::salt_from(mechanism.sign(&self.decoy_key, user.as_bytes()).expose());
+        let salt = scram::salt_from(mechanism.sign(self.decoy_key.get_or_init(random_key), user.as_bytes()).expose());
         let key = Secret::new(vec![0; mechanism.key_bytes()]);
         let iterations = ScramMechanism::MIN_ITERATIONS;
         Arc::new(ScramCredential { salt, stored_key: key.clone(), server_key: key, iterations })
@@ -65,7 +64,8 @@ impl Credentials {
         mechanism: ScramMechanism,
         credential: Arc<ScramCredential>,
     ) -> Result<bool, Refusal> {
-        let mark = mechanism.sign(&self.process_key, &[credential.stored_key.expose(), password.as_bytes()].concat());
+        let process_key = self.process_key.get_or_init(random_key);
+        let mark = mechanism.sign(process_key, &[credential.stored_key.expose(), password.as_bytes()].concat());
         if self.right_passwords.lock().get(user) == Some(&mark) {
             return Ok(true);
         }
@@ -106,6 +106,10 @@ impl Credentials {
     }
 }
 
+fn random_key() -> Secret {
+    Secret::new(random_bytes::<32>())
+}
+
 fn keep<K: Eq + std::hash::Hash, V>(kept: &Mutex<HashMap<K, V>>, key: K, value: V) {
     let mut kept = kept.lock();
     if kept.len() >= MAX_KEPT {
@@ -128,5 +132,18 @@ impl Attempt<'_> {
             (*own_mechanism == Mechanism::Scram(mechanism) && own_user == user).then(|| credential.clone())
         };
         accounts.and_then(|accounts| accounts.credential(user, mechanism)).cloned().or_else(first).or_else(own)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_random_key_is_made_at_its_first_use_and_kept() {
+        let credentials = Credentials::new(Vec::new(), None);
+        assert!(credentials.decoy_key.get().is_none() && credentials.process_key.get().is_none());
+        let salt = || credentials.decoy("nobody", ScramMechanism::ALL[0]).salt.clone();
+        assert_eq!(salt(), salt());
     }
 }

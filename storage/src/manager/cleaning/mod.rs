@@ -68,6 +68,8 @@ struct Work {
     /// Whether the last look has found more than `due` held.
     has_more: bool,
     is_looking: bool,
+    /// Whether the node has had a compacted log since its start. No thread runs before.
+    is_needed: bool,
     /// The indexes of the threads that run.
     threads: BTreeSet<usize>,
     memories: HashMap<TopicPartition, Memory>,
@@ -123,10 +125,18 @@ impl Cleaning {
         self.wake.notify_all();
     }
 
-    /// Starts the threads that the settings ask for and that do not run.
+    /// Notes that the node has a compacted log. The caller starts the threads.
+    pub(super) fn note_compacted_log(&self) {
+        self.work.lock().is_needed = true;
+    }
+
+    /// Starts the threads that the settings ask for and that do not run, if there is a compacted log.
     pub(super) fn start_threads(shared: &Arc<Shared>) -> io::Result<()> {
         const STACK_BYTES: usize = 1024 * 1024;
         let cleaning = &shared.cleaning;
+        if !cleaning.work.lock().is_needed {
+            return Ok(());
+        }
         for index in 0..cleaning.threads_count() {
             if !cleaning.work.lock().threads.insert(index) {
                 continue;
@@ -261,8 +271,8 @@ impl Cleaning {
     /// The state of the cleaner as a whole.
     pub(super) fn state(&self, now_ms: i64) -> CleanerState {
         let work = self.work.lock();
-        let (highest_dirty_ratio, since_look_ms) = (work.highest_dirty_ratio, work.agenda.overdue_ms(now_ms));
-        CleanerState { highest_dirty_ratio, since_look_ms }
+        let since_look_ms = if work.is_needed { work.agenda.overdue_ms(now_ms) } else { 0 };
+        CleanerState { highest_dirty_ratio: work.highest_dirty_ratio, since_look_ms }
     }
 
     /// The logs of which a part cannot be cleaned until an operator does something.
