@@ -140,9 +140,10 @@ impl Setting {
     /// A value in one layer for people: `default: log.retention.hours=168 (7d)`.
     pub(crate) fn shown_synonym(&self, synonym: &Synonym) -> String {
         let value = self.shown_as(&synonym.name, synonym.value.as_deref());
-        match synonym.name == self.name {
-            true => format!("{}: {value}", synonym.source),
-            false => format!("{}: {}={value}", synonym.source, synonym.name),
+        if synonym.name == self.name {
+            format!("{}: {value}", synonym.source)
+        } else {
+            format!("{}: {}={value}", synonym.source, synonym.name)
         }
     }
 

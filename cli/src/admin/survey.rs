@@ -28,12 +28,11 @@ pub(crate) async fn survey(admin: &Admin, sample: Duration) -> Result<ClusterLoa
     let ids: Vec<BrokerId> = metadata.brokers.keys().copied().collect();
     let dirs = log_dirs(admin, &ids).await?;
     let sizes = sizes(&dirs);
-    let later = match sample.is_zero() {
-        true => PartitionSizes::default(),
-        false => {
-            tokio::time::sleep(sample).await;
-            self::sizes(&log_dirs(admin, &ids).await?)
-        }
+    let later = if sample.is_zero() {
+        PartitionSizes::default()
+    } else {
+        tokio::time::sleep(sample).await;
+        self::sizes(&log_dirs(admin, &ids).await?)
     };
     let mut load = ClusterLoad::default();
     for (id, broker) in &metadata.brokers {

@@ -91,9 +91,10 @@ pub(crate) fn run(arguments: Arguments) -> Result<(), CommandError> {
             let here = env::current_dir().unwrap_or_default();
             let known = file.contexts().get(&name).cloned().unwrap_or_default();
             file.set(&name, &connection.with_files_in(&here).or(&known))?;
-            let way = match file.current() == Some(&name) {
-                true => "commands talk to it now".to_owned(),
-                false => format!("`weir context use {name}` makes it the one that commands talk to"),
+            let way = if file.current() == Some(&name) {
+                "commands talk to it now".to_owned()
+            } else {
+                format!("`weir context use {name}` makes it the one that commands talk to")
             };
             output::done(format, &format!("context {name} is set; {way}"))
         }

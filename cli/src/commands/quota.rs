@@ -194,9 +194,10 @@ fn key(name: &str) -> Result<QuotaKey, String> {
 fn assignment(text: &str) -> Result<(QuotaKey, f64), String> {
     let (name, value) = text.split_once('=').ok_or("write NAME=VALUE, such as producer_byte_rate=10MiB")?;
     let key = key(name)?;
-    let value = match is_bytes(key) {
-        true => Some(quantity::size_bytes(value.strip_suffix("/s").unwrap_or(value))? as f64),
-        false => value.parse().ok(),
+    let value = if is_bytes(key) {
+        Some(quantity::size_bytes(value.strip_suffix("/s").unwrap_or(value))? as f64)
+    } else {
+        value.parse().ok()
     };
     let value = value.filter(|value: &f64| value.is_finite() && *value > 0.0);
     Ok((key, value.ok_or("write a number above 0")?))
@@ -224,9 +225,10 @@ fn table(listed: &[Listed]) -> String {
     let rows = listed.iter().flat_map(|Listed { entity, quotas }| {
         let cell = |entity_type| output::or_dash(entity.name_of(entity_type).map(|name| name.unwrap_or(DEFAULT)));
         quotas.iter().map(move |(name, value)| {
-            let value = match QuotaKey::from_name(name).is_some_and(is_bytes) {
-                true => format!("{}/s", Resource::DiskBytes.figure(*value)),
-                false => value.to_string(),
+            let value = if QuotaKey::from_name(name).is_some_and(is_bytes) {
+                format!("{}/s", Resource::DiskBytes.figure(*value))
+            } else {
+                value.to_string()
             };
             [cell(USER), cell(CLIENT_ID), cell(IP), name.clone(), value]
         })

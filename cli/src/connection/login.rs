@@ -112,10 +112,7 @@ impl LoginOptions {
 
     /// These options, with the user of the environment if they name no identity.
     pub(crate) fn or_variable(self) -> Self {
-        match self.has_identity() {
-            true => self,
-            false => Self { user: variable(USER_VARIABLE), ..self },
-        }
+        if self.has_identity() { self } else { Self { user: variable(USER_VARIABLE), ..self } }
     }
 
     /// These options, with those of `other` where these say nothing. Another identity gets nothing of `other`.

@@ -24,9 +24,10 @@ pub(crate) fn remedy(error: &StartError, settings: &Settings) -> String {
     let ports = address.port().saturating_add(DISTANCE)..=u16::MAX;
     let Some(port) = ports.take(TRIED).find(is_free) else { return String::new() };
     let listeners = with_port(settings.text(key!("listeners")), listener, port);
-    let bootstrap = match address.ip().is_unspecified() {
-        true => format!("localhost:{port}"),
-        false => SocketAddr::new(address.ip(), port).to_string(),
+    let bootstrap = if address.ip().is_unspecified() {
+        format!("localhost:{port}")
+    } else {
+        SocketAddr::new(address.ip(), port).to_string()
     };
     format!("; `-o listeners={listeners}` takes another, and WEIR_BOOTSTRAP={bootstrap} tells it to the other commands")
 }

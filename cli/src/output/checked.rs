@@ -49,9 +49,10 @@ impl Checked {
         let in_line = |text: &String| terminal::escaped(text, &[]);
         let (effect, next) = (self.effect.as_ref().map(in_line)?, self.next.as_ref().map(in_line)?);
         let headline = in_line(&self.headline);
-        match self.verdict == "note" && !is_all_well {
-            true => Some(format!("\n\nAlso: {headline}")),
-            false => Some(format!("\n\n{headline}\n  {effect}\n  Next: {next}.")),
+        if self.verdict == "note" && !is_all_well {
+            Some(format!("\n\nAlso: {headline}"))
+        } else {
+            Some(format!("\n\n{headline}\n  {effect}\n  Next: {next}."))
         }
     }
 

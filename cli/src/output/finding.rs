@@ -37,10 +37,7 @@ pub(crate) struct Finding {
 impl Finding {
     /// The problem with the first names of its objects.
     pub(crate) fn headline(&self) -> String {
-        match self.objects.is_empty() {
-            true => self.what.clone(),
-            false => format!("{}: {}", self.what, some(&self.objects)),
-        }
+        if self.objects.is_empty() { self.what.clone() } else { format!("{}: {}", self.what, some(&self.objects)) }
     }
 }
 

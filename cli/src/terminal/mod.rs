@@ -82,9 +82,10 @@ pub(crate) fn error_word(text: &str) -> String {
 pub(crate) fn escaped(text: &str, kept: &[char]) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {
-        match letter.is_control() && !kept.contains(&letter) {
-            true => escaped.extend(letter.escape_default()),
-            false => escaped.push(letter),
+        if letter.is_control() && !kept.contains(&letter) {
+            escaped.extend(letter.escape_default())
+        } else {
+            escaped.push(letter)
         }
     }
     escaped

@@ -33,9 +33,10 @@ struct Interrupted {
 
 impl Failure for Interrupted {
     fn hint(&self) -> Option<String> {
-        let unthrottle = match self.is_throttled {
-            true => "; `weir partition unthrottle` takes the throttle away, when they have ended or before",
-            false => "",
+        let unthrottle = if self.is_throttled {
+            "; `weir partition unthrottle` takes the throttle away, when they have ended or before"
+        } else {
+            ""
         };
         Some(format!("`weir partition moves` shows them, `weir partition cancel` calls them off{unthrottle}"))
     }

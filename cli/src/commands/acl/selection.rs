@@ -170,9 +170,10 @@ impl Selection {
     pub(super) fn selects(&self, acl: &Acl, is_wide: bool) -> bool {
         let (resources, operations) = (self.resources(), self.operations());
         let is_on = |&(kind, name): &(ResourceType, &str)| {
-            let pattern = match is_wide && !self.prefix {
-                true => PatternFilter::Match,
-                false => PatternFilter::Only(self.pattern_type(kind)),
+            let pattern = if is_wide && !self.prefix {
+                PatternFilter::Match
+            } else {
+                PatternFilter::Only(self.pattern_type(kind))
             };
             AclFilter { resource_type: Some(kind), pattern, name: Some(Arc::from(name)), ..AclFilter::default() }
                 .matches(acl)
@@ -183,9 +184,10 @@ impl Selection {
                 || acl.range().is_some_and(|range| typed.parse::<AddressRange>() == Ok(range))
                 || (is_wide && typed.parse().is_ok_and(|address| acl.covers_host(address)))
         };
-        let is_resource = match resources.is_empty() {
-            true => !self.prefix || acl.pattern_type == PatternType::Prefixed,
-            false => resources.iter().any(is_on),
+        let is_resource = if resources.is_empty() {
+            !self.prefix || acl.pattern_type == PatternType::Prefixed
+        } else {
+            resources.iter().any(is_on)
         };
         is_resource
             && (operations.is_empty()

@@ -89,9 +89,10 @@ pub(super) fn show(plan: &Plan, format: Format) -> Result<(), CommandError> {
 }
 
 fn text(plan: &Plan) -> String {
-    let text = match plan.is_empty() {
-        true => format!("{}\n\nnothing is to be moved", brokers(plan)),
-        false => format!("{}\n\n{}", steps(plan), brokers(plan)),
+    let text = if plan.is_empty() {
+        format!("{}\n\nnothing is to be moved", brokers(plan))
+    } else {
+        format!("{}\n\n{}", steps(plan), brokers(plan))
     };
     let nowhere = "no other broker can take them";
     let later = "their partitions move already, and a later plan can take them";

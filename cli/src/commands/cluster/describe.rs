@@ -69,10 +69,7 @@ impl Cluster {
     fn table(&self) -> String {
         let columns =
             [numbers("BROKER"), words("HOST"), numbers("PORT"), words("RACK"), words("CONTROLLER"), words("STATE")];
-        let controller = match self.is_leaderless {
-            true => None,
-            false => self.active_controller.or(self.controller_id),
-        };
+        let controller = if self.is_leaderless { None } else { self.active_controller.or(self.controller_id) };
         let rows = self.brokers.iter().map(|broker| {
             let controller = if controller == Some(broker.id) { "yes" } else { "" };
             let rack = output::or_dash(broker.rack.as_ref());

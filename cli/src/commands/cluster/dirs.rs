@@ -51,9 +51,10 @@ struct Replica {
 }
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let brokers: Vec<BrokerId> = match arguments.brokers.is_empty() {
-        true => admin.client().metadata().brokers.keys().copied().collect(),
-        false => arguments.brokers.iter().copied().map(BrokerId).collect(),
+    let brokers: Vec<BrokerId> = if arguments.brokers.is_empty() {
+        admin.client().metadata().brokers.keys().copied().collect()
+    } else {
+        arguments.brokers.iter().copied().map(BrokerId).collect()
     };
     let found = directories(log_dirs(admin, &brokers).await?, arguments.topic.as_deref());
     if let Some(topic) = &arguments.topic

@@ -74,12 +74,13 @@ struct NowhereToGo {
 
 impl Failure for NowhereToGo {
     fn hint(&self) -> Option<String> {
-        Some(match self.removals.is_empty() {
-            true => "add a broker, and run this again".to_owned(),
-            false => format!(
+        Some(if self.removals.is_empty() {
+            "add a broker, and run this again".to_owned()
+        } else {
+            format!(
                 "add a broker, or do without these replicas: `weir partition move {}`; then run this again",
                 self.removals.join(" ")
-            ),
+            )
         })
     }
 }
@@ -143,10 +144,7 @@ async fn check_known(admin: &Admin, broker: BrokerId) -> Result<(), CommandError
     }
     let topics = admin.list_topics().await.map_err(|error| CommandError::client("list the topics", error))?;
     let mut partitions = topics.values().flat_map(|topic| topic.partitions.values());
-    match partitions.any(|it| it.replicas.contains(&broker)) {
-        true => Ok(()),
-        false => Err(UnknownBroker { broker }.into()),
-    }
+    if partitions.any(|it| it.replicas.contains(&broker)) { Ok(()) } else { Err(UnknownBroker { broker }.into()) }
 }
 
 /// Tells of a partition on the broker that has no leader: other brokers cannot copy it, so its move would never end.
@@ -176,9 +174,10 @@ fn check_empty(broker: BrokerId, load: &ClusterLoad, plan: &Plan) -> Result<(), 
 
 /// The closing message. It tells if the broker is not in service, because its id may be a typing error.
 fn emptied(broker: BrokerId, is_cordoned: bool) -> String {
-    match is_cordoned {
-        true => format!("broker {broker} has no replicas any more and gets no new ones"),
-        false => format!("no replicas are on broker {broker}, which is not in service"),
+    if is_cordoned {
+        format!("broker {broker} has no replicas any more and gets no new ones")
+    } else {
+        format!("no replicas are on broker {broker}, which is not in service")
     }
 }
 

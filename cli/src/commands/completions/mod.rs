@@ -58,9 +58,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), CommandError> {
 /// How the shell calls this program: by its name if it was found in `PATH`, so that an upgrade does not matter.
 fn program() -> String {
     let typed = argument(0).unwrap_or_else(|| "weir".to_owned());
-    let program = match typed.contains('/') {
-        true => std::path::absolute(Path::new(&typed)).map_or(typed, |path| path.display().to_string()),
-        false => typed,
+    let program = if typed.contains('/') {
+        std::path::absolute(Path::new(&typed)).map_or(typed, |path| path.display().to_string())
+    } else {
+        typed
     };
     shell::quoted(&program)
 }

@@ -115,9 +115,10 @@ pub(super) async fn run(
 
 impl Arguments {
     fn are_for(&self, setting: &Setting) -> bool {
-        match self.names.is_empty() {
-            true => self.all || setting.source != Source::Default,
-            false => self.names.contains(&setting.name),
+        if self.names.is_empty() {
+            self.all || setting.source != Source::Default
+        } else {
+            self.names.contains(&setting.name)
         }
     }
 

@@ -96,12 +96,11 @@ struct Logs {
 }
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let names = match arguments.all {
-        true => {
-            let listed = admin.list_groups().await.map_err(|error| CommandError::client("list the groups", error))?;
-            listed.into_keys().collect()
-        }
-        false => arguments.names.clone(),
+    let names = if arguments.all {
+        let listed = admin.list_groups().await.map_err(|error| CommandError::client("list the groups", error))?;
+        listed.into_keys().collect()
+    } else {
+        arguments.names.clone()
     };
     let names: BTreeSet<&str> = names.iter().map(String::as_str).collect();
     let names: Vec<&str> = names.into_iter().collect();
@@ -242,14 +241,9 @@ impl Described {
     fn table(&self) -> String {
         let assignor = self.assignor.as_ref().map_or_else(String::new, |name| format!(", assignor {name}"));
         let at = self.coordinator_address.as_ref().map_or_else(String::new, |address| format!(" at {address}"));
-        let partitions = match self.partitions.is_empty() {
-            true => "it has committed no offsets".to_owned(),
-            false => self.partitions_table(),
-        };
-        let members = match self.members.is_empty() {
-            true => "it has no members".to_owned(),
-            false => self.members_table(),
-        };
+        let partitions =
+            if self.partitions.is_empty() { "it has committed no offsets".to_owned() } else { self.partitions_table() };
+        let members = if self.members.is_empty() { "it has no members".to_owned() } else { self.members_table() };
         let Self { name, state, group_type, coordinator, .. } = self;
         let epochs = match self.epoch.zip(self.assignment_epoch) {
             Some((epoch, assigned)) if assigned != epoch => format!(", epoch {epoch} (assigned for {assigned})"),

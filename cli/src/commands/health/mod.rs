@@ -48,9 +48,10 @@ pub(crate) struct Arguments {
 /// Refuses a time that is too short to tell a member that reads from one that does not.
 fn watch_duration(text: &str) -> Result<Duration, String> {
     let duration = quantity::duration(text)?;
-    match duration < SHORTEST_WATCH {
-        true => Err("consumers commit every 5s by default: watch them for longer".to_owned()),
-        false => Ok(duration),
+    if duration < SHORTEST_WATCH {
+        Err("consumers commit every 5s by default: watch them for longer".to_owned())
+    } else {
+        Ok(duration)
     }
 }
 

@@ -154,9 +154,10 @@ pub(super) async fn run(arguments: &Arguments, cluster: &ClusterOptions) -> Resu
 
 impl Arguments {
     fn hosts(&self) -> Vec<String> {
-        match self.hosts.is_empty() {
-            true => vec!["127.0.0.1".to_owned(); self.nodes.map_or(CONTROLLERS_OF_MANY, usize::from)],
-            false => self.hosts.clone(),
+        if self.hosts.is_empty() {
+            vec!["127.0.0.1".to_owned(); self.nodes.map_or(CONTROLLERS_OF_MANY, usize::from)]
+        } else {
+            self.hosts.clone()
         }
     }
 }

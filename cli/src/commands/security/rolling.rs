@@ -63,9 +63,10 @@ impl Rolling {
 
     /// The steps in their order. A node that is a cluster by itself dials no other.
     pub(super) fn steps(&self) -> &'static [Step] {
-        match self.nodes.iter().any(|(node, _)| node.config.quorum.is_some()) {
-            true => &[Step::Open, Step::Switch, Step::Close],
-            false => &[Step::Open, Step::Close],
+        if self.nodes.iter().any(|(node, _)| node.config.quorum.is_some()) {
+            &[Step::Open, Step::Switch, Step::Close]
+        } else {
+            &[Step::Open, Step::Close]
         }
     }
 
@@ -179,9 +180,10 @@ fn check_one_cluster(nodes: &[PresentNode]) -> Result<(), SetupError> {
             _ => {}
         }
     }
-    match nodes.iter().any(|node| node.config.roles.broker) {
-        true => Ok(()),
-        false => refused("none of the nodes is a broker".to_owned()),
+    if nodes.iter().any(|node| node.config.roles.broker) {
+        Ok(())
+    } else {
+        refused("none of the nodes is a broker".to_owned())
     }
 }
 

@@ -36,10 +36,13 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     for (name, answer) in answers {
         match answer {
             Ok(()) => deletions.deleted(name),
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => match arguments.if_exists {
-                true => deletions.absent(name),
-                false => deletions.failed(unknown(admin, &name).await),
-            },
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+                if arguments.if_exists {
+                    deletions.absent(name)
+                } else {
+                    deletions.failed(unknown(admin, &name).await)
+                }
+            }
             Err(error) => deletions.failed(CommandError::client(format!("delete topic {name}"), error)),
         }
     }

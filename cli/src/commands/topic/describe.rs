@@ -104,9 +104,10 @@ async fn describe(admin: &Admin, name: &str) -> Result<(Described, Option<Comman
         None => Vec::new(),
     };
     let zone_risk = zone_risk(&admin.client().metadata(), &topic, min_insync_replicas(&configs));
-    let logs = match compaction::is_compacted(&configs) {
-        true => compaction::ask(admin, name, &topic).await,
-        false => compaction::Logs::new(),
+    let logs = if compaction::is_compacted(&configs) {
+        compaction::ask(admin, name, &topic).await
+    } else {
+        compaction::Logs::new()
     };
     let partitions = topic.partitions.iter();
     let partitions = partitions.map(|(at, it)| partition(*at, it, (&starts, &ends), &eligible, &logs)).collect();

@@ -141,15 +141,16 @@ fn members_table(name: &str, group: &GroupDescription, verbose: bool) -> String 
     if has_instances {
         columns.insert(2, ("GROUP-INSTANCE-ID", 17));
     }
-    match verbose {
-        true => columns.extend([
+    if verbose {
+        columns.extend([
             ("CURRENT-EPOCH", 15),
             ("CURRENT-ASSIGNMENT", 20),
             ("TARGET-EPOCH", 15),
             ("TARGET-ASSIGNMENT", 20),
-        ]),
+        ])
+    } else {
         // Kafka's lines end with a blank.
-        false => columns.push(("", 0)),
+        columns.push(("", 0))
     }
     let is_classic = |member: &GroupMember| member.progress.as_ref()?.is_classic;
     let speaks = |classic| group.members.iter().any(|member| is_classic(member) == Some(classic));
@@ -163,14 +164,15 @@ fn members_table(name: &str, group: &GroupDescription, verbose: bool) -> String 
         if has_instances {
             row.insert(2, member.instance_id.clone().unwrap_or_default());
         }
-        match verbose {
-            true => row.extend([
+        if verbose {
+            row.extend([
                 output::or_dash(member.progress.as_ref().map(|progress| progress.epoch)),
                 assignment(&member.partitions),
                 output::or_dash(group.assignment_epoch),
                 assignment(member.progress.as_ref().map_or(&[], |progress| &progress.target)),
-            ]),
-            false => row.push(String::new()),
+            ])
+        } else {
+            row.push(String::new())
         }
         if is_migrating {
             row.push(output::or_dash(is_classic(member).map(|is_classic| !is_classic)));

@@ -109,9 +109,8 @@ pub(super) async fn run(admin: &Admin, names: &[&str], reset: &Reset, is_single:
         }
     }
     if reset.export {
-        let lines = resets.iter().filter(|(_, offsets)| !offsets.is_empty()).map(|(name, offsets)| match is_single {
-            true => offsets_file::lines(offsets),
-            false => offsets_file::lines_of(name, offsets),
+        let lines = resets.iter().filter(|(_, offsets)| !offsets.is_empty()).map(|(name, offsets)| {
+            if is_single { offsets_file::lines(offsets) } else { offsets_file::lines_of(name, offsets) }
         });
         output::print(&lines.map(|lines| format!("{lines}\n")).collect::<String>())?;
     } else if !resets.is_empty() {

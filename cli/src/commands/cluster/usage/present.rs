@@ -85,10 +85,12 @@ pub(super) async fn ask_all(client: &Client) -> Result<ClusterUse, CommandError>
         };
         cluster.unanswered.insert(broker.get(), reason);
     }
-    match cluster.limits.is_empty() {
-        false => Ok(cluster),
-        true if lacks_mode => Err(NotServerless.into()),
-        true => Err(Unanswered::ByAll(cluster.unanswered.into_values().next().unwrap_or_default()).into()),
+    if !cluster.limits.is_empty() {
+        Ok(cluster)
+    } else if lacks_mode {
+        Err(NotServerless.into())
+    } else {
+        Err(Unanswered::ByAll(cluster.unanswered.into_values().next().unwrap_or_default()).into())
     }
 }
 

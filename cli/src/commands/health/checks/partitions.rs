@@ -54,9 +54,10 @@ fn last_resort(survey: &Survey, partition: &TopicPartition, it: &PartitionMetada
     let can_lead = |broker: &BrokerId| survey.is_in_service(*broker) && survey.has_log(partition, *broker);
     let others = survey.metadata.brokers.keys().filter(|id| survey.is_in_service(**id) && !it.replicas.contains(id));
     let others: Vec<_> = others.copied().take(it.replicas.len()).collect();
-    match it.replicas.iter().any(can_lead) || others.is_empty() {
-        true => elect,
-        false => format!("`weir partition move {}`, then {elect}", assignment(partition, &others)),
+    if it.replicas.iter().any(can_lead) || others.is_empty() {
+        elect
+    } else {
+        format!("`weir partition move {}`, then {elect}", assignment(partition, &others))
     }
 }
 
@@ -80,9 +81,10 @@ pub(super) fn min_insync_replicas(survey: &Survey) -> Outcome {
     let in_sync = of_topic.map(|(_, it)| it.isr.len()).min().unwrap_or(0).max(1);
     let alter = format!("`weir topic alter {} --set min.insync.replicas={in_sync}`", first.topic);
     let meanwhile = format!("if writes cannot wait, {alter} takes them with fewer copies until it is set back");
-    let next = match away.is_empty() {
-        true => format!("wait for {} to catch up; {meanwhile}", named(&missing)),
-        false => format!("{}; {meanwhile}", start_again(survey, &away)),
+    let next = if away.is_empty() {
+        format!("wait for {} to catch up; {meanwhile}", named(&missing))
+    } else {
+        format!("{}; {meanwhile}", start_again(survey, &away))
     };
     Outcome::Found(Finding {
         severity: Severity::Problem,
@@ -109,19 +111,20 @@ pub(super) fn replicas_in_sync(survey: &Survey) -> Outcome {
     let brokers = named(&brokers(&behind, is_behind));
     let has_lost = |broker: &BrokerId| is_behind(first, it, *broker) && !survey.has_log(first, *broker);
     let kept: Vec<_> = it.replicas.iter().copied().filter(|broker| !has_lost(broker)).collect();
-    let next = match kept.len() == it.replicas.len() {
-        true => format!(
+    let next = if kept.len() == it.replicas.len() {
+        format!(
             "wait: after a restart it catches up by itself; if that takes minutes, the log of {brokers} says why, and \
-             `weir topic describe {}` shows the replicas",
+                     `weir topic describe {}` shows the replicas",
             first.topic
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "if a disk of {brokers} is not mounted, stop the broker, mount the disk and start the broker. If it was \
              replaced, take the replica away and give it back: `weir partition move {}`, and once \
              `weir partition moves` shows no move, `weir partition move {}`",
             assignment(first, &kept),
             assignment(first, &it.replicas)
-        ),
+        )
     };
     Outcome::Found(Finding {
         severity: Severity::Problem,

@@ -28,16 +28,17 @@ pub(super) fn quorum(survey: &Survey) -> Outcome {
         return incomplete(quorum, majority, &away);
     }
     let lagging: Vec<_> = voters().filter(|voter| voter.lag.is_some_and(|lag| lag > MAX_LAG)).collect();
-    match lagging.is_empty() {
-        true => Outcome::Well,
-        false => Outcome::Found(Finding {
+    if lagging.is_empty() {
+        Outcome::Well
+    } else {
+        Outcome::Found(Finding {
             severity: Severity::Problem,
             what: format!("{} of the metadata quorum far behind", counted(lagging.len(), "voter")),
             objects: nodes(&lagging),
             effect: "Reads and writes go on. Until it has caught up, it cannot take over from the active controller."
                 .to_owned(),
             next: "see whether its disk and network keep up; `weir cluster quorum` shows how far it is".to_owned(),
-        }),
+        })
     }
 }
 

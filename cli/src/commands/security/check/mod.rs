@@ -94,11 +94,10 @@ pub(super) async fn run(arguments: &Arguments, cluster: &ClusterOptions) -> Resu
 
 /// A finding about `objects`, if there are any.
 fn found(severity: Severity, what: &str, objects: Vec<String>, effect: &str, next: &str) -> Outcome {
-    match objects.is_empty() {
-        true => Outcome::Well,
-        false => {
-            Outcome::Found(Finding { severity, what: what.into(), objects, effect: effect.into(), next: next.into() })
-        }
+    if objects.is_empty() {
+        Outcome::Well
+    } else {
+        Outcome::Found(Finding { severity, what: what.into(), objects, effect: effect.into(), next: next.into() })
     }
 }
 
