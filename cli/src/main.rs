@@ -45,7 +45,7 @@ fn main() -> ExitCode {
     completions::answer_shell::<Arguments>();
     terminal::init(std::env::args_os());
     let arguments = Arguments::try_parse().unwrap_or_else(|mut error| {
-        // The tip is the whole line.
+        // The tip repeats the whole command line, so there is none if that may hold a secret.
         if !secrets::are_typed() {
             let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
             error = intended::with_tip(error, &Arguments::command(), words.collect());
@@ -55,7 +55,7 @@ fn main() -> ExitCode {
         std::process::exit(error.exit_code())
     });
     let (outcome, done) = match arguments.command {
-        // A script whose variable is empty must not take this for success.
+        // `weir` alone fails, so that a script that runs `weir $COMMAND` with an empty variable notices.
         None => (welcome::run(), ExitCode::from(error::USAGE)),
         Some(command) => (carry_out(command), ExitCode::SUCCESS),
     };

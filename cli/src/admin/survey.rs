@@ -16,7 +16,7 @@ pub(crate) const ALL_DIRECTORIES: &str = "*";
 
 /// The load of the cluster. The write rate of a partition is what it grows by during `sample`; 0 if that is zero.
 pub(crate) async fn survey(admin: &Admin, sample: Duration) -> Result<ClusterLoad, CommandError> {
-    // The broker that answers this answers the next three questions too: another one may lag behind it.
+    // The three requests below go to the broker that answers this one, because another broker may lag behind it.
     let found = admin.client().refresh(Some(&[]), false).await;
     found.map_err(|error| CommandError::client("ask for the brokers", error))?;
     // Asked before the topics and after them: a partition that moved at either time may be listed with its old and its

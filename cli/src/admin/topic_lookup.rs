@@ -13,7 +13,7 @@ use crate::text::nearest::{did_you_mean, nearest};
 /// Most attempts. A topic that was just created may not have reached the broker that is asked.
 const ATTEMPTS: u32 = 4;
 const PAUSE: Duration = Duration::from_millis(50);
-/// The pause where only one broker is in service, which lags behind no other.
+/// The pause if only one broker is in service. It is short, because that broker lags behind no other.
 const PAUSE_OF_ONE_BROKER: Duration = Duration::from_millis(5);
 /// Longest wait until a new topic can be used. The topic exists either way.
 const USABLE_WITHIN: Duration = Duration::from_secs(5);

@@ -78,7 +78,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
         return Err("--provisioner needs --mode serverless".to_owned());
     }
     let config = BrokerConfig::new(settings);
-    // The process that is started again tells the warnings.
+    // A change of user starts the process again. The warnings are logged after that, so that they appear once.
     if let Err(error) = config.as_ref().map_or(Ok(()), data_owner::become_owner) {
         tracing::warn!(target: LOG_TARGET, %error, 
 "the broker runs as root, because it cannot become the owner of its data");
@@ -157,7 +157,7 @@ fn start(
     let (started, start) = oneshot::channel();
     let starting = {
         let start_interrupt = start_interrupt.clone();
-        // The receiver waits until this has sent.
+        // Sending cannot fail, because the receiver waits for this result.
         std::thread::spawn(move || drop(started.send(Node::start(config, &start_interrupt))))
     };
     let outcome = runtime.block_on(async {

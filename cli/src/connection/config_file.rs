@@ -204,7 +204,7 @@ fn is_absent(path: &Path, error: &io::Error) -> bool {
     }
 }
 
-/// The place of the file.
+/// The path of the file.
 fn path(variable: impl Fn(&str) -> Option<PathBuf>) -> Option<PathBuf> {
     let directory = || variable("XDG_CONFIG_HOME").or_else(|| Some(variable("HOME")?.join(".config")));
     variable(FILE_VARIABLE).or_else(|| Some(directory()?.join("weir/config.toml")))

@@ -168,7 +168,7 @@ impl LoginOptions {
     }
 
     fn password(&self, owner: &str) -> Result<Secret, CommandError> {
-        // A command may connect several times, and neither a pipe nor a person tells the password twice.
+        // The password is kept: a command may connect several times, and neither a pipe nor a person gives it twice.
         static KNOWN: OnceLock<Secret> = OnceLock::new();
         if let Some(known) = KNOWN.get() {
             return Ok(known.clone());

@@ -92,7 +92,7 @@ impl Failure for Hinted {
 }
 
 impl CommandError {
-    /// Replaces the hint, if there is a better one. None is better than the missing right.
+    /// Replaces the hint, if `hint` is one. An authorisation error keeps its own hint, which names the missing right.
     pub(crate) fn with_hint(self, hint: Option<String>) -> Self {
         let is_denied = matches!(&self, Self::Client { source, .. } if source.code().is_some_and(refusal::is_denial));
         match hint.filter(|_| !is_denied) {
@@ -219,8 +219,8 @@ fn fixed_hint(error: &ClientError) -> Option<&'static str> {
     }
 }
 
-/// Words for the codes of brokers that stop or start. Kafka's text tells a client which broker to ask, and a user
-/// nothing.
+/// Explains the codes of a broker that stops or starts. Kafka's own text for them is meant for clients, and does not
+/// help a user.
 fn changing_hands(code: ErrorCode) -> Option<&'static str> {
     match code {
         ErrorCode::NotCoordinator | ErrorCode::NotLeaderOrFollower | ErrorCode::NotController => {

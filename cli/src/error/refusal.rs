@@ -14,7 +14,7 @@ use weir_protocol::messages::ApiKey;
 use crate::text::acl_words::{operation_word, resource_option};
 use crate::text::shell::quoted;
 
-/// Longest wait for the broker to answer a question about the refusal.
+/// Longest wait for the broker to answer a request about the refusal.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// The settings with which this process has reached its cluster.

@@ -66,7 +66,7 @@ fn reordered(weir: &Command, mut words: Vec<String>, wrong: &str) -> Option<Vec<
     let next = words.get(at + 1).and_then(|next| weir.find_subcommand(next));
     let name = |command: &Command| command.get_name().to_owned();
     if let Some(command) = weir.find_subcommand(wrong) {
-        // Clap has looked for it below the word before.
+        // Clap took the command's name for a subcommand of the word before it, so that word is dropped.
         words.splice(at.checked_sub(1)?..=at, [name(command)]);
     } else if let Some(subject) = next {
         words.splice(at..=at + 1, [name(subject), name(subject.find_subcommand(wrong)?)]);

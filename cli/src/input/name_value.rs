@@ -25,7 +25,7 @@ impl FromStr for NameValue {
     }
 }
 
-/// The name of a setting that is to be removed. A value behind it would be taken for a part of it, and be printed.
+/// Reads the name of a setting to remove. `NAME=VALUE` is refused: the value would be printed as part of the name.
 pub(crate) fn name_alone(text: &str) -> Result<String, &'static str> {
     if text.contains(['=', ':']) { Err("write the name alone, such as retention.ms") } else { Ok(text.to_owned()) }
 }

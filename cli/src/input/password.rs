@@ -66,7 +66,7 @@ pub(crate) fn ask(question: &str) -> Option<Secret> {
     if !MAY_ASK.load(Ordering::Relaxed) || !io::stderr().is_terminal() {
         return None;
     }
-    // Standard input may carry records.
+    // The prompt uses the terminal itself, because standard input may carry records.
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty").ok()?;
     let usual = tcgetattr(&terminal).ok()?;
     let mut silent = usual.clone();

@@ -11,7 +11,7 @@ use crate::error::reason;
 use crate::output::remark;
 use crate::text::quantity;
 
-/// Time after which a wait is told.
+/// Time after which a remark reports a wait.
 const TOLD_AFTER: Duration = Duration::from_secs(1);
 /// Least time between two remarks: several requests wait for the same broker.
 const TOLD_EVERY: Duration = Duration::from_secs(30);
@@ -51,13 +51,13 @@ impl Patience {
 /// The cause of the wait, in words.
 fn cause(error: &ClientError) -> String {
     match error {
-        // The connection worked, so this is no matter of its settings.
+        // The connection has worked before, so the text does not blame its settings.
         ClientError::Disconnected { address, .. } => format!("the broker at {address} is away"),
         _ => reason(error),
     }
 }
 
-/// Whether a wait that has lasted so long is to be told, so long after the last remark.
+/// Whether a remark is due, given the length of the wait and the time since the last remark.
 fn is_due(lasting: Duration, since_told: Option<Duration>) -> bool {
     lasting >= TOLD_AFTER && since_told.is_none_or(|since| since >= TOLD_EVERY)
 }

@@ -29,7 +29,7 @@ const MIN_COMMIT_INTERVAL: Duration = Duration::from_millis(100);
 const ASSIGNORS: [(&str, &str); 2] = [("RangeAssignor", "range"), ("CooperativeStickyAssignor", "cooperative-sticky")];
 /// Pause before a topic that is not there yet is looked for again.
 const TOPIC_PAUSE: Duration = Duration::from_millis(100);
-/// Time after which the wait for a topic is told. A broker that creates it needs less.
+/// Time after which a remark reports the wait for a topic. A broker that creates the topic needs less.
 const TOLD_AFTER: Duration = Duration::from_secs(1);
 
 /// Print the records of topics.

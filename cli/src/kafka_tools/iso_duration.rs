@@ -3,7 +3,7 @@
 use crate::input::log_position::LogPosition;
 use crate::text::{quantity, timestamp};
 
-/// The place in a log of so long ago.
+/// The position in a log at this duration before now.
 pub(super) fn ago(text: &str) -> Option<LogPosition> {
     let age_ms = i64::try_from(quantity::duration(&units(text)?).ok()?.as_millis()).unwrap_or(i64::MAX);
     // A negative number would have another meaning in ListOffsets.

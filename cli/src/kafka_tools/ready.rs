@@ -69,7 +69,7 @@ async fn kafka_ready(wanted: KafkaReady) -> Result<(), CommandError> {
     let properties = connection.properties()?;
     let named = wanted.bootstrap_servers.as_deref().or(properties.value("bootstrap.servers"));
     named.unwrap_or("127.0.0.1:9092").clone_into(&mut connection.bootstrap_server);
-    // No wait mends wrong settings.
+    // Wrong settings fail at once, because retries would not help.
     connection.config(&properties)?;
     loop {
         let found = brokers(&connection).await;

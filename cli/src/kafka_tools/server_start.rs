@@ -40,7 +40,8 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
     let overrides = arguments.overrides.iter().map(|pair| OsString::from(format!("--override={pair}")));
     let serve: Words = ["--config".into(), arguments.config.clone().into()].into_iter().chain(overrides).collect();
     if arguments.daemon {
-        // A wrong setting is told here, and not only in the log.
+        // The settings are checked before the daemon starts, so that an error reaches the terminal and not only the
+        // log.
         let (settings, _) =
             NodeOptions::new(Some(arguments.config), arguments.overrides).settings().map_err(CommandError::Serve)?;
         BrokerConfig::new(settings).map_err(|error| CommandError::Serve(error.to_string()))?;

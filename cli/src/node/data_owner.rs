@@ -33,13 +33,14 @@ pub(crate) fn become_owner(config: &BrokerConfig) -> io::Result<()> {
     }
     let directories = config.directories().into_iter().map(std::path::absolute).collect::<io::Result<Vec<_>>>()?;
     let Some(owner) = owner_of(&directories)? else { return Ok(()) };
-    // Asked first, because a directory that is given away is of no use to root without its other capabilities.
+    // The capabilities are checked before any directory changes its owner: a restricted root could not use it
+    // afterwards.
     if !capabilities(None)?.effective.contains(CapabilitySet::SETUID | CapabilitySet::SETGID) {
         let reason = "the container lacks the capabilities SETUID and SETGID";
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
     }
     for directory in &directories {
-        // The owner makes its directory itself in a folder of its own.
+        // Root creates a directory only in a folder of root's. In any other folder, the owner can create it later.
         if existing(directory).metadata()?.uid() == ROOT {
             std::fs::create_dir_all(directory)?;
             if is_empty(directory)? {

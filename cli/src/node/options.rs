@@ -44,7 +44,7 @@ fn environment() -> Result<impl Iterator<Item = (String, String)>, String> {
         Ok(value) => Ok((name, value)),
         Err(_) => Err(format!("the value of the environment variable {name} is not in UTF-8")),
     });
-    // Outside the image it only causes a warning.
+    // Outside the image, `KAFKA_OPTS` is passed on so that the settings can warn that it has no effect.
     let options = std::env::var_os(KAFKA_OPTS).filter(|_| !in_image);
     let options = options.map(|text| (KAFKA_OPTS.to_owned(), text.to_string_lossy().into_owned()));
     Ok(text.collect::<Result<Vec<_>, _>>()?.into_iter().chain(options))

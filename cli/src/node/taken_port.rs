@@ -7,7 +7,8 @@ use weir_broker::config::{Settings, key};
 use weir_broker::net::BindError;
 use weir_broker::process::StartError;
 
-/// Distance of the first port that is tried. Those right behind Kafka's are usual for other listeners.
+/// Distance from the taken port to the first one that is tried. The ports just above Kafka's often serve other
+/// listeners.
 const DISTANCE: u16 = 100;
 /// Most ports that are tried.
 const TRIED: usize = 20;
@@ -16,7 +17,7 @@ const TRIED: usize = 20;
 /// would not be enough.
 pub(crate) fn remedy(error: &StartError, settings: &Settings) -> String {
     let StartError::Bind(BindError::InUse { listener, address, .. }) = error else { return String::new() };
-    // Clients would still be told the old port.
+    // With `advertised.listeners` set there is no hint: clients would still be given the old port.
     if settings.set("advertised.listeners").is_some() {
         return String::new();
     }

@@ -45,7 +45,7 @@ impl Checked {
 
     /// The paragraph of a finding. A note beside problems is a line, which does not draw attention from them.
     pub(crate) fn block(&self, is_all_well: bool) -> Option<String> {
-        // The name of a group may have lines of its own.
+        // Line feeds are escaped, because the name of a group may contain them.
         let in_line = |text: &String| terminal::escaped(text, &[]);
         let (effect, next) = (self.effect.as_ref().map(in_line)?, self.next.as_ref().map(in_line)?);
         let headline = in_line(&self.headline);

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use crate::process::orphans::FIRST_PROCESS;
 
-/// The exit status for the end by a signal is this and the signal's number, as shells have it.
+/// A process that a signal ends exits with this number plus that of the signal, as in shells.
 const ENDED_BY_SIGNAL: i32 = 128;
 
 /// Wakes the futures that wait for a signal. Both signals are handled from the first use on.
@@ -30,7 +30,7 @@ static SIGNALS: LazyLock<watch::Sender<SignalKind>> = LazyLock::new(|| {
             }
         });
     }
-    // No receiver sees this one.
+    // The first value is a placeholder: receivers see only later changes.
     watch::Sender::new(SignalKind::interrupt())
 });
 

@@ -7,7 +7,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// The id of a container's first process.
 pub(crate) const FIRST_PROCESS: u32 = 1;
 
-/// Lets ended orphans go, if this process is the one that they come to.
+/// Reaps orphaned processes, if this is the first process of a container.
 pub(crate) async fn collect() {
     if std::process::id() != FIRST_PROCESS {
         return;

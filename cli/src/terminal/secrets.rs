@@ -91,7 +91,7 @@ fn is_password(name: &str) -> bool {
 
 fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    // JAAS lines name their users so.
+    // A JAAS line gives each user's password as `user_NAME`.
     name.starts_with("user_")
         || SECRETS.iter().any(|end| name.ends_with(end)) && !PLACES.iter().any(|end| name.ends_with(end))
 }
@@ -128,7 +128,7 @@ fn without(secrets: &[Secret], message: &str) -> String {
     for Secret { before, text } in secrets {
         let escaped =
             |text: &str| format!("{text:?}").trim_start_matches('"').strip_suffix('"').unwrap_or_default().to_owned();
-        // Also as `{:?}` writes them.
+        // A secret is also hidden in the escaped form in which `{:?}` prints it.
         let forms = [text.clone(), escaped(text)];
         message = replaced(&replaced(&message, before, &forms), &escaped(before), &forms);
     }

@@ -15,7 +15,7 @@ use crate::output;
 use crate::process::interrupted::interrupted;
 use crate::terminal::progress;
 
-/// Interval between questions for the moves that are still under way.
+/// Interval between requests for the list of moves that are still under way.
 const POLL: Duration = Duration::from_millis(300);
 
 /// Carries out moves.
@@ -128,7 +128,7 @@ impl<'a> Mover<'a> {
     }
 }
 
-/// The partitions that have moved, of all.
+/// The progress in words: how many of all the partitions have moved.
 fn counted(run: &MoveRun) -> String {
     format!("{} of {}", run.moved().partitions, run.total().partitions)
 }

@@ -48,7 +48,7 @@ pub(crate) async fn remove(admin: &Admin, throttle: &Throttle) -> Result<(), Com
 
 async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<(), CommandError> {
     let resource = match &change.resource {
-        // A broker that is not in service sends nothing, and cannot be asked.
+        // A broker that is not in service replicates nothing, so its throttle can stay. No request would reach it.
         ThrottledResource::Broker(id) if !admin.client().metadata().brokers.contains_key(id) => return Ok(()),
         ThrottledResource::Broker(id) => ConfigResource::Broker(*id),
         ThrottledResource::Topic(name) => ConfigResource::Topic(name.to_string()),

@@ -29,7 +29,7 @@ use report::Report;
 use tally::Tally;
 use topic::BenchTopic;
 
-/// Records that were written without an acknowledgement may be lost: once none has come for this long, the rest is.
+/// Silence after which the missing records count as lost, which can happen to writes without an acknowledgement.
 const LOST_AFTER: Duration = Duration::from_secs(10);
 
 /// Measure how fast the cluster takes and gives records.
@@ -64,7 +64,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let run = Run { admin: &admin, options, topic: &topic, tally: Arc::new(Tally::new()), partitions: OnceLock::new() };
     let measured = tokio::select! {
         late = run.measure(&arguments.action) => late,
-        // The measurement until then is shown.
+        // After Ctrl-C, the report covers what was measured so far.
         () = interrupted() => Ok(0),
         never = report::tell_progress(&run.tally) => match never {},
     };
@@ -109,7 +109,7 @@ impl Run<'_> {
         sent.map_err(|error| self.failed("write to", ClientError::clone(&error)))
     }
 
-    /// Reads what is there, or what was written for this.
+    /// Reads the records that the topic has, or those that were written to fill it.
     async fn consume(&self, partitions: &[TopicPartition]) -> Result<(), CommandError> {
         let client = self.admin.client();
         if self.options.topic.is_none() {

@@ -72,7 +72,7 @@ impl<'a> Report<'a> {
     }
 }
 
-/// Three digits are as many as a latency is exact to.
+/// Formats a latency with three significant digits, which is the precision of the histogram.
 fn ms(latency: f64) -> String {
     match latency {
         ..10.0 => format!("{latency:.2}"),

@@ -200,12 +200,12 @@ impl Batch {
     }
 }
 
-/// Waits until then.
+/// Sleeps until the given instant.
 async fn pause(until: Instant) {
     let left = || until.saturating_duration_since(Instant::now());
     if left() > EXACT_WAIT {
         tokio::time::sleep(left() - EXACT_WAIT).await;
     }
-    // The task ends with its thread; there is nothing to learn from it.
+    // The result is ignored, because sleeping cannot fail.
     let _ = spawn_blocking(move || thread::sleep(until.saturating_duration_since(Instant::now()))).await;
 }

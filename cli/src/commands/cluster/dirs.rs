@@ -60,7 +60,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     if let Some(topic) = &arguments.topic
         && found.iter().all(|dir| dir.replicas.is_empty())
     {
-        // The name may be a typing error.
+        // Fails with suggestions if the topic's name is mistyped.
         topic_lookup::find(admin, topic).await?;
     }
     match format {

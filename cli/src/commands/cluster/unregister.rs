@@ -12,7 +12,7 @@ use crate::output::{self, Format};
 
 /// Longest time for which a broker that was just killed may count as running.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Interval between questions to the cluster during that time.
+/// Interval between requests to the cluster during [`PATIENCE`].
 const POLL: Duration = Duration::from_millis(50);
 
 /// Forget a broker that will not come back; its replicas stay where they are until they are moved.

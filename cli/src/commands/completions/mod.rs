@@ -103,14 +103,14 @@ fn completed(shell: Shell, weir: &mut clap::Command) -> Option<Vec<String>> {
     let directory = env::current_dir().ok();
     let mut found = engine::complete(weir, words, line.finished.len(), directory.as_deref()).ok()?;
 
-    // Options are for a word that begins like one, unless it can be nothing else.
+    // Options are offered only for a word that begins with a dash, or if there is no other candidate.
     let is_option = |it: &CompletionCandidate| it.get_value().as_encoded_bytes().starts_with(b"-");
     if line.word.is_empty() && !found.iter().all(is_option) {
         found.retain(|it| !is_option(it));
     }
     let answer = |candidate: &CompletionCandidate| {
         let value = candidate.get_value().to_string_lossy();
-        // The script reads lines.
+        // The shell's script reads one candidate a line, so a candidate cannot hold a control character.
         if value.contains(char::is_control) {
             return None;
         }

@@ -19,7 +19,7 @@ pub(super) struct TypedLine {
 impl TypedLine {
     /// `None` if the cursor stands in a comment.
     pub(super) fn parse(line: &str) -> Option<Self> {
-        // Only the right quote closes what is open.
+        // An open quote is found by trying each closing quote: only the matching one makes the line valid.
         let split = |quote: &'static str| Some((quote, shlex::split(&format!("{line}{CURSOR}{quote}"))?));
         let (quote, mut finished) = ["", "'", "\""].into_iter().find_map(split)?;
         let word = finished.pop()?.strip_suffix(CURSOR)?.to_owned();

@@ -109,7 +109,7 @@ pub(super) async fn run(
             let lines = changed.map(|(name, value, setting, previous)| {
                 let change = match setting {
                     Some(setting) => sentence(setting, value, previous),
-                    // It may be a secret of a plugin.
+                    // The value of an unknown setting is not printed: it may be a plugin's secret.
                     None => format!("{name} is {}", if value.is_some() { "set" } else { "not set any more" }),
                 };
                 format!("{resource}: {change}")

@@ -88,7 +88,7 @@ pub(super) async fn run(
         return CommandError::all(failures);
     }
     let documentation = match (&*arguments.names, &*resources) {
-        // An older broker cannot tell it, which is no failure.
+        // An older broker lacks this API, and the command does without its answer.
         ([name], [first, ..]) => admin.config_documentation(first, name).await.ok().flatten(),
         _ => None,
     };

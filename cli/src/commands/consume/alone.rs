@@ -26,7 +26,7 @@ async fn read_until_done(reading: &mut Reading) -> Result<(), CommandError> {
     let found = reading.selection.find(&reading.client).await?;
     let partitions: Vec<_> = found.into_values().flatten().collect();
     let positions = log_position::resolve(&reading.client, &partitions, reading.from, reading.isolation).await?;
-    // After the positions: the last N of a topic that is being written would lie behind ends that are older.
+    // The ends are read after the positions. Otherwise the last N records of a growing topic could lie beyond them.
     reading.note_ends(&partitions).await?;
     reading.assign(positions);
     let mut check_at = Instant::now() + CHECK_EVERY;

@@ -28,7 +28,7 @@ const PRINT_WITHIN: Duration = Duration::from_secs(1);
 const LEAVE_WITHIN: Duration = Duration::from_secs(5);
 /// Longest pause of the output in which the member stays in the group: `max.poll.interval.ms` of Kafka's consumers.
 const MAX_PAUSE: Duration = Duration::from_secs(300);
-/// The same while the other members wait for this one.
+/// Longest pause of the output in which the member stays in the group, while the other members wait for it.
 const MAX_PAUSE_IN_REBALANCE: Duration = Duration::from_secs(5);
 
 /// The last offsets are not committed.
@@ -64,7 +64,7 @@ pub(crate) struct GroupOptions {
 }
 
 impl GroupOptions {
-    /// Kafka's defaults.
+    /// A membership with the defaults of Kafka's consumers.
     pub(crate) fn new(name: &str) -> Self {
         let (name, member) = (name.to_owned(), MemberConfig::default());
         Self { name, commits: true, commit_interval: CHECK_EVERY, needs_offsets: false, member }
@@ -110,7 +110,7 @@ pub(super) async fn read(reading: Reading, group: GroupOptions) -> Result<(), Co
     };
     let left = tokio::select! {
         left = member.leave() => left,
-        // Pressed again.
+        // A second Ctrl-C ends the wait for the commit.
         () = interrupted() => Err(NotCommitted { group: name }.into()),
     };
     // Without commits there is nothing to lose.
@@ -205,7 +205,7 @@ impl Member {
 
     /// Reads the partitions from where the group stopped, or from where `--from` says.
     async fn begin(&mut self, partitions: BTreeSet<TopicPartition>) -> Result<(), CommandError> {
-        // These belong to an earlier generation, and must not be committed in this one.
+        // The printed offsets belong to an earlier generation, and must not be committed in this one.
         let mut printed = std::mem::take(&mut self.printed);
         let committed = self.membership.committed(&partitions).await.map_err(|error| self.failed(error))?;
         let reading = &mut self.reading;
@@ -219,15 +219,16 @@ impl Member {
         let earliest = log_position::resolve(&reading.client, &added, LogPosition::Earliest, reading.isolation).await?;
         positions.extend(earliest);
         positions.extend(committed.clone());
-        // Where no other member has gone on, what this one printed outside the group does not come again.
+        // Records that this member printed while it was out of the group are skipped, unless another member has
+        // committed in their partition since.
         printed.retain(|it, _| positions.contains_key(it) && committed.get(it) == self.committed.get(it));
         positions.extend(printed);
-        // After the positions, as without a group.
+        // The ends are read after the positions. Otherwise the last N records of a growing topic could lie beyond them.
         reading.note_ends(&partitions).await?;
         if io::stderr().is_terminal() {
             // `--from` counts only once for a group, because the place where it begins is committed too.
             let begun = match (committed.is_empty(), reading.from) {
-                // Told already.
+                // The remark at an earlier assignment has said where the group begins.
                 _ if !self.committed.is_empty() => "",
                 (false, _) => ", which goes on where it stopped; `weir group reset` goes back",
                 (true, LogPosition::Latest) => ", which begins with new records; `weir group reset` goes back",
@@ -270,7 +271,7 @@ impl Member {
                 self.printed.extend(printed);
             }
         };
-        // A reader that has paused never takes the rest.
+        // The wait is limited, because the reader of the output may have paused for good.
         let _ = timeout(PRINT_WITHIN, last).await;
         self.leave_group().await
     }

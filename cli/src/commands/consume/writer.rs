@@ -78,7 +78,7 @@ impl Writer {
         outcome
     }
 
-    /// Prints no further record. Batches that wait are told as printed up to where they are.
+    /// Prints no further record. A waiting batch is reported as printed up to the record that it has reached.
     pub(super) fn stop(&self) {
         self.is_stopped.store(true, Ordering::Relaxed);
     }

@@ -110,7 +110,7 @@ fn without_effect(rows: &[Row], groups: &[&str]) -> Vec<String> {
 
 fn parse(bytes: &[u8]) -> Result<Vec<Row>, Fault> {
     let text = utf16::decode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
-    // Joined files have the mark in the middle too.
+    // Files that were concatenated have a byte order mark in the middle too.
     let text = text.replace('\u{feff}', "").replace("\r\n", "\n").replace('\r', "\n");
     let mut reader = csv::ReaderBuilder::new();
     let mut reader = reader.has_headers(false).flexible(true).delimiter(separator(&text)).from_reader(text.as_bytes());
@@ -184,11 +184,11 @@ fn row(line: u64, fields: &[&str], header: Option<&Header>) -> Result<Row, Strin
         (None, [group, topic, partition, offset]) => (Some(*group), *topic, *partition, *offset),
         (None, _) => return Err(format!("its number of fields is {}; {COLUMNS}", fields.len())),
     };
-    // No topic's name begins as a comment does.
+    // A comment is refused here, because no name of a topic begins with `#`.
     if topic.is_empty() || topic.starts_with('#') || group == Some("") {
         return Err(COLUMNS.to_owned());
     }
-    // Programs that hold every number as a fraction write it so. More zeros may be a thousand.
+    // Programs that hold every number as a float write `5.0`. `5.000` is not taken, because it may mean five thousand.
     let [partition, offset] = [partition, offset].map(|number| number.strip_suffix(".0").unwrap_or(number));
     let wrong = |name: &str, text: &str| format!("the {name} is {text:?}, not a number of digits alone; {COLUMNS}");
     let index =

@@ -22,7 +22,7 @@ use crate::output::{self, Format};
 use crate::text::quantity;
 use report::Report;
 
-/// Most attempts at a question.
+/// Most attempts at a request.
 const ATTEMPTS: u32 = 3;
 /// Shortest time for which groups are watched. Consumers commit every 5 s by default (`auto.commit.interval.ms`).
 const SHORTEST_WATCH: Duration = Duration::from_secs(6);
@@ -60,7 +60,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let client = arguments.cluster.connect_with(|mut config| {
         config.connect_timeout = config.connect_timeout.min(within);
         config.request_timeout = config.request_timeout.min(within);
-        // Failures are reported, not waited away.
+        // Retries are few, so that a failing broker is reported instead of waited for.
         config.max_attempts = ATTEMPTS;
         config
     });

@@ -23,7 +23,7 @@ pub(super) async fn move_to(
     let failed = |error| CommandError::client(format!("ask broker {id}"), error);
     let dirs = match admin.describe_log_dirs(broker).await {
         Ok(dirs) => dirs,
-        // The move does not depend on the list.
+        // The list only corrects the spelling of the path, so the move goes on if the broker refuses to give it.
         Err(error) if error.code().is_some() => Vec::new(),
         Err(error) => return Err(failed(error)),
     };

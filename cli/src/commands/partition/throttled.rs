@@ -15,7 +15,7 @@ use crate::admin::topic_lookup::{self, LookupError};
 use crate::error::{CommandError, Failure};
 use crate::output::{self, Format};
 
-/// Most questions for the outcome. The broker that is asked may not have heard of it yet.
+/// Most requests for the outcome of the moves. The broker that is asked may not have heard of it yet.
 const ATTEMPTS: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(100);
 

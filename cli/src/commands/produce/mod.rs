@@ -70,7 +70,8 @@ pub(crate) async fn write(
         let mut sending = pin!(sender.send_lines(&stop));
         let signal = tokio::select! {
             sent = &mut sending => return sent,
-            // Reports tell it too, and a reader of them that has paused would hold up this task.
+            // With reports, a signal ends the process at once: they say what was written, and a reader of them that has
+            // paused would block this task.
             signal = signalled(), if !arguments.has_reports() => signal,
         };
         stop.notify_one();

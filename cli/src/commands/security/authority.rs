@@ -47,7 +47,7 @@ impl Authority {
         params.is_ca = IsCa::ExplicitNoCa;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        // Python's default settings refuse a certificate without it.
+        // Python's default TLS settings refuse a certificate without this extension.
         params.use_authority_key_identifier_extension = true;
         let certificate = params.signed_by(&key, &Issuer::new(self.params()?, &self.key))?;
         Ok(key.serialize_pem() + &certificate.pem())

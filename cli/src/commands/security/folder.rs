@@ -62,7 +62,7 @@ fn create(path: &Path, mode: Mode, content: &str, created: &mut Vec<PathBuf>) ->
 
 /// Removes files that were just written, and the directories below `dir` that this leaves empty.
 pub(super) fn remove(dir: &Path, written: &[PathBuf]) {
-    // The error that led here is the one to tell.
+    // Failures are ignored here: the caller reports the error that caused the removal.
     for path in written {
         let _ = fs::remove_file(path);
         let _ = path.parent().filter(|parent| *parent != dir).map(fs::remove_dir);

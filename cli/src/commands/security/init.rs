@@ -36,7 +36,8 @@ pub(super) const AUTHORITY_FOLDER: &str = "authority";
 pub(super) const AUTHORITY_KEY: &str = "ca.key";
 pub(super) const NODE_FILE: &str = "server.properties";
 
-/// Number of controllers in a new cluster of at least as many nodes. A smaller one has one: two survive no more.
+/// Number of controllers in a new cluster of at least as many nodes. A smaller cluster has one, because a quorum of two
+/// survives no failure either.
 const CONTROLLERS_OF_MANY: usize = 3;
 
 /// Make certificates, configuration files and an administrator, for a new cluster or a running one.

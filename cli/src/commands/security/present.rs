@@ -24,7 +24,7 @@ pub(super) struct PresentNode {
 impl PresentNode {
     pub(super) fn new(mut file: NodeFile, listed_host: Option<String>) -> Result<Self, String> {
         let config = file.config()?;
-        // These keys have had no effect, and would mix with the new ones.
+        // A plaintext node ignores its TLS and SASL keys. They are removed, so that they do not mix with the new ones.
         file.remove(is_of_tls_or_sasl);
         let node = Self { file, config, listed_host };
         let dialled = node.config.quorum.iter().map(|quorum| (&quorum.listener_name, quorum.protocol));

@@ -82,7 +82,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     if !changes.is_empty() {
         let resource = ConfigResource::Topic(name.clone());
         if let Err(error) = admin.alter_configs(&resource, &changes, arguments.validate_only).await {
-            // The names only serve the hint.
+            // The known names are needed only for the hint, so a failure to get them is ignored.
             let known = settings(admin, &resource).await.unwrap_or_default();
             let known: Vec<&str> = known.iter().map(|setting| &*setting.name).collect();
             let meant = meant(changes.iter().map(|(name, _)| &**name), &known);

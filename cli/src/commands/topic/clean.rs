@@ -17,7 +17,7 @@ use crate::input::help::examples;
 use crate::output::{self, Format, joined};
 use crate::terminal::progress::LateBar;
 
-/// Interval between questions for the passes that are still under way.
+/// Interval between requests for the state of the passes that are still under way.
 const POLL: Duration = Duration::from_millis(300);
 
 /// Compact topics now, whatever their settings say about the time.

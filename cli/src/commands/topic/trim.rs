@@ -45,7 +45,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         log_position::resolve(admin.client(), partitions, position, Isolation::ReadUncommitted).await
     };
     let previous = resolve(&partitions, LogPosition::Earliest).await?;
-    // A log that begins behind the given offset has nothing to delete, which is no error.
+    // A log that starts at or after the given offset has nothing to delete, which is no error.
     let may_reach = |partition: &TopicPartition| match arguments.before {
         LogPosition::Offset(offset) => previous[partition] < offset,
         _ => true,

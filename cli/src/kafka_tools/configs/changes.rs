@@ -71,7 +71,8 @@ impl Changes {
     /// The names that are not expected, as an error may show them; `None` if there are none.
     pub(super) fn unexpected(&self, is_expected: impl Fn(&str) -> bool) -> Option<String> {
         let unexpected: Vec<_> = self.names().filter(|name| !is_expected(name)).collect();
-        // A single setting cannot be a piece of another.
+        // A comma in a password splits it into what look like further settings. A single setting cannot be such a
+        // piece.
         let is_whole = self.names().count() == 1 && self.names().all(is_name);
         match unexpected[..] {
             [] => None,

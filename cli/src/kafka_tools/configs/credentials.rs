@@ -36,7 +36,7 @@ impl<'a> Alteration<'a> {
             return Err(ToolError(wrong.to_owned()));
         };
         if let Some(names) = changes.unexpected(|name| mechanism(name).is_some()) {
-            // The name of a quota is no piece of a password.
+            // The name of a quota may be shown, because it cannot be a piece of a password.
             let quotas: Vec<_> = changes.names().filter(|name| QuotaKey::from_name(name).is_some()).collect();
             let names = if changes.has_secret() && !quotas.is_empty() {
                 format!("{} (change quotas in a second command)", quotas.join(","))

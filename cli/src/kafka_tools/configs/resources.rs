@@ -35,7 +35,8 @@ pub(super) fn resource(entity: &Entity) -> Result<Option<ConfigResource>, ToolEr
 }
 
 pub(super) async fn alter(admin: &Admin, resource: &ConfigResource, changes: &Changes) -> Result<(), CommandError> {
-    // The broker's refusal would repeat a piece of a password. The names of configs have a dot, all but one.
+    // Unexpected names are refused here: one may be a piece of a password, which the broker's error would repeat. All
+    // names of configs but one have a dot.
     if let Some(names) = changes.unexpected(|name| name.contains('.') || name == "listeners")
         && changes.has_secret()
     {

@@ -102,7 +102,7 @@ pub(super) fn main(words: Words) -> Result<(), CommandError> {
     match process::run(run(connection, &arguments)) {
         Err(error) if !matches!(error, CommandError::Output(_)) => {
             print_error(&format!("Executing consumer group command failed due to {error}"))?;
-            // With the way out, for a person. The exit status is Kafka's.
+            // The error goes to standard error too, with its hint. The exit status is 0, as that of Kafka's tool.
             let _ = error.report();
             Ok(())
         }

@@ -76,7 +76,8 @@ fn format(arguments: &Arguments, mut wanted: Formatted) -> Result<String, ToolEr
     if inspect(dir, &owner).map_err(|error| failed(&error))?.is_some_and(|meta| meta.cluster_id.is_some()) {
         return arguments.already_formatted(&config);
     }
-    // A start as root in the image would take a file of root's for root's data, and stay root.
+    // Formats as the owner of the data. Otherwise the image's broker would find a file of root's, and keep running as
+    // root.
     if let Err(error) = data_owner::become_owner(&config) {
         output::remark(&format!("formatting as root, for lack of a way to become the owner of the data: {error}"));
     }

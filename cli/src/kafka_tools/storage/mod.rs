@@ -60,7 +60,7 @@ fn with_files(words: &[OsString]) -> Result<Words, ToolError> {
     for (place, word) in words.iter().enumerate() {
         match word.to_str().and_then(|word| word.strip_prefix('@')) {
             Some(path) => {
-                // The word may be the rest of a password.
+                // The error does not quote the word, which may be the rest of a password.
                 let unreadable =
                     |error| ToolError(format!("cannot read the file that argument {place} names: {error}"));
                 let text = std::fs::read_to_string(path).map_err(unreadable)?;

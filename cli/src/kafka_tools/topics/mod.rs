@@ -146,7 +146,7 @@ async fn run(arguments: &Arguments) -> Result<(), CommandError> {
     }
     let Some(partitions) = arguments.partitions else { return Ok(()) };
     for (name, metadata) in &topics {
-        // The option names the partitions that exist too.
+        // `--replica-assignment` lists the existing partitions too, so those are skipped.
         let added = (!assignments.is_empty()).then(|| assignments.get(metadata.partitions.len()..).unwrap_or_default());
         admin.create_partitions_on(name, partitions, added, false).await.map_err(refused)?;
     }

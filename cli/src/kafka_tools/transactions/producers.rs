@@ -152,7 +152,7 @@ async fn producers(
     for (broker, partitions) in by_broker {
         for part in partitions.chunks(PARTITIONS_PER_REQUEST) {
             let described = admin.describe_producers(broker, part).await;
-            // The leaders may have changed.
+            // A failure drops the cached metadata, because the leaders may have changed.
             producers
                 .extend(described.inspect_err(|_| part.iter().for_each(|it| admin.client().invalidate(&it.topic)))?);
         }

@@ -82,7 +82,7 @@ async fn ask(client: &Client) -> Result<Status, CommandError> {
         ErrorCode::UnsupportedVersion => Unexplained::NotServerless(message.unwrap_or_default()).into(),
         ErrorCode::NotController => Unexplained::Unanswered(message.unwrap_or_default()).into(),
         code => {
-            // This API of Kafka's needs the same right.
+            // The error names a Kafka API that needs the same right, so that its hint names the missing ACL.
             let (api, subject) = (ApiKey::DescribeLogDirs, "the cluster".to_owned());
             CommandError::client(DOING, ClientError::Refused { address, api, subject, code, message })
         }

@@ -14,7 +14,7 @@ use crate::input::name_value::NameValue;
 use crate::output::{self, Format, numbers, words};
 use crate::text::{quantity, timestamp};
 
-/// Times below this count from the start of a trace, not from 1970: 2001.
+/// The earliest time that counts as a date, in 2001. Smaller times count from the start of the trace.
 const LEAST_DATE_MS: i64 = 1_000_000_000_000;
 
 /// Replay a recorded load, without a cluster, beside an oracle that knows the future.

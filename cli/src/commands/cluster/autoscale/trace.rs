@@ -66,7 +66,7 @@ fn parse(bytes: &[u8]) -> Result<Vec<TracePoint>, Fault> {
     if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
         return Err(Fault::Encoding);
     }
-    // Only a heading can have letters of another encoding.
+    // Invalid UTF-8 is harmless: only the heading can have letters outside ASCII.
     let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n");
     let separator = [';', '\t'].into_iter().find(|it| text.contains(*it)).unwrap_or(',');
     let mut points: Vec<TracePoint> = Vec::new();

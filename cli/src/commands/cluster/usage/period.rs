@@ -26,7 +26,7 @@ pub(super) async fn read(
     let failed = |error| CommandError::client(format!("read {USAGE_TOPIC}"), error);
     let metadata = client.refresh(Some(&[USAGE_TOPIC]), false).await.map_err(failed)?;
     if !metadata.topics.contains_key(USAGE_TOPIC) {
-        // The topic comes with the first usage, but only in serverless mode.
+        // Only serverless mode creates the topic, with the first usage. The brokers know whether that mode is on.
         return present::ask_all(client).await.map(|_| Vec::new());
     }
     let partition = TopicPartition::new(USAGE_TOPIC, PartitionIndex(0));

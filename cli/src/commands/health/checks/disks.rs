@@ -63,7 +63,7 @@ fn room(broker: BrokerId, dir: &LogDir) -> String {
     format!("{} on broker {broker} ({} of {} free{outlook})", dir.path, bytes(free), bytes(disk))
 }
 
-/// Nothing was found, which means something only if every broker told its directories.
+/// The outcome if nothing was found: all is well only if every broker has reported its directories.
 fn well_if_told(survey: &Survey) -> Outcome {
     let silence = survey.contacts().find_map(|(broker, contact)| match contact {
         Contact::Reached(Ok(_)) => None,

@@ -19,7 +19,7 @@ pub(super) fn leaders(survey: &Survey) -> Outcome {
     let restart = || start_again(survey, &away);
     let give_up =
         || format!("If the replicas are lost for good, do without their records: {}", last_resort(survey, first, it));
-    // The data of an added broker lie in a place that its operator never chose, and are seldom lost.
+    // The data of a broker that serverless mode added are seldom lost, and its operator may not know where they are.
     let next = match (away.is_empty(), added.is_empty()) {
         (true, true) => format!(
             "if a disk of {} is not mounted, stop the broker, mount the disk and start the broker. {}",
@@ -68,7 +68,7 @@ pub(super) fn min_insync_replicas(survey: &Survey) -> Outcome {
         Err(error) => return Outcome::Unanswered(error.reason().to_owned()),
     };
     let is_short = |(partition, it): &(TopicPartition, &PartitionMetadata)| {
-        // Those that a move adds do not count yet. It may have begun after the metadata were read.
+        // Replicas that a move adds do not count yet. The move may have begun after the metadata were read.
         let replicas = it.replicas.len().saturating_sub(survey.adding(partition).len());
         let required = required.get(&*partition.topic).map_or(0, |required| required.of(replicas));
         survey.is_led(it) && it.isr.len() < required

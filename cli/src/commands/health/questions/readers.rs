@@ -114,7 +114,7 @@ async fn reader(
         Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => None,
         time => time?,
     };
-    // Only marks of transactions may be left, which no member commits.
+    // Only transaction markers may be left, and no member commits an offset for those.
     let Some(next_ms) = next_ms else { return Ok(None) };
     let newest = [(partition.clone(), OffsetSpec::MaxTimestamp)];
     let newest = admin.client().list_offsets(&newest, Isolation::ReadUncommitted).await?;

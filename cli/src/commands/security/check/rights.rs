@@ -44,7 +44,8 @@ pub(super) fn administrators(survey: &Survey) -> Outcome {
     found(Severity::Note, "administrators by ACL", principals.into_iter().collect(), effect, next)
 }
 
-/// Any client could make such a user while the cluster was open.
+/// Reports users with the name of the nodes' principal. Any client could have created one before the cluster was
+/// secured.
 pub(super) fn node_logins(survey: &Survey) -> Outcome {
     let users = match &survey.users {
         Ok(users) => users,
