@@ -1,8 +1,17 @@
 //! Converts milliseconds since 1970 to RFC 3339 and back, in UTC. Leap seconds do not exist, as in Unix time.
+//!
+//! The calendar is that of the `time` crate. The grammar is here, because it is wider than RFC 3339: the time, the
+//! seconds and the offset may be left out.
 
+use std::str::FromStr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use time::{Date, Month, SignedDuration, UtcDateTime};
+
 const DAY_MS: i64 = 86_400_000;
+/// The calendar repeats after 400 years.
+const ERA_YEARS: i64 = 400;
+const ERA_MS: i64 = 146_097 * DAY_MS;
 
 /// Milliseconds since 1970 by the clock of this machine.
 pub(crate) fn now_ms() -> i64 {
@@ -11,10 +20,12 @@ pub(crate) fn now_ms() -> i64 {
 
 /// `2026-01-02T03:04:05.678Z`.
 pub(crate) fn format(timestamp_ms: i64) -> String {
-    let (days, ms) = (timestamp_ms.div_euclid(DAY_MS), timestamp_ms.rem_euclid(DAY_MS));
-    let (year, month, day) = date_of(days);
-    let (hour, minute, second) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1000 % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z", ms % 1000)
+    // A record may have any timestamp, such as one in microseconds, and `time` ends with the year 9999.
+    let (eras, ms) = (timestamp_ms.div_euclid(ERA_MS), timestamp_ms.rem_euclid(ERA_MS));
+    let moment = UtcDateTime::UNIX_EPOCH + SignedDuration::milliseconds(ms);
+    let (year, month, day) = (i64::from(moment.year()) + eras * ERA_YEARS, u8::from(moment.month()), moment.day());
+    let (hour, minute, second, ms) = moment.as_hms_milli();
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z")
 }
 
 /// Reads a date, or a date and a time, with `Z`, an offset like `+02:00`, `+0200` or `+02`, or neither (UTC).
@@ -24,12 +35,9 @@ pub(crate) fn parse(text: &str) -> Option<i64> {
         None => (text, None),
     };
     let mut parts = date.splitn(3, '-');
-    let (year, month, day) = (digits(parts.next()?, 4)?, digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
-    let days = days_of(year, month, day);
-    if date_of(days) != (year, month, day) {
-        return None;
-    }
-    Some(days * DAY_MS + time.map_or(Some(0), time_ms)?)
+    let (year, month, day) = (digits(parts.next()?, 4)?, digits::<u8>(parts.next()?, 2)?, digits(parts.next()?, 2)?);
+    let date = Date::from_calendar_date(year, Month::try_from(month).ok()?, day).ok()?;
+    Some(date.midnight().as_utc().unix_timestamp() * 1000 + time.map_or(Some(0), time_ms)?)
 }
 
 fn time_ms(text: &str) -> Option<i64> {
@@ -42,12 +50,12 @@ fn time_ms(text: &str) -> Option<i64> {
         Some((clock, fraction)) => {
             let all_digits = !fraction.is_empty() && fraction.bytes().all(|byte| byte.is_ascii_digit());
             let ms: String = fraction.chars().chain("000".chars()).take(3).collect();
-            (clock, digits(&ms, 3).filter(|_| all_digits)?)
+            (clock, digits::<i64>(&ms, 3).filter(|_| all_digits)?)
         }
     };
     let mut parts = clock.splitn(3, ':');
-    let (hour, minute) = (digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
-    let second = parts.next().map_or(Some(0), |second| digits(second, 2))?;
+    let (hour, minute): (i64, i64) = (digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
+    let second: i64 = parts.next().map_or(Some(0), |second| digits(second, 2))?;
     let valid = hour < 24 && minute < 60 && second < 60;
     valid.then_some(((hour * 60 + minute - offset_minutes) * 60 + second) * 1000 + fraction_ms)
 }
@@ -61,34 +69,14 @@ fn offset_minutes(text: &str) -> Option<i64> {
     };
     let (hour, minute) = rest.split_at_checked(2)?;
     let minute = if minute.is_empty() { "00" } else { minute.strip_prefix(':').unwrap_or(minute) };
-    let (hour, minute) = (digits(hour, 2)?, digits(minute, 2)?);
+    let (hour, minute): (i64, i64) = (digits(hour, 2)?, digits(minute, 2)?);
     (hour < 24 && minute < 60).then_some(sign * (hour * 60 + minute))
 }
 
 /// A number of exactly `count` digits.
-fn digits(text: &str, count: usize) -> Option<i64> {
+fn digits<T: FromStr>(text: &str, count: usize) -> Option<T> {
     let valid = text.len() == count && text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| valid)
-}
-
-/// Days since 1970-01-01 of a date (Hinnant, "chrono-compatible low-level date algorithms": years begin in March).
-fn days_of(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let (era, year_of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719_468
-}
-
-/// The date of a day since 1970-01-01: year, month, day.
-fn date_of(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let march_month = (5 * day_of_year + 2) / 153;
-    let month = if march_month < 10 { march_month + 3 } else { march_month - 9 };
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    (year, month, day_of_year - (153 * march_month + 2) / 5 + 1)
 }
 
 #[cfg(test)]
@@ -107,6 +95,13 @@ mod tests {
             assert_eq!(format(timestamp), text);
             assert_eq!(parse(text), Some(timestamp));
         }
+    }
+
+    #[test]
+    fn every_timestamp_of_a_record_can_be_printed() {
+        assert_eq!(format(253_402_300_800_000), "10000-01-01T00:00:00.000Z");
+        assert_eq!(format(i64::MAX), "292278994-08-17T07:12:55.807Z");
+        assert_eq!(format(i64::MIN), "-292275055-05-16T16:47:04.192Z");
     }
 
     #[test]

@@ -11,6 +11,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
@@ -38,7 +40,7 @@ pub(super) fn default_directory(image: &MetadataImage, broker: BrokerId) -> Uuid
 
 /// Places partitions one after the other.
 pub(super) struct ReplicaPlacer {
-    random: SplitMix64,
+    random: Random,
     zones: Vec<Zone>,
     /// Index of the zone at which the next partition's replicas start.
     zone_offset: usize,
@@ -53,7 +55,7 @@ impl ReplicaPlacer {
     /// Makes a placer over the brokers of an image. Brokers that are cordoned, or that serverless mode removes, get
     /// no replicas.
     pub(super) fn new(image: &MetadataImage, seed: u64) -> Self {
-        let mut random = SplitMix64(seed);
+        let mut random = Random::new(seed);
         let mut zones: BTreeMap<Option<Arc<str>>, Zone> = BTreeMap::new();
         let mut directories = BTreeMap::new();
         let (mut brokers, mut unfenced_brokers) = (0, 0);
@@ -212,21 +214,17 @@ impl DirectoryTurns {
     }
 }
 
-/// Steele, Lea and Flood's generator: small, and good enough to spread replicas.
-struct SplitMix64(u64);
+/// The random choices of a placer, which depend on its seed alone.
+struct Random(SplitMix64);
 
-impl SplitMix64 {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+impl Random {
+    fn new(seed: u64) -> Self {
+        Self(SplitMix64::seed_from_u64(seed))
     }
 
     /// Returns a random number below `bound`, or zero if `bound` is zero.
     fn below(&mut self, bound: usize) -> usize {
-        if bound == 0 { 0 } else { (self.next() % bound as u64) as usize }
+        if bound == 0 { 0 } else { (self.0.next_u64() % bound as u64) as usize }
     }
 
     fn shuffle<T>(&mut self, items: &mut [T]) {
@@ -240,14 +238,14 @@ impl SplitMix64 {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::SplitMix64;
+    use super::Random;
 
     /// The expected numbers come from the authors' own program, for these seeds.
     #[test]
     fn the_generator_is_the_published_one() {
         let numbers = |seed| {
-            let mut random = SplitMix64(seed);
-            [random.next(), random.next(), random.next()]
+            let mut random = Random::new(seed);
+            [(); 3].map(|()| random.0.next_u64())
         };
         assert_eq!(numbers(0), [0xe220_a839_7b1d_cdaf, 0x6e78_9e6a_a1b9_65f4, 0x06c4_5d18_8009_454f]);
         assert_eq!(numbers(1_234_567), [0x599e_d017_fb08_fc85, 0x2c73_f084_5854_0fa5, 0x883e_bce5_a3f2_7c77]);
@@ -257,7 +255,7 @@ mod tests {
     fn a_shuffle_gives_every_order() {
         let orders = (0..100).map(|seed| {
             let mut items = [1, 2, 3];
-            SplitMix64(seed).shuffle(&mut items);
+            Random::new(seed).shuffle(&mut items);
             items
         });
         assert_eq!(orders.collect::<BTreeSet<_>>().len(), 6);
