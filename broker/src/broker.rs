@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use weir_controller::decide::{ControllerRequest, ControllerResponse, CreateTopicsRequest, NewTopic};
@@ -61,7 +61,6 @@ pub struct Broker {
     pub(crate) surveys: Surveys,
     pub(crate) auto_create_topics: bool,
     pub(crate) fetch_max_bytes: usize,
-    pub(crate) random: Randomness,
     pub(crate) loaded: AtomicBool,
 }
 
@@ -119,11 +118,6 @@ impl Broker {
 
     pub(crate) fn set_loaded(&self) {
         self.loaded.store(true, Ordering::Release);
-    }
-
-    /// A random id for a session.
-    pub fn random_id(&self) -> i32 {
-        self.random.next() as i32
     }
 
     /// Sends a change to the active controller.
@@ -210,23 +204,5 @@ impl Broker {
                 }
             }
         }
-    }
-}
-
-/// Random numbers that need not be secret: a counter hashed with SplitMix64, with a random start.
-#[derive(Debug)]
-pub(crate) struct Randomness(AtomicU64);
-
-impl Randomness {
-    pub(crate) fn new() -> Self {
-        Self(AtomicU64::new(uuid::Uuid::new_v4().as_u64_pair().0))
-    }
-
-    pub(crate) fn next(&self) -> u64 {
-        const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
-        let mut z = self.0.fetch_add(GOLDEN_RATIO, Ordering::Relaxed).wrapping_add(GOLDEN_RATIO);
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
     }
 }

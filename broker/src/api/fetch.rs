@@ -118,7 +118,7 @@ pub(super) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let session = session_request(&call, request, params.by_id);
     let is_broker = params.is_follower() && call.allows(Operation::ClusterAction, Resource::Cluster);
     let sessions = if is_broker { &call.node.follower_sessions } else { &call.node.sessions };
-    let plan = match sessions.begin(session, call.now_ms(), || call.node.random_id()) {
+    let plan = match sessions.begin(session, call.now_ms(), || fastrand::i32(..)) {
         Ok(plan) => plan,
         Err(code) => return Dispatch::Ready(refuse(&call, code)),
     };

@@ -494,25 +494,10 @@ pub(crate) fn environment_variable(key: &str) -> String {
 pub fn nearest(key: &str) -> Option<&'static str> {
     BROKER_KEYS
         .iter()
-        .map(|known| (edit_distance(key, known.name), known.name))
+        .map(|known| (strsim::levenshtein(key, known.name), known.name))
         .filter(|&(distance, _)| distance <= key.len() / 4 + 1)
         .min()
         .map(|(_, name)| name)
-}
-
-/// Number of letters to insert, delete or replace to turn one word into the other.
-fn edit_distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, from) in a.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
-        for (j, &to) in b.iter().enumerate() {
-            let replaced = diagonal + usize::from(from != to);
-            diagonal = row[j + 1];
-            row[j + 1] = replaced.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[b.len()]
 }
 
 #[cfg(test)]

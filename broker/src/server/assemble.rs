@@ -15,7 +15,7 @@ use super::controller::RunningController;
 use super::coordinators;
 use super::disks::Disks;
 use super::security::start_security;
-use crate::broker::{Broker, Randomness};
+use crate::broker::Broker;
 use crate::cluster::administration::Administration;
 use crate::cluster::client_address::ClientAddresses;
 use crate::cluster::departures::Departures;
@@ -128,7 +128,6 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         leader_workers,
         auto_create_topics: config.settings.flag(key!("auto.create.topics.enable")),
         fetch_max_bytes: config.settings.get(key!("fetch.max.bytes")),
-        random: Randomness::new(),
         loaded: AtomicBool::new(false),
     });
     Ok(Assembled { broker, decisions, file_tasks, peers })

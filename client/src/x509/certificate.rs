@@ -1,5 +1,7 @@
 //! The fields of a certificate (RFC 5280, 4.1).
 
+use time::{Date, Month};
+
 use super::der::{BOOLEAN, EXPLICIT_0, Element, INTEGER, Malformed, OCTET_STRING, Reader, SEQUENCE};
 use super::name;
 
@@ -154,10 +156,8 @@ fn seconds(time: Element<'_>) -> Result<i64, Malformed> {
     let &[month @ 1..=12, day @ 1..=31, hour @ 0..24, minute @ 0..60, second @ 0..=60] = rest else {
         return Err(Malformed);
     };
-    // In years that begin with March, the leap day is the last one.
-    let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
-    let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    const DAYS_BEFORE_1970: i64 = 719_468;
-    let days = 365 * year + leap_days + (153 * month + 2) / 5 + day - 1 - DAYS_BEFORE_1970;
-    Ok(((days * 24 + hour) * 60 + minute) * 60 + second)
+    let month = Month::try_from(month as u8).map_err(|_| Malformed)?;
+    let first_day = Date::from_calendar_date(year as i32, month, 1).map_err(|_| Malformed)?;
+    // Counted on from the first of the month, so that a leap second is no error.
+    Ok(first_day.midnight().as_utc().unix_timestamp() + (((day - 1) * 24 + hour) * 60 + minute) * 60 + second)
 }

@@ -12,6 +12,7 @@ use std::net::IpAddr;
 use std::time::UNIX_EPOCH;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, percent_decode_str, utf8_percent_encode};
 use uuid::Uuid;
 use weir_protocol::sasl::ScramMechanism::Sha256;
 use weir_protocol::sasl::Secret;
@@ -139,24 +140,13 @@ fn url_fields(url: &str) -> Option<Fields> {
 }
 
 fn percent_decoded(text: &str) -> Option<String> {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (digits, rest) = part.split_at_checked(2)?;
-        bytes.push(u8::from_str_radix(digits, 16).ok()?);
-        bytes.extend_from_slice(rest.as_bytes());
-    }
-    String::from_utf8(bytes).ok()
+    Some(percent_decode_str(text).decode_utf8().ok()?.into_owned())
 }
 
-fn percent_encoded(text: &str) -> String {
-    text.bytes().fold(String::new(), |mut encoded, byte| {
-        match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            true => encoded.push(char::from(byte)),
-            false => _ = write!(encoded, "%{byte:02X}"),
-        }
-        encoded
-    })
+fn percent_encoded(text: &str) -> PercentEncode<'_> {
+    /// Everything but the unreserved characters of RFC 3986, as Signature Version 4 demands.
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, ESCAPED)
 }
 
 fn hex(bytes: &Secret) -> String {

@@ -2,7 +2,7 @@
 
 use aws_lc_rs::hmac;
 use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
+use aws_lc_rs::signature::{self, ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -274,6 +274,26 @@ fn a_key_is_bound_by_its_operations_and_by_the_name_of_another_signature_algorit
         std::fs::write(&file, keys).unwrap();
         let outcome = trusting(KeySource::File(file.path().into())).bearer(&provider.token(&Value::Null, &Value::Null));
         assert!(outcome.starts_with(expected), "{member}: {outcome}");
+    }
+}
+
+#[test]
+fn a_token_may_be_signed_on_each_curve() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (name, curve, algorithm) in [
+        ("ES256", "P-256", &ECDSA_P256_SHA256_FIXED_SIGNING),
+        ("ES384", "P-384", &signature::ECDSA_P384_SHA384_FIXED_SIGNING),
+        ("ES512", "P-521", &signature::ECDSA_P521_SHA512_FIXED_SIGNING),
+        ("ES256K", "secp256k1", &signature::ECDSA_P256K1_SHA256_FIXED_SIGNING),
+    ] {
+        let provider = Provider { key: EcdsaKeyPair::generate(algorithm).unwrap(), id: "one" };
+        let point = &provider.key.public_key().as_ref()[1..];
+        let (x, y) = point.split_at(point.len() / 2);
+        let (x, y) = (BASE64_URL_SAFE_NO_PAD.encode(x), BASE64_URL_SAFE_NO_PAD.encode(y));
+        let keys = json!({"keys": [{"kty": "EC", "crv": curve, "kid": "one", "x": x, "y": y}]});
+        std::fs::write(&file, keys.to_string()).unwrap();
+        let token = provider.token(&json!({ "alg": name }), &Value::Null);
+        assert_eq!(trusting(KeySource::File(file.path().into())).bearer(&token), "User:alice", "{name}");
     }
 }
 
