@@ -7,6 +7,9 @@
 //! ```
 //!
 //! A store lists its certificates loosely: an attribute ties a key to its own, and names tie that to its issuers.
+//!
+//! The reader is our own, because `p12-keystore` 0.4 lacks two-key Triple DES (`openssl-umlauts.p12` in the tests) and
+//! RC2 with 128 bits, and takes one password for both the store and its keys, where Kafka has `ssl.key.password`.
 
 use rustls::pki_types::CertificateDer;
 

@@ -3,6 +3,8 @@
 //! Every algorithm here needs a key, and a key serves only the algorithms of its own type. So neither `none` nor an
 //! HMAC that is keyed with a public key can pass. Keys and addresses in a token's header are never used. No claim is
 //! read before the signature holds.
+//!
+//! The check is our own, because `jsonwebtoken` 12 lacks the algorithms `ES512` and `ES256K`, which Kafka accepts.
 
 use aws_lc_rs::hmac;
 use aws_lc_rs::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
