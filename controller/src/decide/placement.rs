@@ -238,7 +238,7 @@ impl Random {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::Random;
+    use super::{Random, RngCore};
 
     /// The expected numbers come from the authors' own program, for these seeds.
     #[test]

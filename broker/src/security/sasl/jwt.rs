@@ -4,7 +4,7 @@
 //! HMAC that is keyed with a public key can pass. Keys and addresses in a token's header are never used. No claim is
 //! read before the signature holds.
 //!
-//! The check is our own, because `jsonwebtoken` 12 lacks the algorithms `ES512` and `ES256K`, which Kafka accepts.
+//! The check is our own, because `jsonwebtoken` 12 lacks the algorithms `ES512` and `ES256K`.
 
 use aws_lc_rs::hmac;
 use aws_lc_rs::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
