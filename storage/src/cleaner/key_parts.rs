@@ -16,7 +16,7 @@ use weir_protocol::ids::Offset;
 
 use super::attempt::Stop;
 use super::key_hash::KeyHash;
-use super::latest_offsets::{Full, LatestOffsets};
+use super::latest_offsets::{Full, Latest, LatestOffsets};
 use super::offset_set::OffsetSet;
 use super::{CleanError, Pace};
 use crate::faults::{self, Operation};
@@ -24,13 +24,13 @@ use crate::faults::{self, Operation};
 /// First bits of the hash that name a part.
 const PART_BITS: u32 = 6;
 /// Bytes that a record takes.
-pub(super) const RECORD_BYTES: usize = 24;
+pub(super) const RECORD_BYTES: usize = Latest::BYTES;
 const BLOCK_BYTES: usize = 1024 * RECORD_BYTES;
 
 /// Memory for the blocks that are not full yet.
 const BUFFER_BYTES: usize = BLOCK_BYTES << PART_BITS;
 
-/// See above.
+/// The keys and offsets of records in a temporary file, divided into parts.
 #[derive(Debug)]
 pub(super) struct KeyParts {
     file: File,
@@ -67,9 +67,7 @@ impl KeyParts {
     /// Notes that the record at `offset` has this key.
     pub(super) fn note(&mut self, key: KeyHash, offset: Offset) -> io::Result<()> {
         let part = &mut self.parts[(key.part >> (u64::BITS - PART_BITS)) as usize];
-        part.unwritten.extend_from_slice(&key.part.to_le_bytes());
-        part.unwritten.extend_from_slice(&key.place.to_le_bytes());
-        part.unwritten.extend_from_slice(&offset.0.to_le_bytes());
+        part.unwritten.extend_from_slice(&Latest { key, offset }.encode());
         if part.unwritten.len() < BLOCK_BYTES {
             return Ok(());
         }
@@ -139,9 +137,9 @@ fn take_in(
     latest: &mut LatestOffsets,
     replaced: &mut OffsetSet,
 ) -> bool {
-    let records = records.as_chunks().0.iter().map(decode).filter(|(key, _)| chosen(key));
-    latest.prefetch(records.clone().map(|(key, _)| key));
-    for (key, offset) in records {
+    let records = records.as_chunks().0.iter().map(Latest::decode).filter(|record| chosen(&record.key));
+    latest.prefetch(records.clone().map(|record| record.key));
+    for Latest { key, offset } in records {
         match latest.note(key, offset) {
             Ok(Some(older)) => replaced.insert(older.0),
             Ok(None) => {}
@@ -153,11 +151,6 @@ fn take_in(
 
 fn position(block: u32) -> u64 {
     u64::from(block) * BLOCK_BYTES as u64
-}
-
-fn decode(record: &[u8; RECORD_BYTES]) -> (KeyHash, Offset) {
-    let field = |at: usize| u64::from_le_bytes(record.as_chunks::<8>().0[at]);
-    (KeyHash { part: field(0), place: field(1) }, Offset(field(2) as i64))
 }
 
 #[cfg(test)]
@@ -181,7 +174,9 @@ mod tests {
                 newest.entry(key).and_modify(|newest: &mut i64| *newest = offset.max(*newest)).or_insert(offset);
             }
             let mut replaced = OffsetSet::default();
-            parts.resolve(&mut LatestOffsets::new(memory_bytes, i64::MAX), &mut replaced, &Calm::default()).unwrap();
+            parts
+                .resolve(&mut LatestOffsets::new(memory_bytes, i64::MAX).unwrap(), &mut replaced, &Calm::default())
+                .unwrap();
             assert_eq!(replaced.count(0..=records), records as usize - newest.len());
             assert!(newest.values().all(|offset| !replaced.contains(*offset)));
             assert_eq!(parts.blocks > 0, records == 200_000);

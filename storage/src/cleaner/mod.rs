@@ -5,11 +5,12 @@
 //! cleaned and when, and [`Pace`] is what a pass asks of it.
 //!
 //! First `search` reads the keys of what is new since the last pass, and finds the records that a later one replaces:
-//! `latest_offsets` holds the keys in memory, `key_parts` in a file if they are too many, `replaced` and `offset_set` the
-//! result. Then `rewrite` goes through the whole log, run after run of its segments (`runs`), and writes the records that
-//! stay. `rules` says which those are, `delete_horizon` when tombstones and transaction markers go, `epoch_starts`
-//! when the first batch of a leader epoch does, `aborted` which transactions were aborted. `prepared` holds compressed
-//! batches that the search has rewritten already. `reader` checks every batch. `attempt` holds what they share.
+//! `latest_offsets` holds the keys in memory (`mapped_array`), `key_parts` holds them in a file if they are too many, and
+//! `replaced` and `offset_set` hold the result. Then `rewrite` goes through the whole log, one run of segments after the
+//! other (`runs`), and writes the records that stay. `rules` decides which records those are. `delete_horizon` decides
+//! when tombstones and transaction markers go, and `epoch_starts` when the first batch of a leader epoch goes. `aborted`
+//! knows the aborted transactions. `prepared` holds compressed batches that the search has rewritten already. `reader`
+//! checks every batch. `attempt` holds the state that they share.
 //!
 //! Invariants: a record goes only if a later one with its key was read, its transaction was aborted, or it is a tombstone
 //! that no replica and no consumer needs any more. The last record of the log never goes. Each run is replaced in one step
@@ -23,6 +24,7 @@ mod epoch_starts;
 mod key_hash;
 mod key_parts;
 mod latest_offsets;
+mod mapped_array;
 mod offset_set;
 mod prepared;
 mod reader;

@@ -11,10 +11,6 @@ use weir_protocol::records::{
 use crate::config::{CompressionType, LogConfig};
 use crate::log::ProducerTraces;
 
-/// Level for zstd batches of a topic that leaves the codec to its producers. It takes a third less time than zstd's
-/// default of 3, and its output is 3 to 5 % larger.
-const ZSTD_LEVEL: i32 = 1;
-
 /// What becomes of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
@@ -48,11 +44,11 @@ pub(super) fn of_control(record: &RecordView<'_>, fences: bool) -> Fate {
     }
 }
 
-/// The level for a batch that is compressed again: the topic's, if it is one of this codec; otherwise the cleaner's own, or
-/// `None` for the codec's default.
+/// The level for a batch that is compressed again; `None` for the codec's default, which Kafka's cleaner uses. A topic
+/// that prescribes this codec keeps the level at which its batches were stored.
 pub(super) fn compression_level(config: &LogConfig, codec: Codec) -> Option<i32> {
     let is_topics = config.compression == CompressionType::Codec(codec);
-    config.compression_level.filter(|_| is_topics).or((codec == Codec::Zstd).then_some(ZSTD_LEVEL))
+    config.compression_level.filter(|_| is_topics)
 }
 
 /// The header that is left of a batch without records; `None` if nothing is left. As in Kafka, only a producer's last batch
@@ -99,6 +95,16 @@ mod tests {
         assert_eq!([of(key, value, false), of(key, value, true)], [Fate::Stays, Fate::Goes]);
         assert_eq!([of(key, None, false), of(key, None, true)], [Fate::Expires, Fate::Goes]);
         assert_eq!([of(None, value, true), of(None, None, true)], [Fate::Stays; 2]);
+    }
+
+    #[test]
+    fn batches_are_compressed_at_the_default_level_unless_the_topic_prescribes_their_codec() {
+        let level = |compression, compression_level, codec| {
+            super::compression_level(&LogConfig { compression, compression_level, ..LogConfig::default() }, codec)
+        };
+        assert_eq!(level(LogConfig::default().compression, None, Codec::Zstd), None);
+        assert_eq!(level(CompressionType::Codec(Codec::Gzip), Some(9), Codec::Zstd), None);
+        assert_eq!(level(CompressionType::Codec(Codec::Zstd), Some(9), Codec::Zstd), Some(9));
     }
 
     #[test]

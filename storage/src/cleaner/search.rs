@@ -23,6 +23,7 @@ use weir_protocol::compression::Codec;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::{BatchHeader, RecordBuffer, RecordViews, RetainedRecords};
 
+use super::CleanError;
 use super::aborted::AbortedTransactions;
 use super::attempt::{Attempt, Stop};
 use super::key_hash::KeyHash;
@@ -35,9 +36,9 @@ use super::replaced::Replaced;
 use super::rules;
 use crate::log::{MAX_DECOMPRESSED_BYTES, ReplaceableSegment};
 
-/// The table takes the rest of the memory.
+/// The marks take this fraction of the memory, and the table takes the rest.
 const SHARE_OF_MARKS: usize = 5;
-/// Memory for marks in any case, so that every pass gets somewhere.
+/// The least memory for marks, so that every pass makes progress.
 const LEAST_MARKS_BYTES: usize = 64 << 10;
 /// Keys that are hashed before they are looked up. Most look-ups miss the processor's cache, so their memory is fetched
 /// together. It must still be in the cache at the look-up.
@@ -48,12 +49,12 @@ pub(super) fn find<'a>(
     attempt: &'a Attempt<'a>,
     reader: &mut Reader<'_>,
 ) -> Result<(Replaced, PreparedBatches<'a>), Stop> {
-    let mut search = Search::new(attempt, Order::OldestFirstUntilCompressed);
+    let mut search = Search::new(attempt, Order::OldestFirstUntilCompressed)?;
     let mut is_complete = search.run(reader)?;
     if !is_complete && search.order == Order::NewestFirst {
         // Its memory and its files go before the next search takes any.
         drop(search);
-        search = Search::new(attempt, Order::OldestFirst);
+        search = Search::new(attempt, Order::OldestFirst)?;
         is_complete = search.run(reader)?;
     }
     if is_complete {
@@ -96,17 +97,17 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    fn new(attempt: &'a Attempt<'a>, order: Order) -> Self {
+    fn new(attempt: &'a Attempt<'a>, order: Order) -> Result<Self, Stop> {
         let pass = attempt.pass;
         let marks_bytes = pass.memory_bytes / SHARE_OF_MARKS;
         let found = Replaced {
             offsets: OffsetSet::default(),
             with_tombstones: OffsetSet::default(),
             marked_from: pass.from,
-            latest: LatestOffsets::new(pass.memory_bytes - marks_bytes, attempt.to - pass.from),
+            latest: table(pass.memory_bytes - marks_bytes, attempt.to - pass.from)?,
             end: pass.from,
         };
-        Self {
+        Ok(Self {
             attempt,
             order,
             most_marks_bytes: marks_bytes.max(LEAST_MARKS_BYTES),
@@ -114,7 +115,7 @@ impl<'a> Search<'a> {
             keys: Vec::with_capacity(KEYS_AT_ONCE),
             parts: None,
             prepared: PreparedBatches::new(pass),
-        }
+        })
     }
 
     /// Notes all records that matter. Returns false if there is no room for them.
@@ -289,14 +290,19 @@ impl<'a> Search<'a> {
     fn resolve(&mut self) -> Result<(), Stop> {
         let Some(parts) = self.parts.take() else { return Ok(()) };
         // The table gives its memory back before the next one takes it.
-        self.found.latest = LatestOffsets::new(0, 0);
+        self.found.latest = table(0, 0)?;
         let marks_bytes = self.bytes_to_mark_all() + self.found.with_tombstones.size_bytes();
         let pass = self.attempt.pass;
-        let mut latest = LatestOffsets::new(pass.memory_bytes.saturating_sub(marks_bytes), i64::MAX);
+        let mut latest = table(pass.memory_bytes.saturating_sub(marks_bytes), i64::MAX)?;
         parts.resolve(&mut latest, &mut self.found.offsets, pass.pace)?;
         self.found.marked_from = Offset(0);
         Ok(())
     }
+}
+
+/// A table for keys. Without memory for it the pass fails, and is repeated later.
+fn table(memory_bytes: usize, most_keys: i64) -> Result<LatestOffsets, CleanError> {
+    LatestOffsets::new(memory_bytes, most_keys).map_err(|error| CleanError::Read(error.into()))
 }
 
 /// The uncompressed records of a batch of this segment.
