@@ -254,7 +254,7 @@ impl StorageContext {
     /// Sets the watcher, which can be done only once.
     pub fn set_watcher(&self, watcher: Box<dyn ContextWatcher>) {
         let set = self.watcher.set(watcher);
-        debug_assert!(set.is_ok(), "the watcher of {} is set once", self.path.display());
+        assert!(set.is_ok(), "the watcher of {} is set once", self.path.display());
     }
 
     /// Sets the number of bytes that the logs may append before the watcher is called. It is called once for each

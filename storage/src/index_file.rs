@@ -47,7 +47,7 @@ impl<const BYTES: usize> IndexTail<BYTES> {
 
     /// An index whose file holds `len` entries, the last of which is `last`.
     pub(crate) fn from_file(len: u32, last: Option<[u8; BYTES]>) -> Self {
-        debug_assert_eq!(len == 0, last.is_none());
+        assert_eq!(len == 0, last.is_none());
         Self { entries: last.into_iter().collect(), first: len.saturating_sub(1), written: len }
     }
 

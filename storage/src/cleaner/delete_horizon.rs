@@ -105,6 +105,11 @@ impl<'a> DeleteHorizons<'a> {
         Expiry::Expired
     }
 
+    /// Whether every replica has answered that it was cleaned beyond the batch. Asks none of them.
+    pub(super) fn is_cleaned_everywhere(&self, batch: &BatchHeader) -> bool {
+        self.cleaned_everywhere.get().is_some_and(|cleaned| batch.last_offset() < cleaned.0)
+    }
+
     fn await_horizon(&mut self, horizon_ms: i64) {
         self.next_ms = Some(self.next_ms.map_or(horizon_ms, |next_ms| next_ms.min(horizon_ms)));
     }

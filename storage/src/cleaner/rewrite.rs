@@ -128,6 +128,7 @@ impl<'a> Rewriter<'a> {
             let start = new.batches.len();
             let (is_aborted, ends_log) = (aborted.contain(&header), new.replacement.ends_with(&header));
             let left = self.put_left(segment, &header, batch, is_aborted, ends_log, &mut new.batches)?;
+            self.assert_kept(&header, &new.batches[start..], ends_log);
             new.records_removed += (header.records_count - left) as u64;
             if !new.is_needed {
                 if new.batches[start..] == *batch {
@@ -141,6 +142,17 @@ impl<'a> Rewriter<'a> {
             }
         }
         new.write(segment)
+    }
+
+    /// Asserts that `left`, the remains of the batch `old`, has the same offsets, and that the log keeps its last record.
+    fn assert_kept(&self, old: &BatchHeader, left: &[u8], ends_log: bool) {
+        let left = BatchHeader::parse(left).ok();
+        let offsets = |header: &BatchHeader| header.base_offset..=header.last_offset();
+        assert!(left.is_none_or(|left| offsets(&left) == offsets(old)), "compaction has changed {:?}", offsets(old));
+        // Unless the search has read beyond `log_end`, no later record can have replaced the last one.
+        let has_last_record = ends_log && old.records_count > 0 && self.attempt.to <= self.log_end;
+        let has_records = left.is_some_and(|left| left.records_count > 0);
+        assert!(has_records || !has_last_record, "compaction has removed the last record, in {:?}", offsets(old));
     }
 
     /// Adds what is left of a batch to `out`. Returns the number of records that are left.
@@ -207,6 +219,9 @@ impl<'a> Rewriter<'a> {
             }
         });
         chosen.map_err(|error| error.to_string())?;
+        if expiry == Some(Expiry::Expired) {
+            assert!(horizons.is_cleaned_everywhere(header), "a replica may need offset {}", header.base_offset);
+        }
         let new_horizon = match expiry {
             Some(Expiry::Stamp(horizon_ms)) => Some(horizon_ms),
             Some(Expiry::Expired | Expiry::Pending) | None => None,

@@ -301,7 +301,7 @@ impl Log {
         }
         state.recovery_point = state.recovery_point.max(round.log_end);
         state.unflushed_bytes = state.unflushed_bytes.saturating_sub(round.flushed_bytes);
-        self.publish(&state);
+        self.publish_checked(&state);
         Ok(true)
     }
 

@@ -18,7 +18,7 @@
 //! `append` writes. `validate`, `record_rules` and `recompress` check and change a client's batches. `read` and `time`
 //! look up. `flush` makes data durable. `roll`, `retention`, `truncate` and `replace` change the set of segments.
 //! `cleaned` tells how far compaction came. `load` opens a log. `replay` rebuilds producers and epochs from the batches.
-//! `recall` finds earlier batches of producers that a snapshot does not hold.
+//! `recall` finds earlier batches of producers that a snapshot does not hold. `invariants` asserts the invariants.
 
 mod admission;
 mod append;
@@ -27,6 +27,7 @@ mod cleaned;
 mod error;
 mod file_slice;
 mod flush;
+mod invariants;
 mod load;
 mod read;
 mod recall;
@@ -140,6 +141,7 @@ impl Log {
         config: Arc<LogConfig>,
         state: State,
     ) -> Self {
+        state.assert_offsets_in_order();
         let log = Self {
             topic_partition,
             topic_id,
@@ -156,7 +158,7 @@ impl Log {
             checkpointed: Checkpointed::default(),
             producer_id_expiration_ms: AtomicI64::new(DEFAULT_PRODUCER_ID_EXPIRATION_MS),
         };
-        log.publish(&log.state.lock());
+        log.store_offsets(&log.state.lock());
         log.set_checkpointed_start(log.log_start_offset());
         log
     }
@@ -318,14 +320,15 @@ impl Log {
     pub fn assign_epoch_start(&self, epoch: LeaderEpoch, offset: Offset) {
         if let Ok(mut state) = self.lock_answering() {
             state.epochs.assign(epoch, offset);
-            self.publish(&state);
+            self.publish_checked(&state);
         }
     }
 
-    /// Shows the state to readers that do not take the lock.
-    fn publish(&self, state: &MutexGuard<'_, State>) {
+    /// Copies the offsets for readers that do not take the lock.
+    fn store_offsets(&self, state: &MutexGuard<'_, State>) {
         let offsets = &self.offsets;
-        // Before the log end: a follower that tells its leader both never names an epoch older than its last record's.
+        // The epoch is stored before the log end. A follower sends both to its leader, and must never name an epoch that
+        // is older than that of its last record.
         offsets.latest_epoch.store(state.epochs.latest_epoch().unwrap_or(LeaderEpoch::NONE).0, Ordering::Release);
         offsets.log_start.store(state.log_start.0, Ordering::Release);
         offsets.log_end.store(state.log_end.0, Ordering::Release);
@@ -349,7 +352,10 @@ impl Log {
             Some(Shortage::Room) => StorageError::DiskFull { dir: self.context.path().display().to_string() },
             Some(Shortage::Handles) => StorageError::OutOfHandles,
             Some(Shortage::Memory) => StorageError::OutOfMemory,
-            None => StorageError::Io { doing, error },
+            None => {
+                assert!(self.context.is_offline(), "a failed {doing} would be repeated");
+                StorageError::Io { doing, error }
+            }
         }
     }
 

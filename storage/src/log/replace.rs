@@ -278,7 +278,7 @@ impl Replacement<'_> {
             let mut state = log.state.lock();
             let first = self.position(&state);
             state.sealed.edit(|segments| drop(segments.splice(first..first + self.old.len(), [swap.clone()])));
-            log.publish(&state);
+            log.publish_checked(&state);
             // Under the lock: a look-up that finds the new segment must see that the count has changed.
             log.replacements.fetch_add(1, Ordering::AcqRel);
         }

@@ -24,7 +24,7 @@ impl Log {
         }
         if offset > state.log_start {
             state.move_log_start(offset);
-            self.publish(&state);
+            self.publish_checked(&state);
             self.context.on_activity();
         }
         Ok(state.log_start)
@@ -105,7 +105,7 @@ impl Log {
             state.move_log_start(first);
         }
         let snapshots = state.producers.delete_snapshots_before(&dir, first);
-        self.publish(&state);
+        self.publish_checked(&state);
         drop(state);
         // The log start has moved, and a checkpoint must record it.
         self.context.on_activity();

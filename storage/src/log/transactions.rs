@@ -150,7 +150,7 @@ impl Log {
         state.verifications = verifications;
         let dir = Arc::clone(&state.dir);
         let stored = state.producers.take_over(producers, log_end, &dir);
-        self.publish(&state);
+        self.publish_checked(&state);
         stored.or_else(|error| self.fail_unless_short("producer snapshot", error))
     }
 

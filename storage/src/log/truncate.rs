@@ -52,7 +52,7 @@ impl Log {
             // knows that epoch, and there is no record of it to remove.
             let log_end = state.log_end;
             state.epochs.truncate_from_end(log_end);
-            self.publish(&state);
+            self.publish_checked(&state);
             return Ok(log_end);
         }
         self.tell_of_truncation(state.log_end, offset);
@@ -69,7 +69,7 @@ impl Log {
         state.generation = state.generation.wrapping_add(1);
         let before = Torn::of(&state, now_ms);
         let outcome = self.cut(&mut state, offset, &config, now_ms);
-        self.publish(&state);
+        self.publish_checked(&state);
         outcome.map_err(|error| self.fail_truncation(&mut state, before, into_io(error)))?;
         Ok(state.log_end)
     }
@@ -153,7 +153,7 @@ impl Log {
         state.high_watermark = high_watermark.clamp(state.log_start, state.log_end);
         let high_watermark = state.high_watermark;
         state.producers.on_high_watermark_updated(high_watermark);
-        self.publish(state);
+        self.publish_checked(state);
         // A truncation may have stopped after it removed the old files and before it created the new one, whose name
         // preserves the log end over a restart.
         if let Err(error) = self.make_active_file(state) {
@@ -186,7 +186,7 @@ impl Log {
         state.bytes_since_snapshot = 0;
         state.epochs.clear();
         let snapshots = state.producers.truncate_fully_and_start_at(&dir, offset);
-        self.publish(state);
+        self.publish_checked(state);
         let restarted = self.replace_files(state, &gone, &dir, config).and(snapshots);
         restarted.map_err(|error| self.fail_truncation(state, before, error))
     }

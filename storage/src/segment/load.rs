@@ -122,6 +122,7 @@ pub(crate) fn load(
     let valid = walk.run(from, size, visit)?;
     let Walk { mut active, next_offset, .. } = walk;
     if valid < size {
+        assert!(next_offset >= how.recovery_point, "a recovery would remove flushed records at offset {next_offset}");
         tracing::warn!(
             file = %active.segment.path(dir, SegmentFile::Log).display(),
             position = valid, removed_bytes = size - valid, %next_offset,

@@ -74,8 +74,9 @@ impl Loader<'_> {
             partition = %self.how.topic_partition, segment = %segments[at - 1].base_offset(), %reason, removed_bytes,
             removed_segments = segments.len() - at, "removing what a power cut left incomplete"
         );
-        // From the end, so that a crash leaves no gap.
+        // The last segment goes first, so that a crash leaves no gap.
         for later in segments.drain(at..).rev() {
+            assert!(later.base_offset() > self.recovery_point, "a recovery would remove a flushed segment");
             later.segment.close();
             for file in later.segment.rename_deleted(dir)? {
                 remove(&file)?;
