@@ -261,9 +261,10 @@ fn first_at_or_above(file: &File, count: usize, from: Offset) -> Result<usize, T
     while low < high {
         let middle = low.midpoint(high);
         file.read_exact_at(&mut entry, (middle * AbortedTransaction::BYTES) as u64)?;
-        match AbortedTransaction::decode(&entry)?.last_offset < from {
-            true => low = middle + 1,
-            false => high = middle,
+        if AbortedTransaction::decode(&entry)?.last_offset < from {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
     }
     Ok(low)

@@ -1,7 +1,7 @@
 //! The aborted transactions that have records in a segment.
 //!
-//! The transaction indexes tell them, as they tell them to consumers. An abort marker comes after the records, so it would
-//! be too late to learn of the abort from the marker.
+//! They are read from the transaction indexes, as for consumers. The abort marker is of no use here, because it comes
+//! after the records that it aborts.
 
 use weir_protocol::ids::{Offset, ProducerId};
 use weir_protocol::records::BatchHeader;
@@ -10,7 +10,7 @@ use super::attempt::{Attempt, Stop};
 use crate::log::ReplaceableSegment;
 use crate::transaction_index::AbortedTransaction;
 
-/// See above. Ordered by producer and first offset: a producer has one transaction at a time.
+/// The aborted transactions of a segment, ordered by producer and first offset. Those of one producer never overlap.
 #[derive(Debug)]
 pub(super) struct AbortedTransactions(Vec<AbortedTransaction>);
 

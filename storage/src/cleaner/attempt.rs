@@ -68,7 +68,7 @@ impl Attempt<'_> {
         self.pass.log.replaceable_segments().is_err() || self.pass.log.cleaned_mark().cuts != self.cuts
     }
 
-    /// What follows from a failed read of the segment.
+    /// Classifies a failed read: the segment is unreadable, or the whole pass ends.
     pub(super) fn read_failed(&self, segment: &ReplaceableSegment, error: ReadError) -> Stop {
         let context = self.pass.log.context();
         match error {
@@ -85,7 +85,7 @@ impl Attempt<'_> {
         }
     }
 
-    /// What follows from a failed replacement of the segment.
+    /// Classifies a failed replacement in the same way.
     pub(super) fn replace_failed(&self, segment: &ReplaceableSegment, error: ReplaceError) -> Stop {
         match error {
             ReplaceError::Busy | ReplaceError::NoSuchSegments { .. } => CleanError::Gone.into(),

@@ -1,7 +1,7 @@
 //! When a tombstone or a transaction marker may go (KIP-534).
 //!
-//! Both are still needed after what they are about is gone from this log: by consumers that have read the older records,
-//! and by replicas that still hold them. So the first pass that keeps one writes a delete horizon into its batch. A later
+//! Both outlive the records that they delete or decide. Consumers that have read those records still need them, and so
+//! do replicas that still hold those records. So the first pass that keeps one writes a delete horizon into its batch. A later
 //! pass removes it once two things are true:
 //!
 //! - the horizon has passed: every consumer had `delete.retention.ms` to read it;
@@ -20,7 +20,7 @@ use weir_protocol::records::BatchHeader;
 
 use super::Pace;
 
-/// What becomes of the tombstones or of the marker in a batch.
+/// The fate of the tombstones or of the marker in a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Expiry {
     /// They go.
@@ -31,7 +31,7 @@ pub(super) enum Expiry {
     Stamp(i64),
 }
 
-/// What the decisions depend on besides the batch.
+/// The facts that the decisions depend on, besides the batch.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     pub(super) now_ms: i64,
@@ -67,7 +67,7 @@ impl<'a> DeleteHorizons<'a> {
         }
     }
 
-    /// What becomes of the tombstones of this batch that no later record replaces, or of its marker.
+    /// Decides about the batch's marker, or about those of its tombstones that no later record replaces.
     pub(super) fn judge(&mut self, batch: &BatchHeader, ends_log: bool) -> Expiry {
         let Bounds { now_ms, retention_ms, from, end, first_unreadable } = self.bounds;
         let last_offset = Offset(batch.last_offset());

@@ -1,7 +1,7 @@
 //! The hash that stands for a record's key.
 //!
 //! Two keys with one hash would count as one key, and a live record would be deleted. So the hash has 128 bits, and a
-//! secret of this process goes into it: whoever chooses the keys cannot make two of them collide.
+//! secret of this process goes into it: a producer that chooses its keys cannot make two of them collide.
 
 use std::sync::LazyLock;
 

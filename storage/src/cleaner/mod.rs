@@ -61,7 +61,7 @@ pub(crate) struct Pass<'a> {
     pub(crate) pace: &'a dyn Pace,
 }
 
-/// What a pass asks of its surroundings.
+/// The environment of a pass: its rate limit, the room on the disk, and the progress of the other replicas.
 pub(crate) trait Pace {
     /// Called before each buffer with the bytes that are about to be read or written. May sleep to keep to a rate. An error
     /// ends the pass.
@@ -77,7 +77,7 @@ pub(crate) trait Pace {
     /// unreadable. May take seconds.
     fn cleaned_everywhere(&self) -> Offset;
 
-    /// The same without this replica, or a lower offset.
+    /// The offset up to which the other replicas were cleaned, or a lower one.
     fn others_cleaned_to(&self) -> Offset {
         self.cleaned_everywhere()
     }

@@ -18,7 +18,7 @@ type Page = [u64; PAGE_WORDS];
 /// Memory for a page and its entry in the tree.
 const PAGE_BYTES: usize = size_of::<Page>() + 32;
 
-/// See above.
+/// A sparse set of offsets.
 #[derive(Debug, Default)]
 pub(super) struct OffsetSet {
     pages: BTreeMap<i64, Box<Page>>,

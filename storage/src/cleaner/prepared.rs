@@ -23,13 +23,13 @@ use crate::faults::{self, Operation};
 
 /// The top of the stack goes to the file once it is larger.
 const MAX_BLOCK_BYTES: usize = 1 << 20;
-/// It goes earlier if it takes this fraction of the memory of a pass.
+/// The top goes to the file earlier if it takes this fraction of the memory of a pass.
 const SHARE_OF_MEMORY: usize = 128;
 /// Room on the disk that the file never takes: the largest new segment fits twice.
 const KEPT_ROOM_BYTES: u64 = 4 << 30;
 const SIZE_BYTES: usize = size_of::<u32>();
 
-/// See above.
+/// A stack of batches that are ready to be written.
 pub(super) struct PreparedBatches<'a> {
     pass: &'a Pass<'a>,
     top: Vec<u8>,

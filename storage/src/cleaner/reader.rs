@@ -66,7 +66,7 @@ impl Batches<'_, '_> {
         let header = BatchHeader::parse(&self.reader.buffer[self.at..self.filled]);
         let header = header.map_err(|error| self.corrupt(&error))?;
         let size = header.size_bytes();
-        // Before any memory is taken for it: the length is not under the CRC.
+        // The CRC does not cover the length, so the length is checked before memory is allocated for the batch.
         if size > self.left() {
             return Err(self.corrupt(&format_args!("the batch at offset {} is cut off", header.base_offset)));
         }

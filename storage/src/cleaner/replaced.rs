@@ -24,7 +24,7 @@ pub(super) struct Replaced {
     pub(super) end: Offset,
 }
 
-/// What is known of a batch without a look at its records.
+/// The fate of a batch, as far as its header and the marks tell it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outline {
     /// None of its records is replaced, and none is a tombstone.
@@ -40,9 +40,10 @@ pub(super) enum Outline {
 impl Replaced {
     /// Whether a later record has the key of the record at `offset`.
     pub(super) fn contains(&self, offset: Offset, key: &[u8]) -> bool {
-        match offset >= self.marked_from {
-            true => self.offsets.contains(offset.0),
-            false => self.latest.contains(KeyHash::of(key)),
+        if offset >= self.marked_from {
+            self.offsets.contains(offset.0)
+        } else {
+            self.latest.contains(KeyHash::of(key))
         }
     }
 

@@ -51,7 +51,7 @@ pub(super) struct Rewriter<'a> {
     retained: RetainedRecords,
 }
 
-/// What became of a run.
+/// The outcome of cleaning a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Cleaned,
@@ -90,7 +90,7 @@ impl<'a> Rewriter<'a> {
         Ok(Self { attempt, config, replaced, prepared, producers, horizons, epochs, log_end, buffer, retained })
     }
 
-    /// What became of the tombstones and markers of all runs.
+    /// The decisions about the tombstones and markers of all runs so far.
     pub(super) fn horizons(&self) -> &DeleteHorizons<'a> {
         &self.horizons
     }
@@ -179,7 +179,7 @@ impl<'a> Rewriter<'a> {
                 out.extend_from_slice(batch);
                 header.records_count
             }
-            // Marks are never taken back. So a prepared batch with as many records has the same records.
+            // Marks are never removed, so a prepared batch with as many records has the same records.
             Outline::Leaves(left) if self.prepared.take(header, left, out)? => left,
             Outline::Leaves(_) | Outline::Unknown => {
                 self.put_records(header, batch, ends_log, out).map_err(|reason| Stop::unreadable(segment, &reason))?

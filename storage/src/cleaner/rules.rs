@@ -11,7 +11,7 @@ use weir_protocol::records::{
 use crate::config::{CompressionType, LogConfig};
 use crate::log::ProducerTraces;
 
-/// What becomes of a record.
+/// The fate of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
     /// It stays.
@@ -25,8 +25,8 @@ pub(super) enum Fate {
 /// The fate of a user's record.
 pub(super) fn of_data(record: &RecordView<'_>, is_replaced: impl FnOnce(&[u8]) -> bool) -> Fate {
     match (record.key, record.value) {
-        // No other record can have replaced it. It is older than the policy `compact`, which refuses such records. Kafka
-        // deletes it.
+        // A record without a key was written before the topic was compacted. No other record can replace it, so it
+        // stays, although Kafka deletes it.
         (None, _) => Fate::Stays,
         (Some(key), _) if is_replaced(key) => Fate::Goes,
         (Some(_), Some(_)) => Fate::Stays,

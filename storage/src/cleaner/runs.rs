@@ -24,7 +24,7 @@ const LEAST_PARTS: i64 = 10;
 /// They divide `retention.ms` into at most so many, however small `segment.ms` is.
 const MOST_PARTS: i64 = 100;
 
-/// What keeps segments apart.
+/// The limits that keep segments from being merged.
 #[derive(Debug, Default)]
 pub(super) struct Limits {
     most_bytes: u64,

@@ -73,11 +73,11 @@ impl Log {
         raises_epoch: bool,
     ) -> Result<Admission, AppendError> {
         let mut state = self.lock_answering()?;
-        Ok(match raises_epoch {
-            _ if is_open(&state.producers, producer, epoch) => Admission::WhileOpen,
-            true => Admission::Added(state.verifications.begin(producer, epoch)),
-            false => Admission::Verified(state.verifications.begin(producer, epoch)),
-        })
+        if is_open(&state.producers, producer, epoch) {
+            return Ok(Admission::WhileOpen);
+        }
+        let verification = state.verifications.begin(producer, epoch);
+        Ok(if raises_epoch { Admission::Added(verification) } else { Admission::Verified(verification) })
     }
 }
 

@@ -166,10 +166,7 @@ impl Log {
             AppendOrigin::Replication => self.takes_replication(config),
             AppendOrigin::Coordinator | AppendOrigin::RaftLeader => true,
         };
-        match has_room {
-            true => Ok(()),
-            false => Err(AppendError::DiskFull { dir: self.context.path().display().to_string() }),
-        }
+        if has_room { Ok(()) } else { Err(AppendError::DiskFull { dir: self.context.path().display().to_string() }) }
     }
 
     /// Checks the producers, rolls the segment if that is due, writes the batches and updates the state.

@@ -65,8 +65,8 @@ impl Log {
     /// Makes the records below `up_to` durable, and with them all others that were appended before the call. Returns
     /// the recovery point, which is below `up_to` only if the log ends there.
     pub fn flush(&self, up_to: Offset) -> Result<Offset, StorageError> {
-        // The number of rounds has no limit: each further one takes another truncation or rename, and records that are
-        // still in the log must not be reported as flushed before they are.
+        // A round is repeated only if a truncation or a rename has interrupted it, so the loop ends when those do. Giving
+        // up earlier would report records as flushed that are not.
         while let Some(round) = self.begin_round(up_to, Durability::OwnFsync)? {
             if self.sync(&round)? && self.finish_round(&round)? {
                 break;
@@ -266,10 +266,12 @@ impl Log {
     fn whereabouts(&self, segment: &Segment, round: &Round) -> Missing {
         let state = self.state.lock();
         let mut segments = state.sealed.iter().map(|sealed| &sealed.segment).chain([&state.active.segment]);
-        match segments.any(|other| other.is_same(segment)) {
-            false => Missing::Deleted,
-            true if state.dir != round.dir => Missing::Moved,
-            true => Missing::Lost,
+        if !segments.any(|other| other.is_same(segment)) {
+            Missing::Deleted
+        } else if state.dir != round.dir {
+            Missing::Moved
+        } else {
+            Missing::Lost
         }
     }
 

@@ -17,7 +17,8 @@ use crate::producer_state::{ProducerState, Recall};
 use crate::segment::Segment;
 use crate::segment::scan::{BatchScanner, LONG_WALK_BYTES, ScanError};
 
-/// Bytes before a snapshot that are searched. A client's batches in flight were appended shortly before the end.
+/// Number of bytes before a snapshot that are searched. A client repeats only its batches in flight, and those were
+/// appended shortly before the snapshot, so the rest of the log need not be read.
 pub(super) const RECALL_BYTES: u32 = 32 << 20;
 
 /// A part of a segment that begins with a batch.
@@ -56,9 +57,10 @@ impl Log {
         let newest = state.segment_index(before + -1);
         for index in (0..=newest).rev() {
             let view = state.view(index);
-            let end = match index == newest {
-                true => self.index_entry(state, &view.segment, view.size, Search::Offset(before))?,
-                false => None,
+            let end = if index == newest {
+                self.index_entry(state, &view.segment, view.size, Search::Offset(before))?
+            } else {
+                None
             };
             let end = end.map_or(view.size, |entry| entry.position);
             let from = match end.checked_sub(left) {

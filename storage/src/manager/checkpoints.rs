@@ -133,7 +133,7 @@ pub(super) fn write_cleaned_marks(directory: &Directory, logs: &[Arc<Log>]) -> i
     let horizons = entries(directory, horizons, |found| found.horizon);
     let mut files = 0;
     if !offsets.is_empty() || directory.path.join(CLEANER_OFFSET_FILE).exists() {
-        // In this order a crash leads to a pass that is early, and never to none.
+        // The horizons are written first. A crash in between then causes an early pass, and never a missed one.
         files += directory.cleaner_horizons.write(directory, CLEANER_HORIZON_FILE, &horizons)?;
         files += directory.cleaned_offsets.write(directory, CLEANER_OFFSET_FILE, &offsets)?;
     }

@@ -46,10 +46,9 @@ fn write_down_directory(shared: &Shared, directory: &Arc<Directory>, broker_epoc
         return;
     }
     let _checkpointing = directory.checkpointing.lock();
-    let written = checkpoints::write_all(directory, &logs).and_then(|_| match directory.is_whole() {
-        true => directory.identity.lock().write_clean_shutdown(broker_epoch),
-        // A partition that could not be opened was not closed either.
-        false => Ok(()),
+    let written = checkpoints::write_all(directory, &logs).and_then(|_| {
+        // A partition that could not be opened was not closed either, so the stop does not count as clean.
+        if directory.is_whole() { directory.identity.lock().write_clean_shutdown(broker_epoch) } else { Ok(()) }
     });
     if let Err(error) = written {
         // The next start recovers, as after a kill.

@@ -116,10 +116,7 @@ impl Directory {
     /// The time until produce is refused, at the present rate. Zero while it is refused, `None` if it will not be within
     /// a day.
     pub(super) fn full_in(&self) -> Option<TimeLeft> {
-        match self.context.is_full() {
-            true => Some(TimeLeft(Duration::ZERO)),
-            false => self.forecast.lock().lasts(),
-        }
+        if self.context.is_full() { Some(TimeLeft(Duration::ZERO)) } else { self.forecast.lock().lasts() }
     }
 
     /// Checks whether the disk has stopped answering, or answers again; returns whether that changed.
@@ -130,11 +127,10 @@ impl Directory {
         }
         self.context.set_stalled(stalled);
         let dir = self.path.display();
-        match stalled {
-            true => {
-                tracing::error!(%dir, patience_ms = patience.as_millis(), "the disk of a log directory does not answer: other brokers serve its partitions until it does")
-            }
-            false => tracing::warn!(%dir, "the disk of a log directory answers again: its partitions are served again"),
+        if stalled {
+            tracing::error!(%dir, patience_ms = patience.as_millis(), "the disk of a log directory does not answer: other brokers serve its partitions until it does");
+        } else {
+            tracing::warn!(%dir, "the disk of a log directory answers again: its partitions are served again");
         }
         true
     }

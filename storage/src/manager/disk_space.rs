@@ -87,7 +87,7 @@ impl DiskSpace {
     pub(super) fn cleaning_room(&self, reserve: Reserve) -> u64 {
         const SHARE_OF_REST: u64 = 8;
         let above = self.usable.saturating_sub((self.kept_back(reserve) / 2).max(LEAST_ROOM_BYTES));
-        // On a very small disk that part would not hold the smallest segment.
+        // On a very small disk an eighth would not hold the smallest segment, so the cleaner may take up to half.
         let least = (self.usable / 2).min(LEAST_ROOM_BYTES);
         above.max(self.usable / SHARE_OF_REST).max(least)
     }

@@ -176,9 +176,10 @@ pub(super) fn serve(shared: &Shared, directory: &Directory, round: Round) {
     }
     if !round.log_starts.is_empty() {
         let outcome = check_online(directory).and_then(|()| super::relief::keep_log_starts(shared, directory));
-        match is_short(&outcome) {
-            true => postponed.log_starts = round.log_starts,
-            false => round.log_starts.into_iter().for_each(|waker| waker(repeat(&outcome))),
+        if is_short(&outcome) {
+            postponed.log_starts = round.log_starts;
+        } else {
+            round.log_starts.into_iter().for_each(|waker| waker(repeat(&outcome)));
         }
     }
     if !postponed.is_empty()
@@ -210,9 +211,10 @@ fn commit_each(shared: &Shared, directory: &Directory, mut waiting: Vec<Waiting>
         let group = waiting.split_off(waiting.len() - same);
         let up_to = group.iter().map(|flush| flush.up_to).max().unwrap_or(Offset::NONE);
         let outcome = flush(shared, directory, &log, up_to);
-        match is_short(&outcome) {
-            true => postponed.waiting.extend(group),
-            false => answer(shared, group, &outcome),
+        if is_short(&outcome) {
+            postponed.waiting.extend(group);
+        } else {
+            answer(shared, group, &outcome);
         }
     }
 }
@@ -222,10 +224,11 @@ fn commit_all(shared: &Shared, directory: &Directory, waiting: Vec<Waiting>, pos
     let logs: Vec<_> =
         waiting.chunk_by(|a, b| Arc::ptr_eq(&a.log, &b.log)).map(|group| Arc::clone(&group[0].log)).collect();
     let outcome = check_online(directory).and_then(|()| super::bulk_flush::flush(shared, directory, &logs));
-    match is_short(&outcome) {
-        // Some of the logs may not need the resource that is short.
-        true => commit_each(shared, directory, waiting, postponed),
-        false => answer(shared, waiting, &outcome),
+    if is_short(&outcome) {
+        // Some of the logs may not need the resource that is short, so each is tried by itself.
+        commit_each(shared, directory, waiting, postponed);
+    } else {
+        answer(shared, waiting, &outcome);
     }
 }
 

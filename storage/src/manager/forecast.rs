@@ -81,7 +81,8 @@ impl Forecast {
         let doubled = self.newest(|it| age(it) >= SHORTEST_MS && it.free_bytes / 2 >= free_bytes)?;
         let halfway = self.newest(|it| age(it) >= age(&doubled) / 2)?;
         let lost = |since: Sample| since.free_bytes.saturating_sub(free_bytes);
-        // A steady fall loses half of it in the second half of the time, and one that has ended loses nothing there.
+        // The fall must still go on. A steady fall has half of its loss in the second half of the period, and a fall that
+        // has ended has none there.
         (lost(halfway) >= lost(doubled) / 4).then(|| age(&doubled))
     }
 

@@ -228,7 +228,7 @@ pub(super) fn finish(shared: &Shared, partition: &TopicPartition, future: &Arc<L
     }
     let from = &shared.directories[lies_in];
     let (cleaned, cuts) = (original.cleaned_mark(), future.cleaned_mark().cuts);
-    // What could not be read there may be readable here.
+    // The cleaner tries unreadable segments again, because their copies may be readable.
     let cleaned = CleanedMark { offset: cleaned.certain(), unreadable: None, cuts, ..cleaned };
     future.set_cleaned_mark(cleaned);
     future.note_comparison(original.compacted_to());

@@ -52,7 +52,8 @@ pub(super) struct Schedule {
 struct Aging {
     /// The time at which the records must be flushed.
     due_ms: i64,
-    /// Shared with the request for the flush until that is answered, so that a slow flusher gets one request a log.
+    /// A request to flush the log holds a clone of this until it is answered. No second request is made meanwhile, so
+    /// requests do not pile up behind a slow flusher.
     request: Arc<()>,
 }
 
@@ -99,7 +100,7 @@ impl Schedule {
         if due(&mut self.disk, now_ms) {
             for directory in shared.directories.iter().filter(|directory| directory.context.is_full()) {
                 directory.flushes.ask(|round| round.relieve = true);
-                // On a full disk more logs are worth a pass.
+                // The cleaner takes logs with fewer dirty bytes on a full disk, so it has to look again.
                 shared.cleaning.note_change();
             }
         }

@@ -71,7 +71,7 @@ struct Found {
 
 /// Decides whether a partition belongs to this node, given the topic id in its folder.
 pub(super) type Assign<'a> = &'a (dyn Fn(&TopicPartition, Option<TopicId>) -> Assignment + Sync);
-/// What the cluster's metadata says of the partitions that are found.
+/// Looks up a partition that was found on disk in the cluster's metadata.
 #[derive(Clone, Copy)]
 pub(super) struct Metadata<'a> {
     pub(super) assign: Assign<'a>,
@@ -180,8 +180,8 @@ fn survey(shared: &Shared, directory: &Arc<Directory>, metadata: Metadata<'_>) -
     let log_starts = offsets(directory, LOG_START_FILE).unwrap_or_default();
     let high_watermarks = offsets(directory, HIGH_WATERMARK_FILE).unwrap_or_default();
     let horizons = offsets(directory, CLEANER_HORIZON_FILE);
-    // Without that file Apache Kafka has cleaned the logs, by rules under which a pass here must begin anew. See also
-    // `write_cleaned_marks`.
+    // Only Weir writes the file of horizons. Without it, the cleaned offsets are Apache Kafka's, whose cleaner has other
+    // rules, so every log is cleaned from its beginning. See also `write_cleaned_marks`.
     let mut cleaned = horizons.as_ref().and_then(|_| offsets(directory, CLEANER_OFFSET_FILE)).unwrap_or_default();
     cleaned.retain(|partition, _| log_starts.contains_key(partition));
     let horizons = horizons.unwrap_or_default();
@@ -284,15 +284,12 @@ pub(super) fn load_one(
 ) {
     let Err(error) = try_load(shared, directory, partition, assign, on_ready) else { return };
     let may_open = Shortage::of(&error).is_some();
-    match may_open {
-        true => {
-            directory.context.fail("opening a partition", &error);
-            tracing::warn!(%partition, %error, "cannot open a partition yet; it is tried again when it is needed");
-        }
-        false => {
-            tracing::error!(%partition, %error, "cannot open a partition");
-            shared.metrics.partitions_failed.add(1);
-        }
+    if may_open {
+        directory.context.fail("opening a partition", &error);
+        tracing::warn!(%partition, %error, "cannot open a partition yet; it is tried again when it is needed");
+    } else {
+        tracing::error!(%partition, %error, "cannot open a partition");
+        shared.metrics.partitions_failed.add(1);
     }
     let slot = Slot::Failed { directory: directory.index, reason: error.to_string().into(), may_open };
     shared.logs.write().insert(partition.clone(), slot);
@@ -338,7 +335,7 @@ fn try_load(
     }
     let slot = Slot::Online { directory: directory.index, log: Arc::clone(&log) };
     {
-        // In this order a checkpoint that is written meanwhile never lacks the partition.
+        // With this order, a checkpoint that another thread writes meanwhile never lacks the partition.
         shared.logs.write().insert(partition.clone(), slot);
         directory.found.lock().remove(partition);
     }

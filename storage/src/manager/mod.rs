@@ -580,9 +580,10 @@ impl LogManager {
     pub fn room_remarks(&self) -> Vec<String> {
         let remark = |directory: &Arc<Directory>| {
             let (path, left) = (directory.path.display(), directory.full_in()?);
-            Some(match left.0.is_zero() {
-                true => format!("log directory {path} is full: it takes no records of clients until there is room"),
-                false => format!("log directory {path} is full in {left} at the present rate"),
+            Some(if left.0.is_zero() {
+                format!("log directory {path} is full: it takes no records of clients until there is room")
+            } else {
+                format!("log directory {path} is full in {left} at the present rate")
             })
         };
         self.shared.directories.iter().filter_map(remark).collect()

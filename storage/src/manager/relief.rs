@@ -168,9 +168,10 @@ pub(super) fn look_at_disk(shared: &Shared, directory: &Directory) -> u64 {
     }
     if context.is_out_of_room() {
         // A quota may forbid the use of space that the file system reports as free; only a write shows it.
-        match space.has_some(reserve) && can_write(directory) {
-            true => context.set_room(),
-            false => directory.spare.give_up(),
+        if space.has_some(reserve) && can_write(directory) {
+            context.set_room();
+        } else {
+            directory.spare.give_up();
         }
     }
     let (is_out, was_full) = (context.is_out_of_room(), context.is_full());
@@ -220,11 +221,10 @@ fn report_disk(shared: &Shared, directory: &Directory, is_full: bool, space: &Di
 
 fn report_replicas(directory: &Directory, refuses: bool, space: &DiskSpace) {
     let dir = directory.path.display();
-    match refuses {
-        true => {
-            tracing::warn!(%dir, usable_bytes = space.usable, "half of the reserve of the disk is used up: replicas here fall behind their leaders until there is room, except those of internal topics");
-        }
-        false => tracing::info!(%dir, usable_bytes = space.usable, "the disk has room for replicas again"),
+    if refuses {
+        tracing::warn!(%dir, usable_bytes = space.usable, "half of the reserve of the disk is used up: replicas here fall behind their leaders until there is room, except those of internal topics");
+    } else {
+        tracing::info!(%dir, usable_bytes = space.usable, "the disk has room for replicas again");
     }
 }
 

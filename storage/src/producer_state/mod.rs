@@ -287,7 +287,7 @@ impl ProducerState {
     /// snapshot of them.
     pub(crate) fn take_over(&mut self, other: ProducerState, log_end: Offset, dir: &Path) -> io::Result<()> {
         (self.table, self.end_offset) = (other.table, log_end);
-        // A snapshot at this offset has the producers from before.
+        // An existing snapshot at this offset holds the old producers, so it must be written again.
         self.last_snapshot_offset = self.last_snapshot_offset.min(log_end + -1);
         self.take_snapshot(dir).map(drop)
     }

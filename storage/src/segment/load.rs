@@ -169,8 +169,8 @@ fn adopt_indexes(
         found => found.is_some(),
     };
     if !leads_to_batch {
-        // A walk from there would take good batches for the remains of a crash and remove them, or end the log before
-        // the batches that it did not see.
+        // The index is dropped, and the walk begins at the start of the segment. A walk that began within a batch would
+        // mistake the rest of the file for a torn tail, and cut off good batches.
         tracing::warn!(dir = %dir.display(), %base_offset, "offset index does not lead to a batch, making it again");
         return Ok(None);
     }

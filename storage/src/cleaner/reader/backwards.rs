@@ -75,7 +75,7 @@ impl Backwards<'_, '_> {
         let offset = first.offset + (end.offset - first.offset) / 2;
         let read = attempt.pass.log.read(offset, 0, ReadUpperBound(segment.end_offset), true);
         let slice = read.map_err(|error| attempt.read_failed(segment, error))?.slice;
-        // Only damage puts it outside, and the check of the pieces finds that.
+        // Only a damaged segment gives a position outside the range. Reading the pieces then reports the damage.
         let position = slice.map_or(end.position, |slice| slice.position.clamp(first.position, end.position));
         Ok(Edge { offset, position })
     }
@@ -84,7 +84,7 @@ impl Backwards<'_, '_> {
         let piece = &mut self.piece;
         piece.rest = piece.rest.take().map(|rest| FileSlice { position, length: length as u32, ..rest });
         (piece.at, piece.filled, piece.next_offset) = (0, 0, piece.segment.base_offset.0);
-        // With all of the piece in the buffer, no batch moves there.
+        // The whole piece is read at once, so that its batches keep their positions in the buffer.
         piece.fill(length.min(self.piece_bytes))?;
         while let Some((header, _)) = piece.next()? {
             self.starts.push(piece.at - header.size_bytes());

@@ -115,9 +115,10 @@ fn a_repeated_batch_is_recognised_after_a_restart_whatever_time_it_claims() {
                 // Old records that are passed on now come from a producer that is active now.
                 for (sequence, claimed, time) in [(0, -1, NOW), (1, NOW - 99 * HOUR, NOW - 99 * HOUR)] {
                     let bytes = claiming(claimed, time, Some((7 + i64::from(sequence), sequence)));
-                    match before {
-                        true => store_as_before(&log, bytes),
-                        false => assert!(!log.append(bytes).duplicate),
+                    if before {
+                        store_as_before(&log, bytes);
+                    } else {
+                        assert!(!log.append(bytes).duplicate);
                     }
                 }
                 if sealed {

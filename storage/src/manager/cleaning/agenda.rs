@@ -3,7 +3,7 @@
 //! Pure: times are arguments, of the monotonic clock. While nothing changes and no log has a date, there is no next
 //! look.
 
-/// What has happened since the last look.
+/// The reasons for the cleaner's next look at the logs.
 #[derive(Debug, Default)]
 pub(super) struct Agenda {
     /// End of the last look. The next one comes `log.cleaner.backoff.ms` after it: a look may take longer than that, and

@@ -15,13 +15,14 @@ use crate::log::{Dirt, DirtySegment};
 /// Dirty bytes from which the active segment is closed for a pass. Many small segments would cost more than they save.
 const LEAST_DIRTY_BYTES: u64 = 1 << 20;
 
-/// The same in internal topics, which are small and are read whole when a coordinator loads.
+/// [`LEAST_DIRTY_BYTES`] for internal topics, which are small and are read whole when a coordinator loads.
 const LEAST_DIRTY_INTERNAL_BYTES: u64 = 128 << 10;
 
-/// The same on a full disk, whose room may be spread over many logs. The files of a new segment take less.
+/// [`LEAST_DIRTY_BYTES`] on a full disk, where the garbage may be spread over many small logs. It still exceeds the
+/// space that the files of a new segment take.
 pub(super) const LEAST_DIRTY_BYTES_IF_FULL: u64 = 32 << 10;
 
-/// What requests and earlier passes add to the figures of a log.
+/// The demands of requests and earlier passes, which count beside the log's dirty bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Demands {
     /// A pass was requested, however little is dirty.
@@ -124,7 +125,8 @@ impl Figures<'_> {
     /// The time until which `min.compaction.lag.ms` keeps the segment from being cleaned, or from being closed if it is
     /// the active one; `None` if that is over.
     fn settled_ms(&self, segment: &DirtySegment) -> Option<i64> {
-        // A closed segment has to wait for its newest record. For the active one that moment may never come.
+        // A sealed segment waits until its newest record is old enough. The active one counts from its first record,
+        // because steady appends would otherwise keep it open for ever.
         let written_ms = if segment.is_active { segment.first_ms } else { segment.largest_ms };
         let settled_ms = written_ms.saturating_add(self.config.min_compaction_lag_ms);
         (self.config.min_compaction_lag_ms > 0 && settled_ms > self.now_ms).then_some(settled_ms)

@@ -43,7 +43,7 @@ pub(super) fn look(shared: &Shared) {
     work.due_since = work.looks;
     work.has_more = others > 0;
     work.highest_dirty_ratio = highest_dirty_ratio;
-    // A log has dates of the wall clock, and threads sleep by the monotonic one.
+    // `wake_ms` is a time of the wall clock. Threads sleep by the monotonic clock, so it is converted through the wait.
     let (wait_ms, ended_ms) = (wake_ms.map(|at| at.saturating_sub(now_ms)), shared.monotonic_ms());
     work.agenda.end_look(ended_ms, wait_ms.map(|wait_ms| ended_ms.saturating_add(wait_ms)));
 }
@@ -67,7 +67,7 @@ pub(super) fn consider(shared: &Shared, log: &Arc<Log>, now_ms: i64) -> Option<C
     let mut choice = choose(&dirt, &basis.config, &demands, now_ms);
     let is_at_rest = choice.start.is_none() && choice.wake_ms.is_none() && dirt.clean_bytes == 0;
     if is_at_rest && work.known(log).is_none() {
-        // There may be very many logs that are small and were never cleaned.
+        // No memory is kept for such a log: a broker may have very many that are small and were never cleaned.
         return Some(choice);
     }
     let memory = work.memory(log);
@@ -101,7 +101,7 @@ fn make_replaceable(shared: &Shared, due: &[Due], now_ms: i64) {
         for Due { log, start, .. } in here {
             let rolled = if start.rolls { log.roll(now_ms).map(drop) } else { Ok(()) };
             if let Err(error) = rolled {
-                // The log is cleaned up to that segment.
+                // The pass still runs, and ends before the active segment.
                 tracing::debug!(partition = %log.topic_partition(), %error, "cannot close a segment to clean it");
             }
             // The last batch of the pass keeps its tombstones unless a later one is durable too.

@@ -32,7 +32,7 @@ pub(super) struct Memory {
     pub(super) clean_bytes: u64,
     /// Decision of the last look.
     pub(super) choice: Option<Choice>,
-    /// What that decision is based on, and its time, if it does not lead to a pass.
+    /// The basis and the time of that decision, if it does not lead to a pass.
     basis: Option<(Basis, i64)>,
     pub(super) last: Option<LastPass>,
     /// The segments that could not be read, with the time at which they are tried again.
@@ -48,7 +48,7 @@ pub(super) struct Memory {
     pub(super) kept_end: Option<Offset>,
 }
 
-/// What a decision about a log depends on, besides the time and earlier passes.
+/// The facts that a decision about a log depends on, besides the time and earlier passes.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Basis {
     pub(super) config: Arc<LogConfig>,
@@ -139,7 +139,7 @@ impl Memory {
         self.choice = Some(choice);
     }
 
-    /// What follows from the past for the next pass.
+    /// The demands on the next pass that come from earlier passes and from requests.
     pub(super) fn demands(&self, basis: &Basis, now_ms: i64) -> Demands {
         let (failure, lagging) = (lasting(&self.failure, now_ms), lasting(&self.lagging_replicas, now_ms));
         let has_grown = self.stuck_at_bytes.is_some_and(|bytes| basis.size_bytes >= bytes + LEAST_DIRTY_BYTES_IF_FULL);

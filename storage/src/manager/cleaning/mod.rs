@@ -303,7 +303,7 @@ impl Work {
         self.looks += 1;
     }
 
-    /// What is remembered of a log in service, from now on.
+    /// The cleaner's memory of a log in service. Creates it if there is none.
     fn memory(&mut self, log: &Arc<Log>) -> &mut Memory {
         let memory = self.memories.entry(log.topic_partition().clone()).or_default();
         if !memory.is_of(log) {
@@ -312,7 +312,7 @@ impl Work {
         memory
     }
 
-    /// What is remembered of the log, if anything is.
+    /// The cleaner's memory of the log, if it has one.
     fn known(&mut self, log: &Arc<Log>) -> Option<&mut Memory> {
         self.memories.get_mut(log.topic_partition()).filter(|memory| memory.is_of(log))
     }

@@ -26,7 +26,7 @@ use crate::manager::{checkpoints, housekeeping};
 /// pass would fill the disk with them.
 const ROOM_FOR_REPLACED_BYTES: u64 = 8 << 30;
 
-/// What earlier passes and requests say about a pass.
+/// The demands on a pass that come from earlier passes and from requests.
 struct Task {
     demands: Demands,
     /// Whether segments that could not be read are tried again.
@@ -47,7 +47,7 @@ enum Outcome {
     Early,
     /// As before, tombstones or markers can go only after other replicas were cleaned.
     Waits,
-    /// The log or the thread was needed otherwise.
+    /// The pass had to end early; see [`Conditions::must_end`].
     Interrupted,
     /// The records are not durable yet, because something is short, or a marker may not be committed yet, or retention has
     /// deleted segments meanwhile.
@@ -55,7 +55,7 @@ enum Outcome {
     Failed(String),
 }
 
-/// What a pass has brought.
+/// The progress that a pass has made.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Progress {
     Nothing,
@@ -102,7 +102,7 @@ pub(super) fn run(shared: &Shared, log: &Arc<Log>, thread: Option<usize>) -> boo
     }
     let mut work = shared.cleaning.work.lock();
     let is_requested = work.known(log).is_some_and(|memory| memory.requested.is_some());
-    // What has postponed the pass lasts for more than a moment.
+    // A postponed pass waits for the backoff, because an immediate retry would meet the same cause.
     if progress == Progress::Part || (is_requested && !is_postponed) {
         work.agenda.ask();
     } else {
@@ -121,8 +121,8 @@ fn clean(conditions: &Conditions<'_>, task: &Task, now_ms: i64) -> Outcome {
     };
     let Some(start) = choose(&dirt, &log.config(), &task.demands, now_ms).start else { return Outcome::Early };
     if !log.has_committed_markers() {
-        // A truncation may still remove a marker. Readers then do not see the records of its transaction until it comes
-        // again, and would miss those that had to go for them.
+        // A truncation may still remove a marker. The records of its transaction would then be hidden until the marker
+        // is written again, and readers would find no value for the keys whose older records this pass had removed.
         return Outcome::Postponed;
     }
     let ends = segments.iter().map(|segment| segment.end_offset).take_while(|end| *end <= start.up_to);
@@ -166,7 +166,7 @@ fn keep_marks(shared: &Shared, directory: &Directory) {
     }
 }
 
-/// What a pass gets from the manager, and when it must end.
+/// The manager's side of a pass: it sets the pace, reports the room on the disk, and ends the pass early.
 struct Conditions<'a> {
     shared: &'a Shared,
     directory: &'a Directory,
@@ -331,7 +331,7 @@ impl Conditions<'_> {
     fn remember(&self, memory: &mut Memory, task: &Task, cleaned: Cleaned, is_stuck: bool) -> Vec<(Offset, String)> {
         let now_ms = self.shared.now_ms();
         let earlier = memory.failure.take();
-        // Some keys always fit in memory.
+        // Some keys always fit in memory, so only a lack of disk space can keep a pass from any progress.
         let reason = || Some("its disk has no room for the new segments".to_owned());
         memory.failure = is_stuck.then(|| Setback::after(earlier.as_ref(), reason(), Offset::NONE, now_ms));
         memory.stuck_at_bytes = is_stuck.then(|| self.log.size_bytes());
@@ -341,7 +341,7 @@ impl Conditions<'_> {
         self.log.set_cleaned_mark(CleanedMark {
             offset: if task.retries { cleaned.cleaned_to } else { cleaned.cleaned_to.max(self.mark.offset) },
             unreadable: memory.unreadable.keys().next().copied(),
-            // What waits for other replicas has the earlier horizons.
+            // Tombstones that wait for other replicas are past their horizon, so their retry sets the next pass.
             horizon_ms: not_before_ms.or(cleaned.next_horizon_ms),
             cuts: self.mark.cuts,
         });

@@ -22,7 +22,7 @@ impl Throttle {
         self.owed_bytes += bytes as f64;
     }
 
-    /// How long the threads must sleep before they ask again; zero if they may go on.
+    /// The time for which the threads must sleep before they ask again; zero if they may go on.
     pub(super) fn pause(&mut self, bytes_per_second: f64, now: Instant) -> Duration {
         let since = self.asked_at.replace(now).map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
         self.owed_bytes = (self.owed_bytes - since.as_secs_f64() * bytes_per_second).max(0.0);

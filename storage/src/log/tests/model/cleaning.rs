@@ -37,9 +37,10 @@ impl Harness {
         if self.context.is_offline() {
             self.replace_disk(&[]);
         }
-        match self.holds(&cleaned.model) {
-            true => self.adopt(cleaned),
-            false => assert!(replaced.is_err()),
+        if self.holds(&cleaned.model) {
+            self.adopt(cleaned);
+        } else {
+            assert!(replaced.is_err());
         }
     }
 
