@@ -24,6 +24,7 @@ use weir_broker::net::{
     ListenerConfig, ListenerSecurity, NetworkConfig, TlsServerConfig,
 };
 use weir_client::Offer;
+use weir_storage::data_file::DataFile;
 
 /// An acknowledgement of 48 bytes, including its length field.
 const ACK: [u8; 48] = {
@@ -61,7 +62,9 @@ fn main() {
 
 /// The file and certificate that both servers use.
 struct Bench {
-    file: Arc<File>,
+    file: File,
+    /// The same file, as the network gets it from a log.
+    segment: Arc<DataFile>,
     position: AtomicU64,
     certificate: String,
     key: String,
@@ -76,7 +79,8 @@ impl Bench {
         (0..FILE_BYTES >> 20).for_each(|n| file.write_all_at(&block, n << 20).unwrap());
         let pair = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
         let (certificate, key) = (pair.cert.pem(), pair.signing_key.serialize_pem());
-        Arc::new(Bench { file: Arc::new(file), position: AtomicU64::new(0), certificate, key })
+        let segment = Arc::new(file.try_clone().unwrap().into());
+        Arc::new(Bench { file, segment, position: AtomicU64::new(0), certificate, key })
     }
 
     fn write(&self, bytes: &[u8]) {
@@ -186,7 +190,7 @@ impl Handler for Server {
             drop(frame.share().slice(100..));
             self.0.write(frame.unshare().unwrap());
         } else if frame.len() == 100 {
-            let slice = FileSlice { file: Arc::clone(&self.0.file), position: 0, length: FETCH_BYTES };
+            let slice = FileSlice { file: Arc::clone(&self.0.segment), position: 0, length: FETCH_BYTES };
             let header = Bytes::copy_from_slice(&FETCH_BYTES.to_be_bytes());
             return Dispatch::Ready([Chunk::Bytes(header), Chunk::Records(slice)].into_iter().collect());
         }

@@ -14,6 +14,8 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
+use crate::data_file::DataFile;
+
 /// Number of files that one segment may keep open: data and offset index.
 const FILES_A_SEGMENT: usize = 2;
 /// Largest number of files that the cache keeps, whatever the process may open.
@@ -38,7 +40,7 @@ struct Ring {
 /// The handles of one segment.
 #[derive(Debug, Default)]
 pub(crate) struct HandleSlots {
-    data: Mutex<Option<Arc<File>>>,
+    data: Mutex<Option<Arc<DataFile>>>,
     offset_index: Mutex<Option<Arc<File>>>,
     /// Whether a handle was used since the hand last passed.
     used: AtomicBool,
@@ -110,38 +112,38 @@ impl Ring {
     }
 }
 
-/// One of a segment's files.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Handle {
-    /// `.log`.
-    Data,
-    /// `.index`.
-    OffsetIndex,
-}
-
 impl HandleSlots {
-    fn slot(&self, which: Handle) -> &Mutex<Option<Arc<File>>> {
-        match which {
-            Handle::Data => &self.data,
-            Handle::OffsetIndex => &self.offset_index,
-        }
+    /// The handle of the `.log`, if it is open.
+    pub(crate) fn data(&self) -> Option<Arc<DataFile>> {
+        self.get(&self.data)
     }
 
-    /// The handle, if it is open.
-    pub(crate) fn get(&self, which: Handle) -> Option<Arc<File>> {
-        let file = self.slot(which).lock().clone();
-        if file.is_some() {
-            // Load before the store, so that the cache line stays shared between threads that read the same segment.
-            if !self.used.load(Ordering::Relaxed) {
-                self.used.store(true, Ordering::Relaxed);
-            }
+    /// The handle of the `.index`, if it is open.
+    pub(crate) fn offset_index(&self) -> Option<Arc<File>> {
+        self.get(&self.offset_index)
+    }
+
+    /// Keeps the handle of the `.log` for the next caller, within the cache's bound.
+    pub(crate) fn put_data(self: &Arc<Self>, file: Arc<DataFile>, cache: &FileCache) {
+        self.put(&self.data, file, cache);
+    }
+
+    /// Keeps the handle of the `.index` for the next caller, within the cache's bound.
+    pub(crate) fn put_offset_index(self: &Arc<Self>, file: Arc<File>, cache: &FileCache) {
+        self.put(&self.offset_index, file, cache);
+    }
+
+    fn get<F>(&self, slot: &Mutex<Option<Arc<F>>>) -> Option<Arc<F>> {
+        let file = slot.lock().clone();
+        // Load before the store, so that the cache line stays shared between threads that read the same segment.
+        if file.is_some() && !self.used.load(Ordering::Relaxed) {
+            self.used.store(true, Ordering::Relaxed);
         }
         file
     }
 
-    /// Keeps `file` for the next caller, within the cache's bound.
-    pub(crate) fn put(self: &Arc<Self>, which: Handle, file: Arc<File>, cache: &FileCache) {
-        *self.slot(which).lock() = Some(file);
+    fn put<F>(self: &Arc<Self>, slot: &Mutex<Option<Arc<F>>>, file: Arc<F>, cache: &FileCache) {
+        *slot.lock() = Some(file);
         self.used.store(true, Ordering::Relaxed);
         cache.admit(self);
     }
@@ -158,8 +160,8 @@ impl HandleSlots {
 mod tests {
     use super::*;
 
-    fn open() -> Arc<File> {
-        Arc::new(File::open("/dev/null").unwrap())
+    fn open() -> Arc<DataFile> {
+        Arc::new(File::open("/dev/null").unwrap().into())
     }
 
     #[test]
@@ -167,15 +169,15 @@ mod tests {
         let cache = FileCache::new(MIN_KEPT_FILES);
         let slots: Vec<_> = (0..9).map(|_| Arc::new(HandleSlots::default())).collect();
         for slot in &slots[..8] {
-            slot.put(Handle::Data, open(), &cache);
+            slot.put_data(open(), &cache);
         }
         for slot in &slots[..8] {
             slot.used.store(false, Ordering::Relaxed);
         }
-        assert!(slots[0].get(Handle::Data).is_some());
-        slots[8].put(Handle::Data, open(), &cache);
-        assert!(slots[0].get(Handle::Data).is_some(), "it was used");
-        assert!(slots[1].get(Handle::Data).is_none(), "it was not");
+        assert!(slots[0].data().is_some());
+        slots[8].put_data(open(), &cache);
+        assert!(slots[0].data().is_some(), "it was used");
+        assert!(slots[1].data().is_none(), "it was not");
         assert_eq!(cache.open_segments(), 8);
     }
 
@@ -184,15 +186,15 @@ mod tests {
         let cache = FileCache::new(MIN_KEPT_FILES);
         let kept: Vec<_> = (0..7).map(|_| Arc::new(HandleSlots::default())).collect();
         for slot in &kept {
-            slot.put(Handle::Data, open(), &cache);
+            slot.put_data(open(), &cache);
         }
         let gone = Arc::new(HandleSlots::default());
-        gone.put(Handle::Data, open(), &cache);
+        gone.put_data(open(), &cache);
         drop(gone);
         assert_eq!(cache.open_segments(), 7);
         let new = Arc::new(HandleSlots::default());
-        new.put(Handle::Data, open(), &cache);
-        assert!(kept.iter().all(|slot| slot.get(Handle::Data).is_some()));
+        new.put_data(open(), &cache);
+        assert!(kept.iter().all(|slot| slot.data().is_some()));
     }
 
     #[test]
@@ -206,7 +208,7 @@ mod tests {
         let cache = FileCache::new(MIN_KEPT_FILES);
         let slots: Vec<_> = (0..20).map(|_| Arc::new(HandleSlots::default())).collect();
         for slot in slots.iter().chain(&slots) {
-            slot.put(Handle::Data, open(), &cache);
+            slot.put_data(open(), &cache);
         }
         assert!(cache.open_segments() <= 8);
     }

@@ -5,6 +5,7 @@ pub mod checkpoint;
 mod cleaner;
 pub mod config;
 pub mod context;
+pub mod data_file;
 mod faults;
 pub mod file_cache;
 pub mod hold_point;

@@ -7,17 +7,16 @@
 
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::fs::File;
 use std::future::Future;
 use std::io::{self, IoSliceMut};
-use std::os::unix::fs::FileExt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
-use rustix::io::{Errno, ReadWriteFlags, pread, preadv2};
+use rustix::io::Errno;
 use tokio::sync::Semaphore;
+use weir_storage::data_file::DataFile;
 
 use super::response::FileSlice;
 
@@ -100,7 +99,7 @@ impl std::fmt::Debug for Warmth {
 }
 
 /// Reads a range into the page cache on a blocking thread, once the file's file system has a free place.
-async fn read_elsewhere(file: Arc<File>, position: u64, until: u64) -> io::Result<()> {
+async fn read_elsewhere(file: Arc<DataFile>, position: u64, until: u64) -> io::Result<()> {
     let place = places(&file)?.acquire_owned().await.map_err(io::Error::other)?;
     let read = move || {
         let read = warm(&file, position, until);
@@ -110,23 +109,23 @@ async fn read_elsewhere(file: Arc<File>, position: u64, until: u64) -> io::Resul
     tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
 }
 
-fn places(file: &File) -> io::Result<Arc<Semaphore>> {
-    let device = rustix::fs::fstat(file)?.st_dev;
+fn places(file: &DataFile) -> io::Result<Arc<Semaphore>> {
+    let device = file.device()?;
     let new = || Arc::new(Semaphore::new(READS_PER_FILE_SYSTEM));
     Ok(PLACES.with_borrow_mut(|places| Arc::clone(places.entry(device).or_insert_with(new))))
 }
 
 /// Brings a range into the page cache by reading it.
-fn warm(file: &File, mut position: u64, until: u64) -> io::Result<()> {
+fn warm(file: &DataFile, mut position: u64, until: u64) -> io::Result<()> {
     let mut buffer = vec![0; 64 * 1024];
     while position < until {
         let most = (until - position).min(buffer.len() as u64) as usize;
-        match file.read_at(&mut buffer[..most], position) {
+        match file.read_at(&mut [IoSliceMut::new(&mut buffer[..most])], position) {
             // The file was truncated meanwhile; the sender detects that.
             Ok(0) => break,
             Ok(read) => position += read as u64,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
+            Err(Errno::INTR) => {}
+            Err(error) => return Err(error.into()),
         }
     }
     Ok(())
@@ -135,20 +134,20 @@ fn warm(file: &File, mut position: u64, until: u64) -> io::Result<()> {
 /// Reads the front of a slice if it is in the page cache (`EAGAIN` if not).
 pub(super) fn read_hot(slice: &FileSlice, buffer: &mut [u8]) -> Result<usize, Errno> {
     let most = buffer.len().min(slice.length as usize);
-    let buffer = &mut buffer[..most];
-    match preadv2(&slice.file, &mut [IoSliceMut::new(buffer)], slice.position, ReadWriteFlags::NOWAIT) {
-        Err(Errno::OPNOTSUPP | Errno::INVAL | Errno::NOSYS) => pread(&slice.file, buffer, slice.position),
+    let buffers = &mut [IoSliceMut::new(&mut buffer[..most])];
+    match slice.file.read_cached_at(buffers, slice.position) {
+        Err(Errno::OPNOTSUPP | Errno::INVAL | Errno::NOSYS) => slice.file.read_at(buffers, slice.position),
         read => read,
     }
 }
 
 /// Whether the byte at `position` is in the page cache, or needs no disk.
-fn is_hot(file: &File, position: u64) -> io::Result<bool> {
+fn is_hot(file: &DataFile, position: u64) -> io::Result<bool> {
     if PROBES_UNSUPPORTED.load(Ordering::Relaxed) {
         return Ok(true);
     }
     let mut byte = [0];
-    match preadv2(file, &mut [IoSliceMut::new(&mut byte)], position, ReadWriteFlags::NOWAIT) {
+    match file.read_cached_at(&mut [IoSliceMut::new(&mut byte)], position) {
         Ok(_) => Ok(true),
         Err(Errno::AGAIN) => Ok(false),
         Err(Errno::INTR) => Ok(true),
@@ -162,6 +161,7 @@ fn is_hot(file: &File, position: u64) -> io::Result<bool> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::File;
     use std::future::poll_fn;
 
     use super::*;
@@ -172,7 +172,7 @@ mod tests {
         io::Write::write_all(&mut file, &vec![7; 3 << 20]).unwrap();
         file.sync_all().unwrap();
         rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
-        let slice = FileSlice { file: Arc::new(file), position: 100, length: 2 << 20 };
+        let slice = FileSlice { file: Arc::new(file.into()), position: 100, length: 2 << 20 };
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let hot = runtime.block_on(async {
             let mut warmth = Warmth::default();
@@ -183,7 +183,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_file_system_that_does_not_answer_holds_up_no_other() {
-        let stuck = Arc::new(tempfile::tempfile().unwrap());
+        let stuck = Arc::new(DataFile::from(tempfile::tempfile().unwrap()));
         let sound = File::from(rustix::fs::memfd_create("sound", rustix::fs::MemfdFlags::CLOEXEC).unwrap());
         // All places for reads on that file system are taken for good.
         let hanging = places(&stuck).unwrap().acquire_many_owned(READS_PER_FILE_SYSTEM as u32).await.unwrap();
@@ -192,7 +192,7 @@ mod tests {
         let mut held_up = Warmth::default();
         let mut context = Context::from_waker(std::task::Waker::noop());
         assert!(held_up.poll_warm(&mut context, &waiting).is_pending());
-        let sound = slice(Arc::new(sound));
+        let sound = slice(Arc::new(sound.into()));
         poll_fn(|context| free.poll_warm(context, &sound)).await.unwrap();
         assert!(held_up.poll_warm(&mut context, &waiting).is_pending());
         drop(hanging);
@@ -201,8 +201,9 @@ mod tests {
 
     #[test]
     fn a_window_is_probed_once_however_it_is_sent() {
-        let file = Arc::new(tempfile::tempfile().unwrap());
+        let file = tempfile::tempfile().unwrap();
         file.set_len(4 << 20).unwrap();
+        let file = Arc::new(DataFile::from(file));
         warm(&file, 0, 4 << 20).unwrap();
         let mut warmth = Warmth::default();
         let mut context = Context::from_waker(std::task::Waker::noop());

@@ -2,20 +2,20 @@
 //!
 //! The chunks are the whole response as sent, including its four length bytes. Nothing here reads a file.
 
-use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use weir_protocol::fetch_response::{self, RecordsLength};
 use weir_protocol::private_api;
+use weir_storage::data_file::DataFile;
 
 /// A range of a log file that is sent as it is on disk. It is storage's slice, whose start the network moves forward as
 /// it sends.
 #[derive(Debug, Clone)]
 pub struct FileSlice {
     /// The segment's file.
-    pub file: Arc<File>,
+    pub file: Arc<DataFile>,
     /// The slice's start in the file.
     pub position: u64,
     /// The slice's length in bytes.

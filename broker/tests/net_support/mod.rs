@@ -2,7 +2,6 @@
 #![allow(dead_code, unreachable_pub, missing_docs)]
 
 use std::collections::{HashMap, HashSet};
-use std::fs::File;
 use std::future::poll_fn;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -17,6 +16,7 @@ use weir_broker::net::{
     BoundNetwork, Chunk, Connection, ConnectionContext, Dispatch, FileSlice, Frame, Handler, ListenerConfig,
     ListenerSecurity, Network, NetworkConfig, NetworkMetrics, Response,
 };
+use weir_storage::data_file::DataFile;
 
 /// Longest wait for an expected event.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -27,7 +27,7 @@ pub const FILE_BYTES: usize = 8_000_000;
 pub struct ToyHandler {
     state: Mutex<State>,
     changed: Condvar,
-    file: Arc<File>,
+    file: Arc<DataFile>,
     content: Vec<u8>,
 }
 
@@ -55,7 +55,7 @@ impl ToyHandler {
         let content: Vec<u8> = (0..FILE_BYTES as u64).map(|n| (n * n / 7 + n) as u8).collect();
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(&content).unwrap();
-        ToyHandler { state: Mutex::default(), changed: Condvar::new(), file: Arc::new(file), content }
+        ToyHandler { state: Mutex::default(), changed: Condvar::new(), file: Arc::new(file.into()), content }
     }
 
     fn change<R>(&self, change: impl FnOnce(&mut State) -> R) -> R {

@@ -7,9 +7,7 @@
 //! block of 1,024 records of one part, each: hash u64 u64, offset i64
 //! ```
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use weir_protocol::ids::Offset;
@@ -19,6 +17,7 @@ use super::key_hash::KeyHash;
 use super::latest_offsets::{Full, Latest, LatestOffsets};
 use super::offset_set::OffsetSet;
 use super::{CleanError, Pace};
+use crate::data_file::DataFile;
 use crate::faults::{self, Operation};
 
 /// First bits of the hash that name a part.
@@ -33,7 +32,7 @@ const BUFFER_BYTES: usize = BLOCK_BYTES << PART_BITS;
 /// The keys and offsets of records in a temporary file, divided into parts.
 #[derive(Debug)]
 pub(super) struct KeyParts {
-    file: File,
+    file: DataFile,
     parts: Vec<Part>,
     /// The number of blocks in the file.
     blocks: u32,
@@ -57,7 +56,7 @@ impl KeyParts {
         faults::meet(Operation::Open)?;
         let most_blocks = u32::try_from(most_bytes / BLOCK_BYTES as u64).unwrap_or(u32::MAX);
         Ok(Self {
-            file: tempfile::tempfile_in(dir)?,
+            file: DataFile::temporary_in(dir)?,
             parts: vec![Part::default(); 1 << PART_BITS],
             blocks: 0,
             most_blocks,
@@ -191,6 +190,6 @@ mod tests {
         let mut parts = KeyParts::new(dir.path(), least).unwrap();
         let refused = (0i64..).find(|number| parts.note(KeyHash::of(&number.to_be_bytes()), Offset(0)).is_err());
         assert!(refused.is_some_and(|number| number > 64 * 1024));
-        assert!(parts.file.metadata().unwrap().len() <= least);
+        assert!(parts.file.size().unwrap() <= least);
     }
 }

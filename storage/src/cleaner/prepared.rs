@@ -11,14 +11,13 @@
 //! block:  | batch | its size, u32 | older batch | its size, u32 | ...
 //! ```
 
-use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 
 use weir_protocol::records::batch::{BatchHeader, crc_matches};
 
 use super::{Interrupted, Pass};
+use crate::data_file::DataFile;
 use crate::faults::{self, Operation};
 
 /// The top of the stack goes to the file once it is larger.
@@ -34,7 +33,7 @@ pub(super) struct PreparedBatches<'a> {
     pass: &'a Pass<'a>,
     top: Vec<u8>,
     /// `None` before the first block.
-    file: Option<File>,
+    file: Option<DataFile>,
     /// Places of the blocks in the file.
     blocks: Vec<Range<u64>>,
     most_file_bytes: u64,
@@ -117,7 +116,7 @@ impl<'a> PreparedBatches<'a> {
             Some(file) => file,
             none => {
                 faults::meet(Operation::Open)?;
-                none.insert(tempfile::tempfile_in(self.pass.log.context().path())?)
+                none.insert(DataFile::temporary_in(self.pass.log.context().path())?)
             }
         };
         faults::meet(Operation::Write)?;

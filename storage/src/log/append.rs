@@ -7,7 +7,6 @@
 //! memory; any other failure takes the directory offline.
 
 use std::io;
-use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
@@ -19,6 +18,7 @@ use super::state::State;
 use super::validate::{Summary, check_append_size, validate};
 use super::{Admission, AppendError, AppendInfo, AppendOrigin, Log, recompress};
 use crate::config::{CompressionType, LogConfig};
+use crate::data_file::DataFile;
 use crate::producer_state::{
     BatchMetadata, EndTransaction, PendingProducers, ProducerBatch, ProducerStateError, Validation,
 };
@@ -247,7 +247,7 @@ impl Log {
         let written = self.write_at(&file, records, at);
         if let Err(error) = written {
             // A part of the records may be in the file.
-            if let Err(rollback) = file.set_len(at) {
+            if let Err(rollback) = file.truncate(at) {
                 self.context.take_offline(&format!("taking back an append of {}", self.topic_partition), &rollback);
             }
             return Err(self.fail("append", error).into());
@@ -257,12 +257,12 @@ impl Log {
 
     #[cfg(not(test))]
     #[inline(always)]
-    fn write_at(&self, file: &std::fs::File, records: &[u8], at: u64) -> io::Result<()> {
+    fn write_at(&self, file: &DataFile, records: &[u8], at: u64) -> io::Result<()> {
         file.write_all_at(records, at)
     }
 
     #[cfg(test)]
-    fn write_at(&self, file: &std::fs::File, records: &[u8], at: u64) -> io::Result<()> {
+    fn write_at(&self, file: &DataFile, records: &[u8], at: u64) -> io::Result<()> {
         crate::faults::meet(crate::faults::Operation::Write)?;
         match self.context.faults.take_write() {
             Some((bytes, error)) => {

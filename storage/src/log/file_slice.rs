@@ -1,18 +1,18 @@
 //! A part of a segment's file, to be sent or read.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use bytes::Bytes;
+
+use crate::data_file::DataFile;
 
 /// Bytes of a segment's file that hold batches. The first batch begins at `position`; the last one may be cut off by
 /// the reader's limit. The slice stays readable after its segment is deleted, but a truncation may shorten the file.
 #[derive(Clone, Debug)]
 pub struct FileSlice {
     /// The segment's file.
-    pub file: Arc<File>,
+    pub file: Arc<DataFile>,
     /// Position of the slice in the file.
     pub position: u64,
     /// Length of the slice in bytes.

@@ -242,7 +242,7 @@ impl Log {
                 },
                 Err(error) => return Err(self.fail("opening a segment to sync it", error)),
             };
-            self.sync_opened(&file, File::sync_data)?;
+            self.fsync(|| file.sync_data())?;
             if *sealed || round.sync_indexes {
                 for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex, SegmentFile::TransactionIndex] {
                     self.sync_if_there(&segment.path(&round.dir, kind), File::sync_data)?;
@@ -279,11 +279,12 @@ impl Log {
     fn sync_if_there(&self, path: &Path, sync: fn(&File) -> io::Result<()>) -> Result<(), StorageError> {
         let opened = if_there(faults::meet(Operation::Open).and_then(|()| File::open(path)));
         let file = opened.map_err(|error| self.fail("opening a file to sync it", error))?;
-        file.map_or(Ok(()), |file| self.sync_opened(&file, sync))
+        file.map_or(Ok(()), |file| self.fsync(|| sync(&file)))
     }
 
-    pub(super) fn sync_opened(&self, file: &File, sync: fn(&File) -> io::Result<()>) -> Result<(), StorageError> {
-        faults::meet(Operation::Sync).and_then(|()| sync(file)).map_err(|error| self.fail_fsync(error))
+    /// Runs the fsync of an open file. A failure takes the directory offline.
+    pub(super) fn fsync(&self, sync: impl FnOnce() -> io::Result<()>) -> Result<(), StorageError> {
+        faults::meet(Operation::Sync).and_then(|()| sync()).map_err(|error| self.fail_fsync(error))
     }
 
     /// Notes what is durable now. Returns `false` if a truncation came in between: then another round is needed.

@@ -16,6 +16,7 @@ use weir_protocol::records::batch::BatchHeader;
 use super::state::State;
 use super::{FileSlice, Log, ReadError};
 use crate::absent::if_there;
+use crate::data_file::DataFile;
 use crate::offset_index::{self, ActiveLookup, Surroundings};
 use crate::segment::Segment;
 use crate::segment::locate::Extent;
@@ -429,7 +430,7 @@ impl View {
         self.generation == state.generation && self.segment.base_offset == state.active.base_offset()
     }
 
-    pub(super) fn data(&self, log: &Log) -> io::Result<Arc<std::fs::File>> {
+    pub(super) fn data(&self, log: &Log) -> io::Result<Arc<DataFile>> {
         self.segment.data(&self.dir, &log.context, false)
     }
 

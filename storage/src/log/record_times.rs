@@ -7,7 +7,6 @@
 //! headers, but its file was written to since.
 
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use weir_protocol::ids::Offset;

@@ -44,9 +44,8 @@
 //! again before its next use (`State::torn`). An earlier error, or a [`Replacement`] that is dropped, changes nothing.
 
 mod cleaned;
-mod data_file;
+mod direct_writer;
 
-use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -241,7 +240,7 @@ impl Replacement<'_> {
             self.write(&emptied(&last))?;
         }
         let files = self.new.complete(&log.context).map_err(|error| log.fail_to_replace(&self.offsets, error))?;
-        files.iter().try_for_each(|file| log.sync_opened(file, File::sync_all))?;
+        files.iter().try_for_each(|file| log.fsync(|| file.sync_all()))?;
         let _segments = log.lock_segments()?;
         self.check_old()?;
         self.keep_sealed()?;

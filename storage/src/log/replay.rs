@@ -4,8 +4,6 @@
 //! because a segment that begins with known producers has a snapshot at its base. Only headers are read, and the one
 //! record of each transaction marker.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -16,6 +14,7 @@ use super::append::{end_transaction, producer_batch};
 use super::state::State;
 use super::{Log, SegmentLoadError};
 use crate::context::StorageContext;
+use crate::data_file::DataFile;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::{PendingProducers, ProducerState, Validation};
 use crate::segment::load::{data_size, visit_batches};
@@ -44,7 +43,7 @@ impl Replay<'_> {
     }
 
     /// Takes in one batch, unless the state reflects it already.
-    pub(super) fn take_in(&mut self, file: &File, scanned: &Scanned) -> Result<(), SegmentLoadError> {
+    pub(super) fn take_in(&mut self, file: &DataFile, scanned: &Scanned) -> Result<(), SegmentLoadError> {
         let header = &scanned.header;
         let (epoch, base_offset) = (LeaderEpoch(header.partition_leader_epoch), Offset(header.base_offset));
         // An epoch that began before the replay does not begin again here.
@@ -61,7 +60,7 @@ impl Replay<'_> {
         Ok(())
     }
 
-    fn take_in_producer(&mut self, file: &File, scanned: &Scanned) -> Result<(), SegmentLoadError> {
+    fn take_in_producer(&mut self, file: &DataFile, scanned: &Scanned) -> Result<(), SegmentLoadError> {
         let header = &scanned.header;
         let mut pending = PendingProducers::default();
         if header.is_control() {

@@ -239,7 +239,7 @@ impl Log {
             Err(ScanError::Io(error)) => return Err(error.into()),
             Err(ScanError::Torn { position } | ScanError::Corrupt { position, .. }) => position,
         };
-        file.set_len(u64::from(position))?;
+        file.truncate(u64::from(position))?;
         let how = SegmentLoad {
             recovery_point: Offset(0),
             visit_from: Offset(i64::MAX),

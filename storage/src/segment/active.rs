@@ -284,12 +284,8 @@ impl ActiveSegment {
 
     /// Reserves the disk space of a whole segment without changing the length of the file, where the disk can do that.
     pub(crate) fn preallocate(&self, dir: &Path, context: &StorageContext, bytes: u32) -> io::Result<()> {
-        use rustix::fs::{FallocateFlags, fallocate};
         let file = self.segment.data(dir, context, true)?;
         faults::meet(Operation::Write)?;
-        match fallocate(&*file, FallocateFlags::KEEP_SIZE, 0, u64::from(bytes)) {
-            Err(rustix::io::Errno::OPNOTSUPP) | Ok(()) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+        file.preallocate(u64::from(bytes))
     }
 }

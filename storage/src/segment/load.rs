@@ -8,7 +8,6 @@
 
 use std::fs::{File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use weir_protocol::ids::Offset;
@@ -20,6 +19,7 @@ use super::scan::{BatchScanner, LONG_WALK_BYTES, ScanError, Scanned};
 use super::{Segment, SegmentFile};
 use crate::absent::if_there;
 use crate::context::StorageContext;
+use crate::data_file::DataFile;
 use crate::index_file::{IndexTail, read_entry};
 use crate::offset_index::{self, OffsetIndexEntry};
 use crate::time_index::{self, TimeIndexEntry};
@@ -80,11 +80,11 @@ pub enum SegmentLoadError {
 }
 
 /// A visitor of batches. It gets the data file, and the position and header of a batch.
-pub(crate) type Visit<'a> = dyn FnMut(&File, &Scanned) -> Result<(), SegmentLoadError> + 'a;
+pub(crate) type Visit<'a> = dyn FnMut(&DataFile, &Scanned) -> Result<(), SegmentLoadError> + 'a;
 
 /// The size of a data file.
-pub(crate) fn data_size(file: &File, base_offset: Offset) -> Result<u32, SegmentLoadError> {
-    let bytes = file.metadata()?.len();
+pub(crate) fn data_size(file: &DataFile, base_offset: Offset) -> Result<u32, SegmentLoadError> {
+    let bytes = file.size()?;
     if bytes > MAX_SEGMENT_BYTES {
         return Err(SegmentLoadError::TooLarge { base_offset, bytes });
     }
@@ -128,7 +128,7 @@ pub(crate) fn load(
             position = valid, removed_bytes = size - valid, %next_offset,
             "removing the end of a log that a crash left incomplete"
         );
-        file.set_len(u64::from(valid))?;
+        file.truncate(u64::from(valid))?;
     }
     active.size = valid;
     if !how.trusted {
@@ -227,7 +227,7 @@ fn first_position(
 /// The walk from the last trusted index entry to the end.
 struct Walk<'a> {
     active: ActiveSegment,
-    file: &'a File,
+    file: &'a DataFile,
     how: &'a SegmentLoad,
     indexed: Option<OffsetIndexEntry>,
     next_offset: Offset,
@@ -296,7 +296,7 @@ impl Walk<'_> {
 /// Visits the batches of a whole segment whose last offset is at or above `from`. Stops without an error at an invalid
 /// batch, which the segment's readers report.
 pub(crate) fn visit_batches(
-    file: &File,
+    file: &DataFile,
     size: u32,
     from: Offset,
     visit: &mut Visit<'_>,
@@ -318,7 +318,7 @@ pub(crate) fn visit_batches(
 pub(crate) fn checked_position(
     segment: &Segment,
     dir: &Path,
-    file: &File,
+    file: &DataFile,
     size: u32,
     from: Offset,
 ) -> Result<(u32, Offset), SegmentLoadError> {
@@ -349,7 +349,7 @@ pub(crate) struct Checked {
 /// be valid, and no offset may repeat. Batches at or above `from` must also match their CRC and, if the log is
 /// `gapless`, have no missing offset before them.
 pub(crate) fn check_batches(
-    file: &File,
+    file: &DataFile,
     (start, start_offset): (u32, Offset),
     size: u32,
     from: Offset,
@@ -389,7 +389,7 @@ pub(crate) fn check_batches(
 }
 
 /// The error if the batch does not match its CRC.
-fn check_crc(file: &File, scanned: &Scanned, bytes: &mut Vec<u8>) -> io::Result<Option<String>> {
+fn check_crc(file: &DataFile, scanned: &Scanned, bytes: &mut Vec<u8>) -> io::Result<Option<String>> {
     bytes.resize(scanned.size() as usize, 0);
     file.read_exact_at(bytes, u64::from(scanned.position))?;
     Ok(batch::verify_crc(bytes).err().map(|error| error.to_string()))

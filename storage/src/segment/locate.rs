@@ -6,20 +6,19 @@
 //! An entry that does not lead to its batch is passed over, and a warning is logged. Without an entry below the target,
 //! the segment is walked from its beginning.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::BatchHeader;
 
 use super::scan::{BatchScanner, SHORT_WALK_BYTES, ScanError, Scanned};
+use crate::data_file::DataFile;
 use crate::offset_index::{OffsetIndexEntry, Surroundings};
 
 /// The part of a segment that is searched.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Extent<'a> {
-    pub(crate) file: &'a File,
+    pub(crate) file: &'a DataFile,
     pub(crate) base_offset: Offset,
     pub(crate) size: u32,
 }

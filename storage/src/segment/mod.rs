@@ -18,8 +18,9 @@ use weir_protocol::ids::Offset;
 
 use crate::absent::if_there;
 use crate::context::StorageContext;
+use crate::data_file::DataFile;
 use crate::faults::{self, Operation};
-use crate::file_cache::{Handle, HandleSlots};
+use crate::file_cache::HandleSlots;
 use crate::time_index::{self, TimeIndexEntry, TimestampOffset};
 
 /// Suffix of a file that waits to be removed.
@@ -102,32 +103,34 @@ impl Segment {
     }
 
     /// The data file, from the cache or newly opened. Creates it if `create` is set.
-    pub(crate) fn data(&self, dir: &Path, context: &StorageContext, create: bool) -> io::Result<Arc<File>> {
-        match self.handles.get(Handle::Data) {
+    pub(crate) fn data(&self, dir: &Path, context: &StorageContext, create: bool) -> io::Result<Arc<DataFile>> {
+        match self.handles.data() {
             Some(file) => Ok(file),
-            None => self.open(Handle::Data, dir, context, create),
+            None => self.open_data(dir, context, create),
         }
     }
 
     /// The offset index file, from the cache or newly opened.
     pub(crate) fn offset_index(&self, dir: &Path, context: &StorageContext) -> io::Result<Arc<File>> {
-        match self.handles.get(Handle::OffsetIndex) {
+        match self.handles.offset_index() {
             Some(file) => Ok(file),
-            None => self.open(Handle::OffsetIndex, dir, context, false),
+            None => self.open_offset_index(dir, context),
         }
     }
 
     #[cold]
-    fn open(&self, which: Handle, dir: &Path, context: &StorageContext, create: bool) -> io::Result<Arc<File>> {
-        let kind = match which {
-            Handle::Data => SegmentFile::Log,
-            Handle::OffsetIndex => SegmentFile::OffsetIndex,
-        };
+    fn open_data(&self, dir: &Path, context: &StorageContext, create: bool) -> io::Result<Arc<DataFile>> {
         faults::meet(Operation::Open)?;
-        let file =
-            OpenOptions::new().read(true).write(true).create(create).truncate(false).open(self.path(dir, kind))?;
-        let file = Arc::new(file);
-        self.handles.put(which, Arc::clone(&file), context.files());
+        let file = Arc::new(DataFile::open_writable(&self.path(dir, SegmentFile::Log), create)?);
+        self.handles.put_data(Arc::clone(&file), context.files());
+        Ok(file)
+    }
+
+    #[cold]
+    fn open_offset_index(&self, dir: &Path, context: &StorageContext) -> io::Result<Arc<File>> {
+        faults::meet(Operation::Open)?;
+        let file = Arc::new(File::open(self.path(dir, SegmentFile::OffsetIndex))?);
+        self.handles.put_offset_index(Arc::clone(&file), context.files());
         Ok(file)
     }
 

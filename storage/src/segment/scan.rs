@@ -4,11 +4,11 @@
 //! beyond `end`, never decodes a batch, never checks a CRC. An invalid header or an incomplete batch stops the walk
 //! with an error that has its position. The caller decides what that means (a torn tail, corruption).
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 
 use weir_protocol::records::batch::{BatchError, BatchHeader};
+
+use crate::data_file::DataFile;
 
 /// Size of a buffer on the stack, for walks of an index interval or two.
 pub(crate) const SHORT_WALK_BYTES: usize = 4096;
@@ -45,7 +45,7 @@ pub(crate) enum ScanError {
 /// A walk over batch headers.
 #[derive(Debug)]
 pub(crate) struct BatchScanner<'a> {
-    file: &'a File,
+    file: &'a DataFile,
     position: u64,
     end: u64,
     buffer: &'a mut [u8],
@@ -57,7 +57,7 @@ pub(crate) struct BatchScanner<'a> {
 
 impl<'a> BatchScanner<'a> {
     /// Walks from the batch that begins at `position` up to `end`. The buffer must hold at least two headers.
-    pub(crate) fn new(file: &'a File, position: u32, end: u32, buffer: &'a mut [u8]) -> Self {
+    pub(crate) fn new(file: &'a DataFile, position: u32, end: u32, buffer: &'a mut [u8]) -> Self {
         assert!(buffer.len() >= 2 * BatchHeader::LEN);
         let (position, end) = (u64::from(position), u64::from(end));
         Self { file, position, end, buffer, buffer_at: position, filled: 0, last_size: 0 }
@@ -114,10 +114,10 @@ mod tests {
         builder.build().unwrap().to_vec()
     }
 
-    fn file_of(bytes: &[u8]) -> File {
+    fn file_of(bytes: &[u8]) -> DataFile {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(bytes).unwrap();
-        file
+        file.into()
     }
 
     fn offsets(bytes: &[u8], buffer_bytes: usize) -> (Vec<i64>, Option<ScanError>) {

@@ -1,6 +1,5 @@
 //! Moves of partitions between directories, and starts after a crash during a move.
 
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 

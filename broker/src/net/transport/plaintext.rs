@@ -6,7 +6,6 @@ use std::os::fd::AsFd;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
-use rustix::fs::sendfile;
 use rustix::io::Errno;
 use rustix::net::{SendAncillaryBuffer, SendFlags, send, sendmsg};
 use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
@@ -209,8 +208,7 @@ fn gather<'a>(outbox: &'a Outbox, mut room: &'a mut [u8]) -> io::Result<Gathered
 /// Sends at most `most` bytes of a file from the page cache. If the file ends before its slice, it was truncated, and
 /// the length already sent to the peer is wrong.
 fn send_file(stream: &TcpStream, slice: &FileSlice, most: u32) -> io::Result<usize> {
-    let mut position = slice.position;
-    match sendfile(stream.as_fd(), &slice.file, Some(&mut position), most as usize)? {
+    match slice.file.send_to(stream, slice.position, most as usize)? {
         0 => Err(truncated()),
         sent => Ok(sent),
     }

@@ -5,7 +5,6 @@
 //! (`Partition::replace_log`), which takes as long as a small append and an fsync.
 
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};

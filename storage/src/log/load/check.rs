@@ -38,7 +38,7 @@ impl Loader<'_> {
                 let reason = format!("{reason} at position {position}");
                 return Err(load::SegmentLoadError::Corrupt { base_offset, reason, recovery_point }.into());
             }
-            file.set_len(u64::from(position))?;
+            file.truncate(u64::from(position))?;
             segments[at].size = position;
             return self.cut_from(dir, segments, at + 1, size - position, &reason);
         }

@@ -17,6 +17,7 @@ use weir_protocol::ids::Offset;
 
 use super::remove;
 use crate::checkpoint::sync_dir;
+use crate::data_file::DataFile;
 use crate::faults::{self, Operation};
 use crate::segment::scan::{BatchScanner, LONG_WALK_BYTES, ScanError};
 use crate::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, SegmentFile};
@@ -84,8 +85,8 @@ fn remove_replaced(dir: &Path, swapped: &[Suffixed]) -> io::Result<()> {
 
 /// The offset after the last whole batch of a segment.
 fn end_offset(path: &Path, base_offset: Offset) -> io::Result<Offset> {
-    let file = fs::File::open(path)?;
-    let size = u32::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
+    let file = DataFile::open(path)?;
+    let size = u32::try_from(file.size()?).map_err(io::Error::other)?;
     let mut buffer = vec![0; LONG_WALK_BYTES];
     let mut scanner = BatchScanner::new(&file, 0, size, &mut buffer);
     let mut end = base_offset;

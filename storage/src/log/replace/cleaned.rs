@@ -12,7 +12,7 @@ use std::sync::Arc;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::{BatchHeader, batches};
 
-use super::data_file::DataFile;
+use super::direct_writer::DirectWriter;
 use crate::absent::if_there;
 use crate::context::StorageContext;
 use crate::log::transactions::io_error;
@@ -29,7 +29,7 @@ pub(super) const MAX_IN_SEGMENT: i64 = i32::MAX as i64;
 pub(super) struct CleanedSegment {
     dir: Arc<Path>,
     segment: ActiveSegment,
-    data: DataFile,
+    data: DirectWriter,
     next_offset: Offset,
     end_offset: Offset,
     index_interval_bytes: u32,
@@ -53,7 +53,7 @@ impl CleanedSegment {
         segment.segment = Segment::with_suffix(first.base_offset(), CLEANED_SUFFIX);
         Self {
             dir: Arc::clone(dir),
-            data: DataFile::new(segment.segment.path(dir, SegmentFile::Log)),
+            data: DirectWriter::new(segment.segment.path(dir, SegmentFile::Log)),
             segment,
             next_offset: first.base_offset(),
             end_offset,

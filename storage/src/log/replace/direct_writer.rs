@@ -1,4 +1,4 @@
-//! The data file of a new segment while it is written: a large one goes to the disk past the page cache.
+//! Writes the data file of a new segment: a large one goes to the disk past the page cache.
 //!
 //! New pages in the cache, and writing them back, would take half of a cleaner's time over uncompressed records. They
 //! would also push out the newest records of other logs, which consumers are about to read.
@@ -11,14 +11,10 @@
 //! Where the file system refuses `O_DIRECT`, the pieces go through the page cache too. Either way nothing is durable before
 //! the caller's fsync. After an error the file is of no use.
 
-use std::fs::{File, OpenOptions};
 use std::io;
-use std::num::NonZeroU64;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::PathBuf;
 
-use rustix::fs::{Advice, OFlags, fadvise};
-
+use crate::data_file::DataFile;
 use crate::faults::{self, Operation};
 
 /// Bytes of one direct write.
@@ -36,7 +32,7 @@ const WRITE_BACK_BYTES: u64 = 8 << 20;
 
 /// Writes a file from its beginning to its end. The caller has created the file, and passes its ordinary handle.
 #[derive(Debug)]
-pub(super) struct DataFile {
+pub(super) struct DirectWriter {
     path: PathBuf,
     /// Size of the file.
     written: u64,
@@ -45,16 +41,16 @@ pub(super) struct DataFile {
     /// `None` until the file has more than [`CACHED_BYTES`].
     piece: Option<Piece>,
     /// The handle with `O_DIRECT`; `None` before the first piece, and once the file system has refused it.
-    direct: Option<File>,
+    direct: Option<DataFile>,
 }
 
-impl DataFile {
+impl DirectWriter {
     pub(super) fn new(path: PathBuf) -> Self {
         Self { path, written: 0, written_back: 0, piece: None, direct: None }
     }
 
     /// Adds bytes. Less than a piece of them may wait in memory until [`Self::complete`].
-    pub(super) fn append(&mut self, file: &File, bytes: &[u8]) -> io::Result<()> {
+    pub(super) fn append(&mut self, file: &DataFile, bytes: &[u8]) -> io::Result<()> {
         let cached = bytes.len().min(CACHED_BYTES.saturating_sub(self.written) as usize);
         let (cached, mut rest) = bytes.split_at(cached);
         self.write_cached(file, cached)?;
@@ -71,19 +67,18 @@ impl DataFile {
     }
 
     /// Writes the bytes that wait in memory.
-    pub(super) fn complete(&mut self, file: &File) -> io::Result<()> {
+    pub(super) fn complete(&mut self, file: &DataFile) -> io::Result<()> {
         self.direct = None;
         self.piece.take().map_or(Ok(()), |piece| self.write_cached(file, piece.bytes()))
     }
 
     fn begin_pieces(&mut self) -> Piece {
-        let open = || OpenOptions::new().write(true).custom_flags(OFlags::DIRECT.bits() as i32).open(&self.path);
-        // Whatever the reason of an error, the ordinary handle can do the work.
-        self.direct = faults::meet(Operation::Open).and_then(|()| open()).ok();
+        // Whatever the reason for an error, the ordinary handle can do the work.
+        self.direct = faults::meet(Operation::Open).and_then(|()| DataFile::open_direct(&self.path)).ok();
         Piece::new()
     }
 
-    fn write_piece(&mut self, file: &File, piece: &[u8]) -> io::Result<()> {
+    fn write_piece(&mut self, file: &DataFile, piece: &[u8]) -> io::Result<()> {
         let Some(direct) = &self.direct else { return self.write_cached(file, piece) };
         match faults::meet(Operation::Write).and_then(|()| direct.write_all_at(piece, self.written)) {
             Ok(()) => self.written += piece.len() as u64,
@@ -98,18 +93,15 @@ impl DataFile {
         Ok(())
     }
 
-    fn write_cached(&mut self, file: &File, bytes: &[u8]) -> io::Result<()> {
+    fn write_cached(&mut self, file: &DataFile, bytes: &[u8]) -> io::Result<()> {
         if bytes.is_empty() {
             return Ok(());
         }
         faults::meet(Operation::Write)?;
         file.write_all_at(bytes, self.written)?;
         self.written += bytes.len() as u64;
-        let waiting = self.written - self.written_back;
-        if waiting >= WRITE_BACK_BYTES {
-            // The kernel begins to write dirty pages when it is told that they are not needed (posix_fadvise(2)). An
-            // error only means that the fsync has more to write.
-            let _ = fadvise(file, self.written_back, NonZeroU64::new(waiting), Advice::DontNeed);
+        if self.written - self.written_back >= WRITE_BACK_BYTES {
+            file.begin_write_back(self.written_back..self.written);
             self.written_back = self.written;
         }
         Ok(())
@@ -151,6 +143,7 @@ impl Piece {
 
 #[cfg(test)]
 mod tests {
+    use rustix::fs::OFlags;
     use rustix::io::Errno;
     use tempfile::NamedTempFile;
 
@@ -164,14 +157,18 @@ mod tests {
         (0..size).map(|at| (at % 251) as u8).collect()
     }
 
-    fn new_file() -> (NamedTempFile, DataFile) {
+    fn new_file() -> (NamedTempFile, DirectWriter) {
         let file = NamedTempFile::new().unwrap();
-        let data = DataFile::new(file.path().to_owned());
+        let data = DirectWriter::new(file.path().to_owned());
         (file, data)
     }
 
-    fn is_complete(mut data: DataFile, file: &NamedTempFile, content: &[u8]) -> bool {
-        data.complete(file.as_file()).unwrap();
+    fn handle(file: &NamedTempFile) -> DataFile {
+        DataFile::open_writable(file.path(), false).unwrap()
+    }
+
+    fn is_complete(mut data: DirectWriter, file: &NamedTempFile, content: &[u8]) -> bool {
+        data.complete(&handle(file)).unwrap();
         std::fs::read(file.path()).unwrap() == content
     }
 
@@ -185,7 +182,7 @@ mod tests {
         for size in [0, 1, CACHED, CACHED + 1, CACHED + PIECE_BYTES - 1, CACHED + PIECE_BYTES, content.len()] {
             for step in [70_001, PIECE_BYTES, usize::MAX] {
                 let (file, mut data) = new_file();
-                content[..size].chunks(step).for_each(|bytes| data.append(file.as_file(), bytes).unwrap());
+                content[..size].chunks(step).for_each(|bytes| data.append(&handle(&file), bytes).unwrap());
                 assert!(is_complete(data, &file, &content[..size]), "{size} in steps of {step}");
             }
         }
@@ -195,10 +192,10 @@ mod tests {
     fn pieces_are_written_directly_wherever_the_file_system_can() {
         let (file, mut data) = new_file();
         let can = rustix::fs::open(file.path(), OFlags::WRONLY | OFlags::DIRECT, rustix::fs::Mode::empty()).is_ok();
-        data.append(file.as_file(), &content(CACHED)).unwrap();
+        data.append(&handle(&file), &content(CACHED)).unwrap();
         assert!(data.direct.is_none(), "a small file needs no second handle");
         // A write through this handle would fail.
-        let read_only = File::open(file.path()).unwrap();
+        let read_only = DataFile::open(file.path()).unwrap();
         assert_eq!(data.append(&read_only, &content(2 * PIECE_BYTES + 1)).is_ok(), can);
     }
 
@@ -207,7 +204,7 @@ mod tests {
         let content = content(CACHED + 6 * PIECE_BYTES + 1);
         for errno in [Errno::INVAL, Errno::MFILE] {
             let (file, mut data) = new_file();
-            during(&trouble(Operation::Open, errno, 0), || data.append(file.as_file(), &content)).unwrap();
+            during(&trouble(Operation::Open, errno, 0), || data.append(&handle(&file), &content)).unwrap();
             assert_eq!((data.direct.is_some(), data.written_back), (false, WRITE_BACK_BYTES));
             assert!(is_complete(data, &file, &content));
         }
@@ -218,9 +215,9 @@ mod tests {
         let content = content(CACHED + 3 * PIECE_BYTES + 1);
         let (file, mut data) = new_file();
         let (first, second) = content.split_at(CACHED + PIECE_BYTES);
-        data.append(file.as_file(), first).unwrap();
+        data.append(&handle(&file), first).unwrap();
         data.piece = Some(Piece { buffer: vec![0], padding: 1 });
-        data.append(file.as_file(), second).unwrap();
+        data.append(&handle(&file), second).unwrap();
         assert!(is_complete(data, &file, &content));
     }
 
@@ -229,7 +226,7 @@ mod tests {
         let content = content(CACHED + 2 * PIECE_BYTES + 1);
         let write = || {
             let (file, mut data) = new_file();
-            data.append(file.as_file(), &content).and_then(|()| data.complete(file.as_file()))
+            data.append(&handle(&file), &content).and_then(|()| data.complete(&handle(&file)))
         };
         assert_eq!(count(Operation::Write, || write().unwrap()), 4, "the beginning, two pieces, the rest");
         for (errno, after) in [Errno::NOSPC, Errno::IO].into_iter().flat_map(|errno| (0..4).map(move |n| (errno, n))) {
