@@ -22,6 +22,7 @@ use uuid::Uuid;
 use weir_protocol::ids::BrokerId;
 
 use crate::checkpoint;
+use crate::properties::{self, PropertiesError};
 
 /// The file's name in a log directory.
 pub const META_PROPERTIES_FILE: &str = "meta.properties";
@@ -48,6 +49,9 @@ pub struct MetaProperties {
 /// Reasons why the file does not parse.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MetaPropertiesError {
+    /// A line is malformed.
+    #[error(transparent)]
+    Syntax(#[from] PropertiesError),
     /// A required key is missing.
     #[error("{0} is missing")]
     Missing(&'static str),
@@ -70,7 +74,8 @@ pub enum MetaPropertiesError {
 impl MetaProperties {
     /// Parses the file's text; unknown keys are ignored.
     pub fn parse(text: &str) -> Result<Self, MetaPropertiesError> {
-        let mut values = properties(text);
+        let found = properties::parse(text.as_bytes())?.into_iter();
+        let mut values: HashMap<_, _> = found.filter_map(|property| Some((property.key, property.value?))).collect();
         match values.remove("version").as_deref() {
             None => return Err(MetaPropertiesError::Missing("version")),
             Some("1") => {}
@@ -125,43 +130,6 @@ impl MetaProperties {
 /// Whether Kafka reserves the id: those below 100 mean "unassigned", "lost" and the like (KIP-858).
 fn is_reserved(id: &Uuid) -> bool {
     id.as_u128() < 100
-}
-
-/// Keys and values of a Java properties file. Handles only the escapes that the values above can need.
-fn properties(text: &str) -> HashMap<String, String> {
-    let lines = text.lines().map(str::trim_start).filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
-    lines
-        .map(|line| {
-            let end = unescaped_position(line).unwrap_or(line.len());
-            let (key, rest) = line.split_at(end);
-            let value = rest.trim_start();
-            let value = value.strip_prefix(['=', ':']).unwrap_or(value).trim_start();
-            (unescape(key), unescape(value))
-        })
-        .collect()
-}
-
-/// The end of a key: the first `=`, `:` or blank that no backslash precedes.
-fn unescaped_position(line: &str) -> Option<usize> {
-    let mut escaped = false;
-    for (index, c) in line.char_indices() {
-        match c {
-            _ if escaped => escaped = false,
-            '\\' => escaped = true,
-            '=' | ':' | ' ' | '\t' => return Some(index),
-            _ => {}
-        }
-    }
-    None
-}
-
-fn unescape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    let mut chars = text.chars();
-    while let Some(c) = chars.next() {
-        out.push(if c == '\\' { chars.next().unwrap_or('\\') } else { c });
-    }
-    out
 }
 
 fn escape(text: &str) -> String {
