@@ -2,7 +2,7 @@
 //!
 //! Owns two locks on the file: `flock`, which also conflicts between two opens in one process, and the POSIX record
 //! lock that Kafka takes, so that neither Weir nor Kafka starts on a directory that the other one uses. The operating
-//! system releases both when the process ends, however it ends.
+//! system releases both when the process ends, however it ends. Offline readers take both locks shared.
 
 use std::fs::{self, File};
 use std::io;
@@ -40,6 +40,35 @@ impl DirectoryLock {
             }
         }
         Ok(Self { _file: file })
+    }
+}
+
+/// Both locks on a directory, shared: no broker runs on it, and none starts until this is dropped.
+#[derive(Debug)]
+pub(crate) struct SharedLock {
+    _file: File,
+}
+
+pub(crate) enum SharedLockError {
+    /// A broker holds a lock.
+    Held,
+    /// The directory has no lock file that this process can open and lock.
+    Unavailable,
+}
+
+impl SharedLock {
+    /// Never waits, and never creates the file.
+    pub(crate) fn acquire(dir: &Path) -> Result<Self, SharedLockError> {
+        let file = File::open(dir.join(LOCK_FILE)).map_err(|_| SharedLockError::Unavailable)?;
+        for attempt in [flock, fcntl_lock] {
+            attempt(&file, FlockOperation::NonBlockingLockShared).map_err(|errno| match errno {
+                rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::ACCESS => SharedLockError::Held,
+                _ => SharedLockError::Unavailable,
+            })?;
+        }
+        // Kafka removes the file when it stops, and its next start would lock a new one.
+        let is_linked = file.metadata().is_ok_and(|metadata| metadata.nlink() > 0);
+        if is_linked { Ok(Self { _file: file }) } else { Err(SharedLockError::Unavailable) }
     }
 }
 

@@ -28,6 +28,7 @@ pub use boot_id::{BOOT_ID_FILE, current_boot_id};
 pub use clean_shutdown::CLEAN_SHUTDOWN_FILE;
 pub use error::IdentityError;
 pub use lock::LOCK_FILE;
+pub(crate) use lock::{SharedLock, SharedLockError};
 pub use meta_properties::{
     META_PROPERTIES_FILE, MetaProperties, MetaPropertiesError, format_uuid, parse_uuid, random_uuid,
 };

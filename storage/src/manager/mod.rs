@@ -32,7 +32,7 @@ mod load;
 mod lost_logs;
 mod metadata_log_record;
 mod metrics;
-mod partition_dir;
+pub(crate) mod partition_dir;
 mod partition_metadata;
 mod partitions;
 mod relief;

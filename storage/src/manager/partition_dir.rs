@@ -19,7 +19,7 @@ const FUTURE_SUFFIX: &str = "-future";
 
 /// Kind of a folder in a log directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Folder {
+pub(crate) enum Folder {
     Partition(TopicPartition),
     Deleted,
     Stray,
@@ -30,7 +30,7 @@ pub(super) enum Folder {
 }
 
 impl Folder {
-    pub(super) fn of(name: &str) -> Self {
+    pub(crate) fn of(name: &str) -> Self {
         if name.ends_with(STRAY_SUFFIX) && is_marked(name, STRAY_SUFFIX) {
             Self::Stray
         } else if name.ends_with(DELETE_SUFFIX) && is_marked(name, DELETE_SUFFIX) {

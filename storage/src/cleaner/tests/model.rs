@@ -270,5 +270,6 @@ proptest! {
             harness.apply(op);
             harness.check();
         }
+        crate::inspect::tests::assert_intact(&harness.log.log);
     }
 }

@@ -65,5 +65,6 @@ proptest! {
             harness.apply(op);
             harness.check();
         }
+        crate::inspect::tests::assert_intact(&harness.log);
     }
 }
