@@ -12,6 +12,7 @@ pub(crate) mod consume;
 mod context;
 pub(crate) mod group;
 mod health;
+mod log;
 mod man;
 mod partition;
 pub(crate) mod produce;
@@ -89,6 +90,8 @@ pub(crate) enum Command {
     Partition(partition::Arguments),
     /// Measure how fast the cluster takes and gives records.
     Bench(bench::Arguments),
+    /// Show and check the files of a log directory.
+    Log(log::Arguments),
     /// Restart a metadata quorum whose majority is lost for good.
     RecoverQuorum(recover_quorum::Arguments),
     /// Name clusters, and choose the one that commands talk to.
@@ -118,6 +121,7 @@ pub(crate) fn carry_out(command: Command) -> Result<(), CommandError> {
         Command::Cluster(arguments) => run(cluster::run(arguments)),
         Command::Partition(arguments) => run(partition::run(arguments)),
         Command::Bench(arguments) => run(bench::run(arguments)),
+        Command::Log(arguments) => log::run(&arguments),
         Command::RecoverQuorum(arguments) => recover_quorum::run(&arguments),
         Command::Context(arguments) => context::run(arguments),
         Command::Completions(arguments) => completions::run(&arguments),

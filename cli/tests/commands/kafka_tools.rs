@@ -266,7 +266,7 @@ fn what_is_not_understood_names_the_command_to_use() {
     let zookeeper = script("kafka-topics", "--zookeeper zookeeper:2181 --list", b"");
     zookeeper.failed(1, &["--bootstrap-server HOST:PORT", "`weir topic`"]);
     script("kafka-log-dirs.sh", "--describe", b"").failed(1, &["`weir cluster dirs`"]);
-    script("kafka-dump-log.sh", "--files 0.log", b"").failed(1, &["no weir command"]);
+    script("kafka-dump-log.sh", "--files 0.log", b"").failed(1, &["weir log dump"]);
     let authoriser = script("kafka-acls", "--authorizer-properties zookeeper.connect=z:2181 --list", b"");
     authoriser.failed(1, &["--bootstrap-server HOST:PORT", "`weir acl`"]);
     let id = script("kafka-storage", "random-uuid", b"");

@@ -12,6 +12,7 @@ mod groups;
 mod habits;
 mod health;
 mod kafka_tools;
+mod log;
 mod produce;
 mod quota;
 mod recover_quorum;

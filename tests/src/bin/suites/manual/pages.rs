@@ -14,7 +14,7 @@ use weir_tests::process::output_of;
 use super::transcript::with_single_blanks;
 
 /// Pages whose commands are run.
-const PAGES: [&str; 12] = [
+const PAGES: [&str; 13] = [
     "README.md",
     "docs/commands.md",
     "docs/operations.md",
@@ -27,6 +27,7 @@ const PAGES: [&str; 12] = [
     "docs/quotas.md",
     "docs/serverless.md",
     "docs/limits.md",
+    "docs/inspecting.md",
 ];
 
 /// A command that a reader can copy.

@@ -1,0 +1,82 @@
+//! `weir log`: reads the files of a log directory without a broker. `weir_storage::inspect` does the reading and the
+//! checking; these files put the results into words.
+
+mod dump;
+mod line;
+mod metadata;
+mod verify;
+mod way_out;
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+use weir_storage::inspect::{Target, TargetError};
+
+use crate::error::{CommandError, Failure};
+use crate::input::help::examples;
+use crate::output::Format;
+use crate::process::interrupted;
+use crate::terminal;
+
+/// Show and check the files of a log directory, Weir's or Apache Kafka's. Needs no broker, and writes nothing.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir log verify data", "weir log dump data/orders-0 --records"])]
+pub(crate) struct Arguments {
+    /// Text for people or JSON for programs.
+    #[arg(long, short = 'o', global = true, value_enum, default_value_t = Format::Table, display_order = 1000)]
+    output: Format,
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Print batches, records, index entries and snapshots.
+    Dump(dump::Arguments),
+    /// Check CRCs, offsets and indexes, and say what to do about damage.
+    Verify(verify::Arguments),
+}
+
+/// The files that an action reads.
+#[derive(Debug, Args)]
+struct Paths {
+    /// Files, folders of partitions, or log directories.
+    #[arg(required = true, value_name = "PATH")]
+    paths: Vec<PathBuf>,
+}
+
+impl Paths {
+    /// Fails at a wrong path before anything is read.
+    fn targets(&self) -> Result<Vec<Target>, TargetError> {
+        self.paths.iter().map(|path| Target::find(path)).collect()
+    }
+}
+
+impl Failure for TargetError {
+    fn hint(&self) -> Option<String> {
+        let hint = match self {
+            Self::UnknownFile(_) => {
+                "a file needs the name that the broker gave it, such as 00000000000000000000.log; \
+                 .index, .timeindex, .txnindex, .snapshot and .checkpoint are read too"
+            }
+            Self::Io { source, .. } if source.kind() == std::io::ErrorKind::PermissionDenied => way_out::AS_OWNER,
+            Self::Io { .. } | Self::UnknownFolder(_) => {
+                "name one of the broker's log.dirs, a folder in it such as orders-0, or a file in that folder"
+            }
+        };
+        Some(hint.to_owned())
+    }
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), CommandError> {
+    interrupted::obey_signals();
+    match &arguments.action {
+        Action::Dump(dump) => dump::run(dump, arguments.output),
+        Action::Verify(verify) => verify::run(verify, arguments.output),
+    }
+}
+
+/// A path as one line of text.
+fn shown(path: &Path) -> String {
+    terminal::escaped(&path.to_string_lossy(), &[])
+}

@@ -1,0 +1,49 @@
+//! The operator's next step for each finding of `weir log verify`. `docs/inspecting.md` has the steps in full.
+
+use std::io::ErrorKind;
+
+use weir_storage::inspect::Problem;
+
+/// The way out of a file that this user may not read.
+pub(super) const AS_OWNER: &str = "run this command as the user that the broker runs as";
+
+const REPLACE_METADATA: &str = "if there are other controllers, stop this node and move __cluster_metadata-0 out of the \
+    log directory: the node gets the metadata from them. If there are none, keep the folder and restore a backup";
+
+const REPLACE_REPLICA: &str = "if another replica is intact, move the partition off this broker and back \
+    (`weir partition move`). If none is, keep a copy of the folder, and restore a backup or cut the damage out \
+    (docs/inspecting.md). After a power cut, start the broker first: it drops damage beyond what was flushed";
+
+/// The next step for a problem in a topic's partition, or in the metadata log.
+pub(super) fn way_out(problem: &Problem, is_metadata_log: bool) -> &'static str {
+    match problem {
+        Problem::Io(error) if error.kind() == ErrorKind::PermissionDenied => AS_OWNER,
+        Problem::Io(_) => "check the file, and the kernel's log for errors of the disk; replace a disk that fails",
+        Problem::InvalidMetadataSnapshot(_) => REPLACE_METADATA,
+        Problem::UnreadableBatches { .. } | Problem::InvalidBatch(_) if is_metadata_log => REPLACE_METADATA,
+        Problem::UnreadableBatches { .. } | Problem::InvalidBatch(_) => REPLACE_REPLICA,
+        Problem::EndsEarly { .. } => {
+            "a follower copies the missing records from its leader; an only replica has lost them, unless a backup has them"
+        }
+        Problem::WrongIndex(_) => {
+            "stop the broker, and delete this segment's .index, .timeindex and .txnindex together: a start rebuilds them"
+        }
+        Problem::InvalidProducerSnapshot(_) => {
+            "a start drops it, and may forget the producers and their open transactions; if another replica is intact, \
+             move the partition off this broker and back (`weir partition move`)"
+        }
+        Problem::InvalidCheckpoint(_) => {
+            "start the broker: Weir checks the logs without this file, and writes it again"
+        }
+        Problem::TornTail { .. } => "a crash interrupted a write that was not flushed; the next start cuts it off",
+        Problem::Unflushed(_) => "a crash left this; the next start repairs it",
+        Problem::Preallocated { .. } => "nothing is to be done",
+        Problem::MissingIndex => "the next start rebuilds it",
+        Problem::MissingSegment => "a start removes it; if a .log was deleted by hand, its records are lost here",
+        Problem::Gaps { .. } => {
+            "compaction leaves gaps; in a topic that was never compacted, these records are lost here"
+        }
+        Problem::EpochGoesBack { .. } => "no CRC covers the epoch; compare this batch with that of another replica",
+        Problem::LegacyFormat { .. } => "Apache Kafka's kafka-dump-log.sh reads them",
+    }
+}
