@@ -12,8 +12,8 @@ use weir_protocol::records::{BatchHeader, RecordBuffer};
 
 use super::dirty_log::Shape;
 
-/// The level of Weir's cleaner.
-const LEVEL: i32 = 1;
+/// The level of both cleaners: zstd's default.
+const LEVEL: i32 = 3;
 
 /// The CPU-seconds of the loop over a log of this shape.
 pub(super) fn cpu_seconds(shape: Shape) -> io::Result<f64> {
