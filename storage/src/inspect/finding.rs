@@ -79,7 +79,7 @@ pub enum Problem {
     #[error("the index has no segment")]
     MissingSegment,
     /// No batch has these offsets, in a log that was not compacted here.
-    #[error("no batch has the offsets {first} to {last}, in the first of {gaps} gaps")]
+    #[error("no batch has the offsets {first} to {last} (gap 1 of {gaps})")]
     Gaps {
         /// The first offset of the first gap.
         first: Offset,

@@ -150,14 +150,7 @@ impl<W: Write> Dump<W> {
     fn contents(&mut self, contents: Contents<'_>, folder: &Folder, file: &LogFile) -> Result<(), Stop> {
         let absolute = |relative: u32| file.offset.0.saturating_add(relative.into());
         match file.kind {
-            FileKind::Segment(SegmentFile::Log) => {
-                let offsets = self.offsets.clone();
-                self.batches(Batches::new(contents, file.offset.0), &offsets, metadata::Source::of(folder, file))
-            }
-            // The batches of a snapshot are numbered by themselves, and not by the offsets of the log.
-            FileKind::MetadataSnapshot => {
-                self.batches(Batches::new(contents, 0), &(i64::MIN..=i64::MAX), metadata::Source::of(folder, file))
-            }
+            FileKind::Segment(SegmentFile::Log) | FileKind::MetadataSnapshot => self.batches(contents, folder, file),
             FileKind::Segment(SegmentFile::OffsetIndex) => self.entries(contents, |dump, entry| {
                 let OffsetIndexEntry { relative_offset, position } = OffsetIndexEntry::decode(entry);
                 let Some(line) = dump.entry("index", absolute(relative_offset))? else { return Ok(()) };
@@ -178,13 +171,13 @@ impl<W: Write> Dump<W> {
         }
     }
 
-    fn batches(
-        &mut self,
-        mut batches: Batches<'_>,
-        offsets: &RangeInclusive<i64>,
-        source: metadata::Source,
-    ) -> Result<(), Stop> {
-        let (size, mut buffer) = (batches.size(), RecordBuffer::default());
+    fn batches(&mut self, contents: Contents<'_>, folder: &Folder, file: &LogFile) -> Result<(), Stop> {
+        // The batches of a snapshot are numbered by themselves, and not by the offsets of the log.
+        let is_snapshot = file.kind == FileKind::MetadataSnapshot;
+        let offsets = &if is_snapshot { i64::MIN..=i64::MAX } else { self.offsets.clone() };
+        let mut batches = Batches::new(contents, if is_snapshot { 0 } else { file.offset.0 });
+        let is_active = !is_snapshot && folder.segment_after(file.offset).is_none();
+        let (size, source, mut buffer) = (batches.size(), metadata::Source::of(folder, file), RecordBuffer::default());
         while let Some(piece) = batches.next_piece().map_err(Stop::input)? {
             match piece {
                 Piece::Batch(batch) if batch.header.base_offset > *offsets.end() => break,
@@ -196,8 +189,9 @@ impl<W: Write> Dump<W> {
                     }
                 }
                 Piece::Unreadable { position, end, reason } => {
-                    // An append that is under way, or a preallocation, ends a segment like this.
-                    let is_open_end = end == size && matches!(reason, Unreadable::CutOff | Unreadable::Zeros);
+                    // An append that is under way, or a preallocation, ends the active segment like this.
+                    let is_open_end =
+                        is_active && end == size && matches!(reason, Unreadable::CutOff | Unreadable::Zeros);
                     self.is_file_whole &= is_open_end;
                     self.unreadable(position, end - position, &reason.to_string())?;
                 }

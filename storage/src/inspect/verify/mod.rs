@@ -57,10 +57,11 @@ pub struct Report {
 
 impl Report {
     fn add(&mut self, path: &Path, position: Option<u64>, problem: Problem) {
-        // A running broker appends, truncates and deletes.
+        // A running broker appends to files, and truncates, renames and deletes them.
         let is_change = match &problem {
             Problem::Io(error) => matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof),
             Problem::TornTail { .. } | Problem::Unflushed(_) | Problem::EndsEarly { .. } => true,
+            Problem::MissingIndex | Problem::MissingSegment => true,
             _ => false,
         };
         if is_change && self.is_in_use {
