@@ -43,7 +43,7 @@ fn mend_crcs(bytes: &mut [u8]) {
     let mut rest = bytes;
     for size in sizes {
         let (batch, later) = rest.split_at_mut(size);
-        let crc = crc32c::crc32c(&batch[21..]);
+        let crc = weir_protocol::crc::crc32c(&batch[21..]);
         batch[17..21].copy_from_slice(&crc.to_be_bytes());
         rest = later;
     }
