@@ -262,6 +262,16 @@ mod tests {
     }
 
     #[test]
+    fn the_text_of_a_member_of_the_quorum_never_changes() {
+        use crate::quorum::{ControllerEndpoint, RaftNodeId};
+        let voter = RaftNodeId { node_id: BrokerId(3), directory_id: uuid::Uuid::from_u128(7) };
+        let endpoints = vec![ControllerEndpoint { listener: "C".into(), host: "h".into(), port: 9093 }];
+        let request = QuorumRequest::AddVoter { voter, endpoints };
+        let golden = r#"{"cluster_id":"ours","request":{"AddVoter":{"voter":[3,7],"endpoints":[{"listener":"C","host":"h","port":9093}]}}}"#;
+        assert_eq!(ForwardedQuorumRequest { cluster_id: "ours".into(), request }.encode(), format!("\0\0{golden}"));
+    }
+
+    #[test]
     fn a_field_of_a_newer_node_is_passed_over() {
         let text =
             br#"{"cluster_id":"ours","request":{"AllocateProducerIds":{"broker":1,"broker_epoch":2,"mood":"good"}}}"#;

@@ -288,6 +288,29 @@ mod tests {
         assert_eq!(&batch[BatchHeader::LEN..], &[24, 0, 0, 0, 8, 0, 0, 0x4e, 0x20, 4, 0, 0, 0]);
     }
 
+    /// Checks the key and the value of the one record in `batch`.
+    #[track_caller]
+    fn check_record(batch: Bytes, key: Option<[u8; 4]>, value: &[&[u8]]) {
+        assert_eq!(BatchHeader::parse(&batch).unwrap().is_control(), key.is_some());
+        let record = RecordIter::new(batch, MAX_BATCH_BYTES).unwrap().next().unwrap().unwrap();
+        assert_eq!(record.key.as_deref(), key.as_ref().map(|key| &key[..]));
+        assert_eq!(record.value.unwrap(), value.concat());
+    }
+
+    #[test]
+    fn the_bytes_of_entries_and_of_snapshots_never_change() {
+        let node = [&[0, 0, 0, 1][..], &[0; 15], &[2]].concat();
+        let members = [&[0, 0][..], &[0, 0, 0, 1], &[0, 0, 0, 1], &node, &[0, 0, 0, 1], &node, &[0; 4]].concat();
+        let entry = |payload| encode_entry(&Entry { log_id: log_id(7, 42), payload }, 5).unwrap().freeze();
+        check_record(entry(EntryPayload::Normal(Change(Bytes::from_static(b"change")))), None, &[b"change"]);
+        check_record(entry(EntryPayload::Membership(membership())), Some([0, 0, 0x4e, 0x21]), &[&members]);
+
+        let stored = StoredMembership::new(Some(log_id(7, 42)), membership());
+        let value = [&[0, 0, 0, 0, 0, 0, 0, 42][..], &[0, 0, 0, 7], &members];
+        check_record(snapshot_membership(1, 7, &stored).unwrap(), Some([0, 0, 0x4e, 0x22]), &value);
+        check_record(snapshot_footer(2, 7).unwrap(), Some([0, 0, 0, 4]), &[&[0, 0, 0]]);
+    }
+
     #[test]
     fn a_flipped_bit_anywhere_under_the_crc_is_an_error() {
         let entry = Entry { log_id: log_id(1, 0), payload: EntryPayload::Membership(membership()) };

@@ -176,6 +176,17 @@ mod tests {
     }
 
     #[test]
+    fn the_bytes_of_a_joint_configuration_with_a_learner_never_change() {
+        let node = |id: u8| [&[0, 0, 0, id][..], &[0; 15], &[0xab]].concat();
+        let configs = [&[0, 0, 0, 2][..], &[0, 0, 0, 1], &node(1), &[0, 0, 0, 2], &node(1), &node(2)].concat();
+        let endpoints = b"\0\0\0\x01\0\0\0\x0aCONTROLLER\0\0\0\x06zone-a\x23\x85";
+        let nodes = [&[0, 0, 0, 3][..], &node(1), endpoints, &node(2), &[0; 4], &node(7), &[0; 4]].concat();
+        let mut bytes = Vec::new();
+        encode_membership(&joint(), &mut bytes);
+        assert_eq!(bytes, [&[0, 0][..], &configs, &nodes].concat());
+    }
+
+    #[test]
     fn every_cut_and_every_absurd_count_is_an_error() {
         let mut bytes = Vec::new();
         encode_membership(&joint(), &mut bytes);

@@ -1,3 +1,5 @@
+//! Tests of the calls between members: round trips, damaged bytes, and the bytes that released versions send.
+
 use openraft::EntryPayload;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
@@ -116,39 +118,115 @@ fn every_call_survives_the_round_trip_and_no_cut_of_one_is_a_call() {
     check(&Features, &[supported.into(), [].into()]);
 }
 
+fn node_bytes(id: u8, directory: u8) -> Vec<u8> {
+    [&[0, 0, 0, id][..], &[0; 15], &[directory]].concat()
+}
+
+fn int64(value: u8) -> Vec<u8> {
+    u64::from(value).to_be_bytes().to_vec()
+}
+
+/// The bytes of `vote(term)`.
+fn vote_bytes(term: u8) -> Vec<u8> {
+    [&int64(term)[..], &node_bytes(1, 0xa), &[1]].concat()
+}
+
+fn log_id_bytes(term: u8, index: u8) -> Vec<u8> {
+    [&[1][..], &int64(term), &int64(index)].concat()
+}
+
+const NO_LOG_ID: [u8; 17] = [0; 17];
+
+/// The endpoints of `leader()`.
+const ENDPOINTS: &[u8] = b"\0\0\0\x01\0\0\0\x01C\0\0\0\x01h\x23\x85";
+
+/// Checks the bytes of a request: `header()`, then `body`.
+#[track_caller]
+fn check_request_bytes<R: Rpc>(request: &R, body: &[&[u8]]) {
+    let header_bytes = [&b"\0\0\0\0\0\x01c"[..], &node_bytes(1, 0xa), &[0; 15], &[0xf, 1], &node_bytes(2, 0xb)];
+    assert_eq!(encode_request(&header(), request).unwrap(), [header_bytes.concat(), body.concat()].concat());
+}
+
+/// Checks the bytes of an answer: `responder()`, then `body`.
+#[track_caller]
+fn check_answer_bytes<R: Rpc>(answer: R::Answer, body: &[&[u8]]) {
+    let golden = [&[0, 0, 0, 0][..], &node_bytes(2, 0xb), &[0; 15], &[0xe], &body.concat()].concat();
+    assert_eq!(encode_answer::<R>(&responder(), &answer), golden);
+}
+
+#[test]
+fn the_numbers_of_the_calls_never_change() {
+    let kinds = [
+        AppendEntries::KIND,
+        RequestVote::KIND,
+        PreVote::KIND,
+        SnapshotChunk::KIND,
+        TransferLeader::KIND,
+        Probe::KIND,
+        Join::KIND,
+        Features::KIND,
+    ];
+    assert_eq!(kinds.map(|kind| kind as i16), [0, 1, 2, 3, 4, 5, 6, 7]);
+}
+
 #[test]
 fn the_bytes_of_a_vote_never_change() {
-    let node = |id: u8, directory: u8| [&[0, 0, 0, id][..], &[0; 15], &[directory]].concat();
-    let number = |value: u8| [&[0; 7][..], &[value]].concat();
-    let request = [
-        &[0, 0, 0, 0, 0, 1, b'c'][..],
-        &node(1, 0xa),
-        &[0; 15],
-        &[0xf, 1],
-        &node(2, 0xb),
-        &number(3),
-        &node(1, 0xa),
-        &[1, 1],
-        &number(2),
-        &number(7),
-        &[0],
-    ];
-    let vote_request = RequestVote::with(VoteRequest::new(vote(3), Some(log_id(2, 7))));
-    assert_eq!(encode_request(&header(), &vote_request).unwrap(), request.concat());
-    let answer = [
-        &[0, 0, 0, 0][..],
-        &node(2, 0xb),
-        &[0; 15],
-        &[0xe],
-        &number(3),
-        &node(1, 0xa),
-        &[1, 0],
-        &number(0),
-        &number(0),
-        &[1],
-    ];
+    let mut request = VoteRequest::new(vote(3), Some(log_id(2, 7)));
+    check_request_bytes(&RequestVote::with(request.clone()), &[&vote_bytes(3), &log_id_bytes(2, 7), &[0]]);
+    check_request_bytes(&PreVote::with(request.clone()), &[&vote_bytes(3), &log_id_bytes(2, 7), &[0]]);
+    request.leadership_transfer = true;
+    check_request_bytes(&RequestVote::with(request), &[&vote_bytes(3), &log_id_bytes(2, 7), &[1]]);
     let granted = VoteResponse { vote: vote(3), last_log_id: None, vote_granted: true };
-    assert_eq!(encode_answer::<RequestVote>(&responder(), &granted), answer.concat());
+    check_answer_bytes::<RequestVote>(granted, &[&vote_bytes(3), &NO_LOG_ID, &[1]]);
+}
+
+/// The bytes of the entries themselves are pinned in `entry_batch`.
+#[test]
+fn the_bytes_of_an_append_never_change() {
+    let heartbeat = AppendEntriesRequest { entries: Vec::new(), leader_commit: Some(log_id(2, 5)), ..append().0 };
+    let body = [&vote_bytes(3)[..], &log_id_bytes(2, 7), &log_id_bytes(2, 5), &[0; 4]];
+    check_request_bytes(&AppendEntries(heartbeat), &body);
+    check_answer_bytes::<AppendEntries>(AppendEntriesResponse::Success, &[&[0]]);
+    check_answer_bytes::<AppendEntries>(AppendEntriesResponse::Conflict, &[&[2]]);
+    check_answer_bytes::<AppendEntries>(AppendEntriesResponse::HigherVote(vote(4)), &[&[3], &vote_bytes(4)]);
+}
+
+#[test]
+fn the_bytes_of_a_hand_over_never_change() {
+    let request = TransferLeaderRequest::new(vote(3), RaftNodeId::from((2, 0xb)), Some(log_id(2, 7)));
+    check_request_bytes(&TransferLeader(request), &[&vote_bytes(3), &node_bytes(2, 0xb), &log_id_bytes(2, 7)]);
+    check_answer_bytes::<TransferLeader>(Ok(()), &[&[0]]);
+    let changed = TransferLeaderError::VoteChanged { expected: vote(3), actual: vote(4) };
+    check_answer_bytes::<TransferLeader>(Err(changed), &[&[1], &vote_bytes(3), &vote_bytes(4)]);
+    let behind = TransferLeaderError::LogNotFlushed { expected: Some(log_id(2, 7)), actual: None };
+    check_answer_bytes::<TransferLeader>(Err(behind), &[&[2], &log_id_bytes(2, 7), &NO_LOG_ID]);
+}
+
+#[test]
+fn the_bytes_of_a_part_of_a_snapshot_never_change() {
+    let id = SnapshotId { end_offset: 42, epoch: 3 };
+    let chunk = SnapshotChunk { vote: vote(3), id, size: 9, position: 4, bytes: Bytes::from_static(b"part") };
+    check_request_bytes(&chunk, &[&vote_bytes(3), &int64(42), &int64(3), &int64(9), &int64(4), b"\0\0\0\x04part"]);
+    let answer = SnapshotChunkAnswer { vote: vote(3), next_position: 8 };
+    check_answer_bytes::<SnapshotChunk>(answer, &[&vote_bytes(3), &int64(8)]);
+}
+
+#[test]
+fn the_bytes_of_probes_joins_and_features_never_change() {
+    let leader_bytes = [&[1][..], &node_bytes(1, 0xa), ENDPOINTS].concat();
+    check_request_bytes(&Probe, &[]);
+    let (cluster_id, configured) = (Some("c".into()), "1,2".into());
+    let known = ProbeAnswer { cluster_id, blank: false, may_vote: true, configured, leader: Some(leader()) };
+    check_answer_bytes::<Probe>(known, &[b"\0\0\0\x01c", &[0, 1], b"\0\0\0\x031,2", &leader_bytes]);
+
+    check_request_bytes(&Join { endpoints: leader().endpoints, to_vote: true }, &[ENDPOINTS, &[1]]);
+    check_answer_bytes::<Join>(JoinAnswer::Joined, &[&[0]]);
+    check_answer_bytes::<Join>(JoinAnswer::Pending, &[&[1]]);
+    check_answer_bytes::<Join>(JoinAnswer::NotLeader(Some(leader())), &[&[2], &leader_bytes]);
+    check_answer_bytes::<Join>(JoinAnswer::Denied("no".into()), &[&[3], b"\0\0\0\x02no"]);
+
+    check_request_bytes(&Features, &[]);
+    check_answer_bytes::<Features>([("f".into(), (7, 27))].into(), &[&[0, 0, 0, 1], b"\0\0\0\x01f", &[0, 7, 0, 27]]);
 }
 
 #[test]
