@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use weir_protocol::error_code::ErrorCode;
 
-use super::readable::OfNewerBuild;
-use super::types::RaftNodeId;
+use super::disk::readable::OfNewerBuild;
+use super::raft::types::RaftNodeId;
 
 /// Failure that ended the controller.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,0 +1,68 @@
+//! Requests about the quorum itself, which only the active controller can serve.
+
+use std::future::Future;
+
+use serde::{Deserialize, Serialize};
+
+use super::Controller;
+use super::describe::QuorumDescription;
+use crate::quorum::failure::SubmitError;
+use crate::quorum::membership::queue::VoterChangeError;
+use crate::quorum::peers::transport::PeerFuture;
+use crate::quorum::raft::types::{ControllerEndpoint, RaftNodeId};
+
+/// A question about the quorum, or a change of its voters.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QuorumRequest {
+    /// Describe the members and how far each has replicated (Kafka: DescribeQuorum).
+    Describe,
+    /// Give a node a vote (Kafka: AddRaftVoter, KIP-853).
+    AddVoter {
+        /// The node.
+        voter: RaftNodeId,
+        /// Its controller listeners.
+        endpoints: Vec<ControllerEndpoint>,
+    },
+    /// Remove a node's vote; the node stays as a learner (Kafka: RemoveRaftVoter, KIP-853).
+    RemoveVoter {
+        /// The node.
+        voter: RaftNodeId,
+    },
+}
+
+/// Answer to a [`QuorumRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QuorumResponse {
+    /// The quorum as its leader sees it.
+    Described(QuorumDescription),
+    /// Outcome of a change of the voters.
+    VotersChanged(Result<(), VoterChangeError>),
+}
+
+impl Controller {
+    /// Serves a request about the quorum. Fails with the leader's id if this node is not the active controller.
+    pub fn ask(
+        &self,
+        request: QuorumRequest,
+    ) -> impl Future<Output = Result<QuorumResponse, SubmitError>> + Send + 'static + use<> {
+        let described = self.describe_quorum();
+        let own = self.node_id();
+        let change: Option<PeerFuture<Result<(), VoterChangeError>>> = match request {
+            QuorumRequest::Describe => None,
+            QuorumRequest::AddVoter { voter, endpoints } => Some(Box::pin(self.add_voter(voter, endpoints))),
+            QuorumRequest::RemoveVoter { voter } => Some(Box::pin(self.remove_voter(voter))),
+        };
+        async move {
+            if described.leader != Some(own) {
+                return Err(SubmitError::NotController { leader: described.leader });
+            }
+            match change {
+                None => Ok(QuorumResponse::Described(described)),
+                Some(change) => match change.await {
+                    Err(VoterChangeError::NotController { leader }) => Err(SubmitError::NotController { leader }),
+                    outcome => Ok(QuorumResponse::VotersChanged(outcome)),
+                },
+            }
+        }
+    }
+}
