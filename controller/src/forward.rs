@@ -21,9 +21,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::Offset;
 
-use crate::autoscale::{BrokerLoad, Claims};
+use crate::autoscale::BrokerLoad;
 use crate::decide::{ControllerRequest, ControllerResponse};
 use crate::quorum::{QuorumRequest, QuorumResponse, SubmitError};
+use crate::quota::Claims;
 
 const VERSION: i16 = 0;
 

@@ -11,10 +11,7 @@ use super::census::Census;
 use super::target::Target;
 use super::{Policy, Reports};
 use crate::balance::Resource;
-use crate::image::{ConfigResource, MetadataImage, ResourceConfigs};
-
-/// The config that lists the brokers that are short of disk.
-pub const SHORT_OF_DISK: &str = "serverless.brokers.short.of.disk";
+use crate::image::{ConfigResource, MetadataImage, ResourceConfigs, SHORT_OF_DISK};
 
 const MINUTE_MS: i64 = 60_000;
 /// Growth is measured over up to an hour, and not believed before ten minutes.

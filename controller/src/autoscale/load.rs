@@ -1,14 +1,9 @@
 //! The load that a broker reports with its heartbeats. Soft state: it is never stored.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::TopicPartition;
 
-/// Use of limits that hold for the whole cluster, by the name of each limit. The active controller adds up those of all
-/// brokers, and knows no name's meaning.
-pub type Claims = BTreeMap<Arc<str>, u64>;
+use crate::quota::Claims;
 
 /// A broker's load, on average since its last report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

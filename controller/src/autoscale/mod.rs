@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `load`, `demand` | a broker's report; the sum of the reports, in brokers |
 //! | `policy`, `schedule` | the operator's settings |
-//! | `fleet` | the brokers that the cluster has added, and their stages: the only durable state |
+//! | [`Fleet`], in the image | the brokers that the cluster has added, and their stages: the only durable state |
 //! | `census` | what the metadata say about brokers and replicas |
 //! | `target`, `surplus` | the number of brokers, and its reason; the time at which spare brokers go |
 //! | `staffing` | the next stage of each added broker, and its zone |
@@ -33,7 +33,6 @@ mod autoscaler;
 mod census;
 mod demand;
 mod disks;
-mod fleet;
 mod hot_topics;
 mod instance;
 mod load;
@@ -50,13 +49,15 @@ mod traffic;
 
 pub use autoscaler::{Autoscaler, Reports, SAMPLE_INTERVAL_MS, Steps};
 pub use demand::Measure;
-pub use disks::{SHORT_OF_DISK, short_of_disk};
-pub use fleet::{FLEET, Fleet, Stage};
+pub use disks::short_of_disk;
 pub use hot_topics::MAX_PARTITIONS;
 pub use instance::Instance;
-pub use load::{BrokerLoad, Claims, PartitionTraffic};
+pub use load::{BrokerLoad, PartitionTraffic};
 pub use policy::{Capacity, Policy};
 pub use provisioning::{Outcome, ProvisionerCall};
 pub use replay::{Cluster as ReplayedCluster, MAX_TRACE_SECONDS, Replay, TracePoint, replay};
 pub use schedule::{Schedule, ScheduleError};
 pub use status::{BrokerStatus, Decision, Status, Use};
+
+pub use crate::image::{FLEET, Fleet, SHORT_OF_DISK, Stage};
+pub use crate::quota::Claims;

@@ -1,7 +1,7 @@
 //! Balancing: chooses the replicas and leaderships to move so that no broker carries much more than the others.
 //!
 //! Pure: turns a picture of the cluster's load into a [`Plan`] of steps, each with its reason. The plan is a proposal;
-//! [`moves`](crate::moves) orders its reassignments and elections. Rules for every plan:
+//! `moves` orders its reassignments and elections. Rules for every plan:
 //!
 //! - No step puts a partition into fewer zones than before, or crowds it more in one, unless a drained broker leaves no
 //!   other choice. A partition that could be in more zones is spread first.

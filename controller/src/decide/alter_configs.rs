@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use super::config_changes::{self, AlterConfigsResponse, Existence, trimmed};
 use super::{ApiError, Context, Decision, HELD_FEATURES, REMOVED_VOTERS, config_effects};
-use crate::autoscale::{FLEET, SHORT_OF_DISK};
-use crate::image::{ConfigResource, MetadataImage, ResourceConfigs};
+use crate::image::{ConfigResource, FLEET, MetadataImage, ResourceConfigs, SHORT_OF_DISK};
 use crate::record::ConfigRecord;
 use serde::{Deserialize, Serialize};
 

@@ -15,8 +15,7 @@ use super::config_changes::{self, Existence, trimmed};
 use super::placement::ReplicaPlacer;
 use super::topic_name::{CLUSTER_METADATA_TOPIC, check_topic_name};
 use super::{ApiError, Context, Decision, Defaults, MAX_PARTITIONS_PER_REQUEST, ReplicaAssignment, manual_assignment};
-use crate::autoscale::Fleet;
-use crate::image::{ConfigResource, MetadataImage, ResourceConfigs};
+use crate::image::{ConfigResource, Fleet, MetadataImage, ResourceConfigs};
 use crate::record::{ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord};
 
 /// Creates topics.

@@ -9,8 +9,7 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::config_changes::{self, AlterConfigsResponse, Existence};
 use super::{ApiError, Context, Decision, config_effects};
-use crate::autoscale::{FLEET, Stage};
-use crate::image::{ConfigResource, MetadataImage, ResourceConfigs};
+use crate::image::{ConfigResource, FLEET, MetadataImage, ResourceConfigs, Stage};
 use crate::record::ConfigRecord;
 
 /// Alters single configs of resources.

@@ -12,8 +12,7 @@ use std::sync::Arc;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
 use super::PartitionReassignment;
-use crate::autoscale::Fleet;
-use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration, Topic};
+use crate::image::{BrokerRegistration, Fleet, MetadataImage, PartitionRegistration, Topic};
 
 /// Returns the moves that give partitions the number of replicas `wanted` for their topic, or as many as the brokers
 /// allow. At most `in_progress` partitions of internal topics move at a time, including those that already do.

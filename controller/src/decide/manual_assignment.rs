@@ -7,8 +7,7 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionIndex, 
 
 use super::ApiError;
 use super::placement::default_directory;
-use crate::autoscale::{Fleet, Stage};
-use crate::image::MetadataImage;
+use crate::image::{Fleet, MetadataImage, Stage};
 use crate::record::{LeaderRecoveryState, PartitionRecord};
 
 /// The replicas that a request wants for a new partition.

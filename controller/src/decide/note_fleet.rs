@@ -11,8 +11,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
 use super::{ApiError, Context, Decision, config_changes};
-use crate::autoscale::{FLEET, Fleet, SHORT_OF_DISK, Stage};
-use crate::image::{ConfigResource, MetadataImage};
+use crate::image::{ConfigResource, FLEET, Fleet, MetadataImage, SHORT_OF_DISK, Stage};
 
 /// Replaces the notes of serverless mode.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

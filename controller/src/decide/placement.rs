@@ -18,8 +18,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
 use super::ApiError;
-use crate::autoscale::Fleet;
-use crate::image::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, MetadataImage};
+use crate::image::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Fleet, MetadataImage};
 
 /// The brokers and directories of one partition's replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]

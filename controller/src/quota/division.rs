@@ -15,14 +15,16 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::autoscale::Claims;
-
 /// The most tenants that one broker names in its claims for one resource.
 const MAX_CLAIMING_TENANTS: usize = 256;
 /// The longest name of a tenant in a claim.
 const MAX_NAME_BYTES: usize = 512;
 /// The most of a limit that tenants without a name in the claims take away from the others.
 const MAX_UNNAMED_SHARE: f64 = 0.9;
+
+/// Use of limits that hold for the whole cluster, by the name of each limit. The active controller adds up those of all
+/// brokers, and knows no name's meaning.
+pub type Claims = BTreeMap<Arc<str>, u64>;
 
 /// The demand of a tenant on one broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -18,7 +18,7 @@ mod meter;
 mod turns;
 
 pub use accounts::{Account, AccountKey, Accounts, QuotaWindow, throttle_time_ms};
-pub use division::{Demand, Demands, Division, Others, Share, claim};
+pub use division::{Claims, Demand, Demands, Division, Others, Share, claim};
 pub use ledger::Ledger;
 pub use meter::{Limit, Meter};
 pub use turns::Turns;

@@ -14,10 +14,13 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::BrokerId;
 
-use crate::image::{ConfigResource, MetadataImage};
+use super::{ConfigResource, MetadataImage};
 
 /// The config that holds the fleet.
 pub const FLEET: &str = "serverless.added.brokers";
+
+/// The config that lists the brokers that are short of disk.
+pub const SHORT_OF_DISK: &str = "serverless.brokers.short.of.disk";
 
 /// The stage of an added broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
