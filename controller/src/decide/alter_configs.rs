@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::config_changes::{self, AlterConfigsResponse, Existence, trimmed};
+use super::config_changes::{self, AlterConfigsResponse, Existence, ResourceChanges, trimmed};
 use super::{ApiError, Context, Decision, HELD_FEATURES, REMOVED_VOTERS, config_effects};
 use crate::image::{ConfigResource, FLEET, MetadataImage, ResourceConfigs, SHORT_OF_DISK};
 use crate::record::ConfigRecord;
@@ -33,35 +33,31 @@ pub(super) fn decide(
     request: &AlterConfigsRequest,
     context: &mut Context<'_>,
 ) -> Decision<AlterConfigsResponse> {
-    let context = &*context;
-    let decision = config_changes::decide_each(
-        &request.resources,
-        |resource| &resource.resource,
-        request.validate_only,
-        |resource| replace(image, resource, context),
-    );
-    config_effects::with_effects(image, decision, context)
+    config_changes::decide_each(image, &request.resources, request.validate_only, context)
 }
 
-fn replace(
-    image: &MetadataImage,
-    request: &ResourceConfigValues,
-    context: &Context<'_>,
-) -> Result<Vec<ConfigRecord>, ApiError> {
-    let nulls = request.configs.iter().filter(|(_, value)| value.is_none());
-    config_changes::check_keys(request.configs.iter().map(|(key, _)| key), nulls.map(|(key, _)| key))?;
-    let resource = &request.resource;
-    let existing = config_changes::existing(image, resource);
-    let configs: ResourceConfigs =
-        request.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).collect();
-    config_changes::check(image, resource, &configs, Existence::Required, context)?;
-    let set =
-        configs.iter().filter(|(key, value)| config_changes::must_record(resource, existing.get(&**key), Some(*value)));
-    let set = set.map(|(key, value)| config_changes::record(resource, key, Some(value.clone())));
-    // Clients do not know the configs that the controller keeps for itself, and do not mean to unset them.
-    let is_own = |key: &str| [REMOVED_VOTERS, HELD_FEATURES, FLEET, SHORT_OF_DISK].contains(&key);
-    let unset = existing.keys().filter(|key| !configs.contains_key(&**key) && !is_own(key));
-    let records: Vec<_> = set.chain(unset.map(|key| config_changes::record(resource, key, None))).collect();
-    config_effects::check(image, resource, &records)?;
-    Ok(records)
+impl ResourceChanges for ResourceConfigValues {
+    fn resource(&self) -> &ConfigResource {
+        &self.resource
+    }
+
+    fn records(&self, image: &MetadataImage, context: &Context<'_>) -> Result<Vec<ConfigRecord>, ApiError> {
+        let nulls = self.configs.iter().filter(|(_, value)| value.is_none());
+        config_changes::check_keys(self.configs.iter().map(|(key, _)| key), nulls.map(|(key, _)| key))?;
+        let resource = &self.resource;
+        let existing = config_changes::existing(image, resource);
+        let configs: ResourceConfigs =
+            self.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).collect();
+        config_changes::check(image, resource, &configs, Existence::Required, context)?;
+        let set = configs
+            .iter()
+            .filter(|(key, value)| config_changes::must_record(resource, existing.get(&**key), Some(*value)));
+        let set = set.map(|(key, value)| config_changes::record(resource, key, Some(value.clone())));
+        // Clients do not know the configs that the controller keeps for itself, and do not mean to unset them.
+        let is_own = |key: &str| [REMOVED_VOTERS, HELD_FEATURES, FLEET, SHORT_OF_DISK].contains(&key);
+        let unset = existing.keys().filter(|key| !configs.contains_key(&**key) && !is_own(key));
+        let records: Vec<_> = set.chain(unset.map(|key| config_changes::record(resource, key, None))).collect();
+        config_effects::check(image, resource, &records)?;
+        Ok(records)
+    }
 }

@@ -9,7 +9,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
 use super::topic_name::check_topic_name;
-use super::{ApiError, Context, Decision};
+use super::{ApiError, Context, Decision, config_effects};
 use crate::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use crate::record::{ConfigRecord, ConfigResourceType, MAX_STRING_BYTES, MetadataRecord};
 
@@ -38,25 +38,35 @@ pub(super) enum Existence {
     Created,
 }
 
+/// The changes that a request wants for one resource.
+pub(super) trait ResourceChanges {
+    fn resource(&self) -> &ConfigResource;
+
+    /// Checks the changes, and returns their records.
+    fn records(&self, image: &MetadataImage, context: &Context<'_>) -> Result<Vec<ConfigRecord>, ApiError>;
+}
+
 /// Decides each resource on its own: all of its changes are made, or none. A resource named twice is refused both
-/// times.
-pub(super) fn decide_each<'r, T>(
-    requests: &'r [T],
-    resource: impl Fn(&'r T) -> &'r ConfigResource,
+/// times. Adds the changes of partitions that follow from the new configs.
+pub(super) fn decide_each(
+    image: &MetadataImage,
+    requests: &[impl ResourceChanges],
     validate_only: bool,
-    decide: impl Fn(&'r T) -> Result<Vec<ConfigRecord>, ApiError>,
+    context: &Context<'_>,
 ) -> Decision<AlterConfigsResponse> {
     let mut counts: HashMap<&ConfigResource, usize> = HashMap::new();
     for request in requests {
-        *counts.entry(resource(request)).or_default() += 1;
+        *counts.entry(request.resource()).or_default() += 1;
     }
     let mut records = Vec::new();
     let resources = requests.iter().map(|request| {
-        let resource = resource(request);
+        let resource = request.resource();
         let outcome = if counts[resource] > 1 {
             Err(ApiError::new(ErrorCode::InvalidRequest, "Each resource must appear at most once."))
         } else {
-            decide(request).map(|changes| records.extend(changes.into_iter().map(MetadataRecord::Config)))
+            request
+                .records(image, context)
+                .map(|changes| records.extend(changes.into_iter().map(MetadataRecord::Config)))
         };
         ResourceResult { resource: resource.clone(), outcome }
     });
@@ -64,7 +74,7 @@ pub(super) fn decide_each<'r, T>(
     if validate_only {
         records.clear();
     }
-    Decision { records, response: AlterConfigsResponse { resources } }
+    config_effects::with_effects(image, Decision { records, response: AlterConfigsResponse { resources } }, context)
 }
 
 /// Refuses keys that occur twice, and the keys in `nulls`, which lack a required value.

@@ -4,7 +4,6 @@
 //! Kafka counts its old and its new replicas together; here the new partitions get as many as it will have. The
 //! coordinators' topics get none, although Kafka allows it: their keys would be looked for in other partitions.
 
-use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -13,6 +12,7 @@ use weir_protocol::ids::{BrokerId, PartitionIndex};
 use weir_protocol::usage::USAGE_TOPIC;
 
 use super::placement::ReplicaPlacer;
+use super::topic_name::each_name_once;
 use super::{ApiError, Context, Decision, MAX_PARTITIONS_PER_REQUEST, manual_assignment};
 use crate::image::{MetadataImage, Topic};
 use crate::record::{MetadataRecord, PartitionRecord};
@@ -58,20 +58,12 @@ pub(super) fn decide(
     request: &CreatePartitionsRequest,
     context: &mut Context<'_>,
 ) -> Decision<CreatePartitionsResponse> {
-    let mut counts: HashMap<&str, usize> = HashMap::new();
-    for topic in &request.topics {
-        *counts.entry(&topic.name).or_default() += 1;
-    }
-    let mut answered = BTreeSet::new();
     let mut records = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());
     let mut placer = None;
-    for topic in &request.topics {
-        let outcome = if counts[&*topic.name] > 1 {
-            if !answered.insert(&*topic.name) {
-                continue;
-            }
-            Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+    for (topic, is_unique) in each_name_once(&request.topics, |topic| &topic.name) {
+        let outcome = if let Err(repeated) = is_unique {
+            Err(repeated)
         } else if context.defaults.internal_replication.contains_key(&topic.name) && &*topic.name != USAGE_TOPIC {
             let message = format!(
                 "The partitions of {} cannot be changed: coordinators find each group and transaction by their number, \

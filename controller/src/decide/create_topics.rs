@@ -4,7 +4,7 @@
 //! Counterpart of Kafka's `ReplicationControlManager.createTopics`, and of the checks that `ControllerApis` makes
 //! before it.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use weir_protocol::ids::{PartitionIndex, TopicId};
 
 use super::config_changes::{self, Existence, trimmed};
 use super::placement::ReplicaPlacer;
-use super::topic_name::{CLUSTER_METADATA_TOPIC, check_topic_name};
+use super::topic_name::{CLUSTER_METADATA_TOPIC, check_topic_name, each_name_once};
 use super::{ApiError, Context, Decision, Defaults, MAX_PARTITIONS_PER_REQUEST, ReplicaAssignment, manual_assignment};
 use crate::image::{ConfigResource, Fleet, MetadataImage, ResourceConfigs};
 use crate::record::{ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord};
@@ -76,21 +76,13 @@ pub(super) fn decide(
     request: &CreateTopicsRequest,
     context: &mut Context<'_>,
 ) -> Decision<CreateTopicsResponse> {
-    let mut counts: HashMap<&str, usize> = HashMap::new();
-    for topic in &request.topics {
-        *counts.entry(&topic.name).or_default() += 1;
-    }
     let excessive = claimed_partitions(request, context.defaults.num_partitions) > MAX_PARTITIONS_PER_REQUEST;
     let mut records = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());
-    let mut answered = BTreeSet::new();
     let mut placer = None;
-    for topic in &request.topics {
-        let outcome = if counts[&*topic.name] > 1 {
-            if !answered.insert(&*topic.name) {
-                continue;
-            }
-            Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+    for (topic, is_unique) in each_name_once(&request.topics, |topic| &topic.name) {
+        let outcome = if let Err(repeated) = is_unique {
+            Err(repeated)
         } else if excessive {
             let message = "Excessively large number of partitions per request.";
             Err(ApiError::new(ErrorCode::PolicyViolation, message))

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
 
-use super::config_changes::{self, AlterConfigsResponse, Existence};
+use super::config_changes::{self, AlterConfigsResponse, Existence, ResourceChanges};
 use super::{ApiError, Context, Decision, config_effects};
 use crate::image::{ConfigResource, FLEET, MetadataImage, ResourceConfigs, Stage};
 use crate::record::ConfigRecord;
@@ -81,42 +81,37 @@ pub(super) fn decide(
     request: &IncrementalAlterConfigsRequest,
     context: &mut Context<'_>,
 ) -> Decision<AlterConfigsResponse> {
-    let context = &*context;
-    let decision = config_changes::decide_each(
-        &request.resources,
-        |resource| &resource.resource,
-        request.validate_only,
-        |resource| alter(image, resource, context),
-    );
-    config_effects::with_effects(image, decision, context)
+    config_changes::decide_each(image, &request.resources, request.validate_only, context)
 }
 
-fn alter(
-    image: &MetadataImage,
-    request: &ResourceConfigOperations,
-    context: &Context<'_>,
-) -> Result<Vec<ConfigRecord>, ApiError> {
-    let operations = &request.operations;
-    let nulls = operations.iter().filter(|op| op.operation != ConfigOperationType::Delete && op.value.is_none());
-    config_changes::check_keys(operations.iter().map(|op| &op.key), nulls.map(|op| &op.key))?;
-    let resource = &request.resource;
-    let existing = config_changes::existing(image, resource);
-    let mut configs = ResourceConfigs::clone(&existing);
-    let mut records = Vec::new();
-    for operation in operations {
-        let before = existing.get(&operation.key);
-        let after = apply(resource, operation, before, context)?;
-        match &after {
-            Some(value) => drop(configs.insert(operation.key.clone(), value.clone())),
-            None => drop(configs.remove(&operation.key)),
-        }
-        if config_changes::must_record(resource, before, after.as_ref()) {
-            records.push(config_changes::record(resource, &operation.key, after));
-        }
+impl ResourceChanges for ResourceConfigOperations {
+    fn resource(&self) -> &ConfigResource {
+        &self.resource
     }
-    config_effects::check(image, resource, &records)?;
-    config_changes::check(image, resource, &configs, Existence::Required, context)?;
-    Ok(records)
+
+    fn records(&self, image: &MetadataImage, context: &Context<'_>) -> Result<Vec<ConfigRecord>, ApiError> {
+        let operations = &self.operations;
+        let nulls = operations.iter().filter(|op| op.operation != ConfigOperationType::Delete && op.value.is_none());
+        config_changes::check_keys(operations.iter().map(|op| &op.key), nulls.map(|op| &op.key))?;
+        let resource = &self.resource;
+        let existing = config_changes::existing(image, resource);
+        let mut configs = ResourceConfigs::clone(&existing);
+        let mut records = Vec::new();
+        for operation in operations {
+            let before = existing.get(&operation.key);
+            let after = apply(resource, operation, before, context)?;
+            match &after {
+                Some(value) => drop(configs.insert(operation.key.clone(), value.clone())),
+                None => drop(configs.remove(&operation.key)),
+            }
+            if config_changes::must_record(resource, before, after.as_ref()) {
+                records.push(config_changes::record(resource, &operation.key, after));
+            }
+        }
+        config_effects::check(image, resource, &records)?;
+        config_changes::check(image, resource, &configs, Existence::Required, context)?;
+        Ok(records)
+    }
 }
 
 fn apply(

@@ -1,5 +1,7 @@
 //! Rules for topic names (Kafka's `Topic`).
 
+use std::collections::HashMap;
+
 use weir_protocol::error_code::ErrorCode;
 
 use super::ApiError;
@@ -9,6 +11,21 @@ pub const MAX_TOPIC_NAME_LENGTH: usize = 249;
 
 /// Kafka's topic name for the metadata log, which is no ordinary topic.
 pub const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+
+/// Returns the first of `topics` with each name, in their order. It comes with an error if the name is repeated.
+pub(super) fn each_name_once<T>(
+    topics: &[T],
+    name: fn(&T) -> &str,
+) -> impl Iterator<Item = (&T, Result<(), ApiError>)> {
+    let mut counts: HashMap<&str, usize> = HashMap::new();
+    for topic in topics {
+        *counts.entry(name(topic)).or_default() += 1;
+    }
+    topics.iter().filter_map(move |topic| match counts.remove(name(topic))? {
+        1 => Some((topic, Ok(()))),
+        _ => Some((topic, Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.")))),
+    })
+}
 
 /// Checks a topic name on its own, without regard to existing topics.
 pub fn check_topic_name(name: &str) -> Result<(), ApiError> {
