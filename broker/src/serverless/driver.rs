@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
-use weir_controller::autoscale::{Autoscaler, Fleet, Outcome, Policy, ProvisionerCall, Status, Steps};
+use weir_controller::autoscale::{Autoscaler, Fleet, Now, Outcome, Policy, ProvisionerCall, Status, Steps};
 use weir_controller::decide::ControllerResponse::NoteFleet;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
@@ -70,7 +70,12 @@ impl Driver {
             let (began, image) = (Instant::now(), controller.image());
             let mut policy = self.policy(&image);
             let limited = published_ports::limit(&mut policy, &self.node.client_addresses, &self.node.troubles);
-            let steps = autoscaler.next((elapsed_ms(), now_ms()), &policy, &image, exchange.reports(began));
+            let steps = autoscaler.next(
+                Now { monotonic_ms: elapsed_ms(), wall_ms: now_ms() },
+                &policy,
+                &image,
+                exchange.reports(began),
+            );
             let pause = MIN_PAUSE.max(began.elapsed() * PAUSE_PER_WORK);
             let mut status = autoscaler.status().clone();
             log(&steps, &status, exchange.status().as_ref());

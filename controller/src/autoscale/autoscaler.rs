@@ -29,6 +29,15 @@ const MAX_DECISIONS: usize = 20;
 /// The newest report of each broker that has been heard lately.
 pub type Reports = BTreeMap<BrokerId, Arc<BrokerLoad>>;
 
+/// The present time, by two clocks.
+#[derive(Clone, Copy, Debug)]
+pub struct Now {
+    /// Milliseconds on a clock that never goes back; not negative.
+    pub monotonic_ms: i64,
+    /// Milliseconds since 1970, for the schedule and for explanations.
+    pub wall_ms: i64,
+}
+
 /// The next actions of the shell.
 #[derive(Debug, Default)]
 pub struct Steps {
@@ -97,14 +106,9 @@ impl Autoscaler {
         self.provisioning.on_outcome(now_ms, policy.first_id, outcome);
     }
 
-    /// Decides on the next steps. `wall_ms` is the time since 1970.
-    pub fn next(
-        &mut self,
-        (now_ms, wall_ms): (i64, i64),
-        policy: &Policy,
-        image: &MetadataImage,
-        mut reports: Reports,
-    ) -> Steps {
+    /// Decides on the next steps.
+    pub fn next(&mut self, now: Now, policy: &Policy, image: &MetadataImage, mut reports: Reports) -> Steps {
+        let Now { monotonic_ms: now_ms, wall_ms } = now;
         reports.retain(|id, _| image.is_active(*id));
         let census = self.census.renew(now_ms, image, policy);
         let mut steps = Steps::default();
@@ -113,7 +117,7 @@ impl Autoscaler {
             self.grow_topics(&census, &reports, wall_ms, &mut steps);
         }
         let bounds = self.bounds(&census, &reports);
-        let target = self.history.target((now_ms, wall_ms), policy, &bounds);
+        let target = self.history.target(now, policy, &bounds);
         let after = staffing::next_fleet(&census, target.brokers, &self.provisioning, &self.spreading);
         self.provisioning.follow(&census, &after);
         let note = NoteFleetRequest { before: census.fleet.clone(), after, short_of_disk: self.disks.short() };

@@ -117,9 +117,10 @@ impl Disks {
                 0 => "is full".to_owned(),
                 left_s => format!("is full within {} h", left_s.div_ceil(3_600)),
             };
-            let remedy = match self.short_ms.contains_key(id) {
-                true => "it keeps only serverless.retention.min.ms of the topics that set it",
-                false => "free some space, or let topics give way with serverless.retention.min.ms",
+            let remedy = if self.short_ms.contains_key(id) {
+                "it keeps only serverless.retention.min.ms of the topics that set it"
+            } else {
+                "free some space, or let topics give way with serverless.retention.min.ms"
             };
             Some(format!("the disk of broker {id} {state}: {remedy}"))
         };

@@ -47,7 +47,7 @@ mod surplus;
 mod target;
 mod traffic;
 
-pub use autoscaler::{Autoscaler, Reports, SAMPLE_INTERVAL_MS, Steps};
+pub use autoscaler::{Autoscaler, Now, Reports, SAMPLE_INTERVAL_MS, Steps};
 pub use demand::Measure;
 pub use disks::short_of_disk;
 pub use hot_topics::MAX_PARTITIONS;

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::demand::Demand;
 use super::target::{Bounds, History, Target};
-use super::{BrokerLoad, Decision, Policy, SAMPLE_INTERVAL_MS};
+use super::{BrokerLoad, Decision, Now, Policy, SAMPLE_INTERVAL_MS};
 
 /// The longest trace: 31 days.
 pub const MAX_TRACE_SECONDS: u64 = 31 * 86_400;
@@ -78,7 +78,8 @@ pub fn replay(trace: &[TracePoint], policy: &Policy, cluster: Cluster) -> Replay
         let (now_ms, time_ms) =
             (second * SAMPLE_INTERVAL_MS, (start_s as i64).saturating_add(second).saturating_mul(1000));
         history.on_sample(now_ms, *demand);
-        let Target { brokers, reason } = history.target((now_ms, time_ms), policy, &bounds);
+        let Target { brokers, reason } =
+            history.target(Now { monotonic_ms: now_ms, wall_ms: time_ms }, policy, &bounds);
         let before = std::mem::replace(&mut bounds.present, brokers);
         if brokers != before {
             outcome.moves += replicas.saturating_mul(brokers.abs_diff(before)).div_ceil(brokers.max(before)) as u64;

@@ -75,9 +75,10 @@ impl Surplus {
     fn lately_needed(&self, now_ms: i64, patience_ms: i64, present: usize) -> Target {
         let brokers = (1..=present).rev().find(|count| now_ms - self.last_needed_ms(*count) < patience_ms).unwrap_or(0);
         let seconds = patience_ms / 1000;
-        match self.last_needed_ms(brokers) == self.start_ms {
-            true => Target::new(brokers, format!("this controller has watched the load for less than {seconds} s")),
-            false => Target::new(brokers, format!("{brokers} were needed within the last {seconds} s")),
+        if self.last_needed_ms(brokers) == self.start_ms {
+            Target::new(brokers, format!("this controller has watched the load for less than {seconds} s"))
+        } else {
+            Target::new(brokers, format!("{brokers} were needed within the last {seconds} s"))
         }
     }
 

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use super::demand::Demand;
 use super::surplus::Surplus;
-use super::{Measure, Policy};
+use super::{Measure, Now, Policy};
 
 /// Samples for which a load must last to count in full.
 const LASTING_SAMPLES: usize = 3;
@@ -89,12 +89,13 @@ impl History {
         self.measure
     }
 
-    /// Decides on the number of brokers. `wall_ms` is the time of day, for the schedule.
-    pub(super) fn target(&mut self, (now_ms, wall_ms): (i64, i64), policy: &Policy, bounds: &Bounds) -> Target {
+    /// Decides on the number of brokers.
+    pub(super) fn target(&mut self, now: Now, policy: &Policy, bounds: &Bounds) -> Target {
+        let now_ms = now.monotonic_ms;
         let load = self.load(now_ms, policy);
         let for_load = |load| policy.brokers_for(load).min(bounds.useful);
         self.surplus.note_need(now_ms, for_load(load * HYSTERESIS).max(bounds.roomy.brokers).min(policy.ceiling));
-        let floor = self.floor((now_ms, wall_ms), policy);
+        let floor = self.floor(now, policy);
         let needed = Target::new(for_load(load), self.load_reason(load, policy, bounds));
         let needed = if policy.brokers_for(load) > 1 { needed.at_least(floor) } else { floor.at_least(needed) };
         let mut needed = needed.at_least(bounds.roomy.clone());
@@ -157,15 +158,16 @@ impl History {
         let (amount, each) = (measure.figure(load * capacity), measure.figure(capacity * policy.usable()));
         let needed = policy.brokers_for(load);
         let reason = format!("the load ({measure}: {amount}) needs {needed} at {each} each");
-        match needed > bounds.useful {
-            true => format!("{reason}, but its partitions have only {} replicas: add partitions", bounds.useful),
-            false => reason,
+        if needed > bounds.useful {
+            format!("{reason}, but its partitions have only {} replicas: add partitions", bounds.useful)
+        } else {
+            reason
         }
     }
 
-    fn floor(&self, (now_ms, wall_ms): (i64, i64), policy: &Policy) -> Target {
-        let state = if self.is_asleep(now_ms, policy) { "there is no traffic" } else { "the load fits" };
-        let scheduled = policy.schedule.floor_at(wall_ms);
+    fn floor(&self, now: Now, policy: &Policy) -> Target {
+        let state = if self.is_asleep(now.monotonic_ms, policy) { "there is no traffic" } else { "the load fits" };
+        let scheduled = policy.schedule.floor_at(now.wall_ms);
         Target::new(policy.floor, format!("{state}, and the floor is {}", policy.floor))
             .at_least(Target::new(scheduled, format!("the schedule asks for {scheduled}")))
     }

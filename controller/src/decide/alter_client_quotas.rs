@@ -49,9 +49,10 @@ pub(super) fn decide(
         let QuotaAlteration { entity, changes } = alteration;
         let keys: BTreeSet<_> = changes.iter().map(|(key, _)| key).collect();
         // Kafka reports a repeated key with this text too.
-        let outcome = match by_entity.contains_key(entity) || keys.len() < changes.len() {
-            true => Err(invalid(format!("Ignoring duplicate entity {entity}"))),
-            false => records_of(image, alteration),
+        let outcome = if by_entity.contains_key(entity) || keys.len() < changes.len() {
+            Err(invalid(format!("Ignoring duplicate entity {entity}")))
+        } else {
+            records_of(image, alteration)
         };
         by_entity.insert(entity, outcome);
     }

@@ -68,9 +68,10 @@ pub(super) fn decide(
     let mut rules = ElectionRulesByTopic::new(image, context.of_elections());
     let may_resize = request.allow_replication_factor_change;
     let results = request.partitions.iter().map(|asked| {
-        let outcome = match seen.insert(&asked.partition) {
-            true => reassign(image, asked, may_resize, (&mut rules, context)),
-            false => Err(ApiError::new(ErrorCode::InvalidRequest, format!("{} is named twice.", asked.partition))),
+        let outcome = if seen.insert(&asked.partition) {
+            reassign(image, asked, may_resize, &mut rules, context)
+        } else {
+            Err(ApiError::new(ErrorCode::InvalidRequest, format!("{} is named twice.", asked.partition)))
         };
         let outcome = outcome.map(|change| records.extend(change.map(MetadataRecord::from)));
         PartitionReassignmentResult { partition: asked.partition.clone(), outcome }
@@ -84,7 +85,8 @@ fn reassign(
     image: &MetadataImage,
     asked: &PartitionReassignment,
     may_resize: bool,
-    (rules, context): (&mut ElectionRulesByTopic<'_>, &Context<'_>),
+    rules: &mut ElectionRulesByTopic<'_>,
+    context: &Context<'_>,
 ) -> Result<Option<PartitionChangeRecord>, ApiError> {
     let TopicPartition { topic: name, partition: index } = &asked.partition;
     let unknown = |message: String| ApiError::new(ErrorCode::UnknownTopicOrPartition, message);

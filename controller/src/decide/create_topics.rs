@@ -254,8 +254,9 @@ fn default_replication(image: &MetadataImage, defaults: &Defaults) -> i16 {
     let fleet = Fleet::of(image);
     let staying = image.brokers().filter(|broker| !fleet.is_departing(broker.id));
     let brokers = i16::try_from(staying.count()).unwrap_or(i16::MAX).max(1);
-    match defaults.replication_follows_brokers {
-        true => defaults.replication_factor.min(brokers),
-        false => defaults.replication_factor,
+    if defaults.replication_follows_brokers {
+        defaults.replication_factor.min(brokers)
+    } else {
+        defaults.replication_factor
     }
 }

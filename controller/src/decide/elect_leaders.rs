@@ -79,7 +79,7 @@ pub(super) fn decide(
     let reports = by_partition(&request.reports);
     let mut rules = ElectionRulesByTopic::new(image, context.of_elections());
     let mut elect_one = |topic: &Arc<str>, index: PartitionIndex| {
-        let elected = elect(image, topic, index, (request, &reports), &mut rules);
+        let elected = elect(image, topic, index, request, &reports, &mut rules);
         let outcome = elected.map(|change| records.push(MetadataRecord::from(change)));
         PartitionElectionResult { partition: TopicPartition { topic: topic.clone(), partition: index }, outcome }
     };
@@ -108,7 +108,8 @@ fn elect(
     image: &MetadataImage,
     topic: &str,
     index: PartitionIndex,
-    (request, reports): (&ElectLeadersRequest, &ReportsByPartition<'_>),
+    request: &ElectLeadersRequest,
+    reports: &ReportsByPartition<'_>,
     rules: &mut ElectionRulesByTopic<'_>,
 ) -> Result<PartitionChangeRecord, ApiError> {
     let unknown = |what: String| ApiError::new(ErrorCode::UnknownTopicOrPartition, what);

@@ -34,10 +34,7 @@ pub(super) fn decide(
     _context: &mut Context<'_>,
 ) -> Decision<NoteVoteResponse> {
     let mut voters = removed_voters(image);
-    let is_news = match request.is_removed {
-        true => voters.insert(request.voter),
-        false => voters.remove(&request.voter),
-    };
+    let is_news = if request.is_removed { voters.insert(request.voter) } else { voters.remove(&request.voter) };
     if !is_news {
         return Decision::unchanged(false);
     }

@@ -23,9 +23,10 @@ pub(super) fn check_security_version(image: &MetadataImage) -> Result<(), ApiErr
 
 /// Checks that each text fits a record.
 pub(super) fn check_lengths<'a>(texts: impl IntoIterator<Item = &'a str>) -> Result<(), ApiError> {
-    match texts.into_iter().all(|text| text.len() <= MAX_STRING_BYTES) {
-        true => Ok(()),
-        false => Err(ApiError::new(ErrorCode::InvalidRequest, format!("A name has over {MAX_STRING_BYTES} bytes."))),
+    if texts.into_iter().all(|text| text.len() <= MAX_STRING_BYTES) {
+        Ok(())
+    } else {
+        Err(ApiError::new(ErrorCode::InvalidRequest, format!("A name has over {MAX_STRING_BYTES} bytes.")))
     }
 }
 

@@ -84,9 +84,10 @@ pub(super) fn decide(
         };
         if let Err(reason) = outcome {
             let (level, name) = (update.level, &update.name);
-            let message = match request.is_automatic {
-                true => reason,
-                false => format!("Invalid update version {level} for feature {name}. {reason}"),
+            let message = if request.is_automatic {
+                reason
+            } else {
+                format!("Invalid update version {level} for feature {name}. {reason}")
             };
             return Decision::unchanged(Err(ApiError::new(ErrorCode::InvalidUpdateVersion, message)));
         }

@@ -43,10 +43,11 @@ impl ClientQuotas {
             Some(value) => quotas.insert(record.key.clone(), value),
             None => quotas.remove(&record.key),
         };
-        match quotas.is_empty() {
-            true => self.entities.remove(&record.entity),
-            false => self.entities.insert(Arc::new(record.entity.clone()), Arc::new(quotas)),
-        };
+        if quotas.is_empty() {
+            self.entities.remove(&record.entity);
+        } else {
+            self.entities.insert(Arc::new(record.entity.clone()), Arc::new(quotas));
+        }
     }
 
     pub(super) fn to_records(&self) -> impl Iterator<Item = ClientQuotaRecord> {

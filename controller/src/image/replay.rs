@@ -154,10 +154,13 @@ impl MetadataImage {
             MetadataRecord::FenceBroker(record) => self.fence(name, record.broker, record.broker_epoch, true),
             MetadataRecord::UnfenceBroker(record) => self.fence(name, record.broker, record.broker_epoch, false),
             MetadataRecord::BrokerRegistrationChange(record) => self.change_broker(record),
-            MetadataRecord::Config(record) => match self.configs.apply(record) {
-                true => Ok(()),
-                false => Err(ReplayError::UnstoredConfig { resource_type: record.resource_type.code() }),
-            },
+            MetadataRecord::Config(record) => {
+                if self.configs.apply(record) {
+                    Ok(())
+                } else {
+                    Err(ReplayError::UnstoredConfig { resource_type: record.resource_type.code() })
+                }
+            }
             MetadataRecord::FeatureLevel(record) => {
                 self.set_feature(record);
                 Ok(())

@@ -132,7 +132,8 @@ impl Division {
     ///
     /// A broker that does not hear the others keeps to an even part of every limit.
     pub fn new(
-        (resource, limit): (&str, Option<f64>),
+        resource: &str,
+        limit: Option<f64>,
         here: &Demands,
         others: Others<'_>,
         own_limit: impl Fn(&str) -> Option<f64>,

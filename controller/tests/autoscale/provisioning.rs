@@ -1,6 +1,6 @@
 //! The calls of a provisioner that fails or lies.
 
-use weir_controller::autoscale::{ProvisionerCall, Reports};
+use weir_controller::autoscale::{Now, ProvisionerCall, Reports};
 use weir_protocol::ids::BrokerId;
 
 use crate::autoscale::rig::{Rig, is_removal, is_start};
@@ -53,7 +53,11 @@ fn no_broker_is_replaced_while_the_provisioner_gives_no_list() {
 #[test]
 fn a_call_that_hangs_is_the_only_one_and_is_explained() {
     let mut rig = Rig::single();
-    let mut call = |now_ms| rig.autoscaler.next((now_ms, 0), &rig.policy, &rig.cluster.image, Reports::new()).call;
+    let mut call = |now_ms| {
+        rig.autoscaler
+            .next(Now { monotonic_ms: now_ms, wall_ms: 0 }, &rig.policy, &rig.cluster.image, Reports::new())
+            .call
+    };
     assert_eq!([1_000, 2_000, 11_000].map(|now_ms| call(now_ms).is_some()), [true, false, false]);
     assert_eq!(rig.problems(), "the provisioner has not answered for 10 s");
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use weir_controller::autoscale::{
-    Autoscaler, BrokerLoad, Capacity, FLEET, Fleet, Instance, Outcome, PartitionTraffic, Policy, ProvisionerCall,
+    Autoscaler, BrokerLoad, Capacity, FLEET, Fleet, Instance, Now, Outcome, PartitionTraffic, Policy, ProvisionerCall,
     Reports,
 };
 use weir_controller::decide::{ControllerRequest, FenceBrokerRequest, PartitionReassignment};
@@ -157,7 +157,12 @@ impl Rig {
     }
 
     fn step(&mut self) {
-        let steps = self.autoscaler.next((self.now_ms, self.now_ms), &self.policy, &self.cluster.image, self.reports());
+        let steps = self.autoscaler.next(
+            Now { monotonic_ms: self.now_ms, wall_ms: self.now_ms },
+            &self.policy,
+            &self.cluster.image,
+            self.reports(),
+        );
         assert_eq!(steps.permit.is_some(), steps.call.as_ref().is_some_and(is_removal), "a removal needs a permit");
         for request in steps.requests {
             if let ControllerRequest::AlterPartitionReassignments(request) = &request {

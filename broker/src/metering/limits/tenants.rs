@@ -105,7 +105,7 @@ impl Tenants {
             let claims = (is_fresh || shared == Shared::Connections).then_some(&*self.others_claims);
             let (limit, others) = (self.terms.limits[shared as usize], Others { claims, brokers: self.terms.brokers });
             let own_limit = |principal: &str| self.terms.own_limit(shared, principal);
-            Division::new((shared.claim(), limit), &self.demands[shared as usize], others, own_limit)
+            Division::new(shared.claim(), limit, &self.demands[shared as usize], others, own_limit)
         });
         self.all().for_each(|tenant| self.give_shares(tenant, now_ns));
     }

@@ -190,9 +190,10 @@ impl SnapshotFile {
         let target = directory.join(self.id.file_name(SUFFIX));
         if self.path != target {
             let part = directory.join(self.id.file_name(PART_SUFFIX));
-            let source = match self.path.parent() == Some(directory) {
-                true => &self.path,
-                false => fs::copy(&self.path, &part).map(|_| &part)?,
+            let source = if self.path.parent() == Some(directory) {
+                &self.path
+            } else {
+                fs::copy(&self.path, &part).map(|_| &part)?
             };
             File::open(source)?.sync_all()?;
             fs::rename(source, &target)?;

@@ -29,10 +29,10 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, ServerState};
-use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::sync::{Mutex, mpsc};
 use weir_protocol::ids::BrokerId;
 
-use self::queue::{MembershipQueue, Request, VoterChangeError};
+use self::queue::{Joining, MembershipQueue, Request, VoterChangeError};
 use self::silence::SilentMembers;
 use self::upkeep::VOTER_PATIENCE;
 use super::active::Proposing;
@@ -132,7 +132,7 @@ impl MembershipChanges {
         let mut joins = Vec::new();
         for request in requests {
             match request {
-                Request::Join(node, join, answer) => joins.push((node, join, answer)),
+                Request::Join(joining) => joins.push(joining),
                 // The caller may have gone.
                 Request::Add(voter, at, answer) => drop(answer.send(self.add(voter, at).await)),
                 Request::Remove(voter, answer) => drop(answer.send(self.remove(voter).await)),
@@ -142,34 +142,32 @@ impl MembershipChanges {
         self.join(joins).await;
     }
 
-    async fn join(&self, joins: Vec<(RaftNodeId, Join, oneshot::Sender<JoinAnswer>)>) {
+    async fn join(&self, joins: Vec<Joining>) {
         if joins.is_empty() {
             return;
         }
         if !self.leads() {
             let leader = known_leader(&self.context.raft);
-            joins.into_iter().for_each(|(.., answer)| drop(answer.send(JoinAnswer::NotLeader(leader.clone()))));
+            joins.into_iter().for_each(|joining| drop(joining.answer.send(JoinAnswer::NotLeader(leader.clone()))));
             return;
         }
         let membership = self.membership();
         let mut welcome = Vec::new();
-        for (node, join, answer) in joins {
-            match self.live_duplicate(&membership, node) {
+        let mut nodes = BTreeMap::new();
+        for joining in joins {
+            let Joining { node, join, .. } = &joining;
+            if let Some(live) = self.live_duplicate(&membership, *node) {
+                tracing::warn!(%node, %live, "refused a node: another one has the same node.id and lives");
+                let reason = format!("voter {live} has the same node.id and lives; two nodes cannot share it");
                 // The caller may have gone.
-                Some(live) => {
-                    tracing::warn!(%node, %live, "refused a node: another one has the same node.id and lives");
-                    let reason = format!("voter {live} has the same node.id and lives; two nodes cannot share it");
-                    drop(answer.send(JoinAnswer::Denied(reason)));
-                }
-                None => welcome.push((node, join, answer)),
+                drop(joining.answer.send(JoinAnswer::Denied(reason)));
+                continue;
             }
+            if membership.get_node(node).is_none_or(|known| known.endpoints != join.endpoints) {
+                nodes.insert(*node, ControllerNode { endpoints: join.endpoints.clone() });
+            }
+            welcome.push(joining);
         }
-        let joins = welcome;
-        let unknown = joins
-            .iter()
-            .filter(|(node, join, _)| membership.get_node(node).is_none_or(|known| known.endpoints != join.endpoints));
-        let nodes = unknown.map(|(node, join, _)| (*node, ControllerNode { endpoints: join.endpoints.clone() }));
-        let nodes = nodes.collect::<BTreeMap<_, _>>();
         if !nodes.is_empty() {
             let names = nodes.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
             // A known node that moved keeps its vote; only its endpoints change.
@@ -178,7 +176,7 @@ impl MembershipChanges {
                 Err(error) => tracing::warn!(nodes = %names, %error, "could not take nodes into the metadata quorum"),
             }
         }
-        for (node, join, answer) in joins {
+        for Joining { node, join, answer } in welcome {
             // The node may have gone; it asks again.
             let _ = answer.send(self.answer_join(node, &join).await);
         }
@@ -341,10 +339,7 @@ impl MembershipChanges {
     /// Checks that `voters` could commit: a majority of them answers this leader.
     fn check_majority(&self, voters: BTreeSet<RaftNodeId>) -> Result<(), VoterChangeError> {
         let live = voters.iter().filter(|voter| self.is_live(voter)).count();
-        match live * 2 > voters.len() {
-            true => Ok(()),
-            false => Err(VoterChangeError::NoMajority { voters: voters.len(), live }),
-        }
+        if live * 2 > voters.len() { Ok(()) } else { Err(VoterChangeError::NoMajority { voters: voters.len(), live }) }
     }
 
     /// Makes a change. Voters that it removes stay as learners if `retained` is set.
@@ -378,13 +373,11 @@ impl MembershipChanges {
     }
 
     fn check_leads(&self) -> Result<(), VoterChangeError> {
-        match self.leads() {
-            true => Ok(()),
-            false => {
-                let leader = self.context.raft.server_metrics().borrow_watched().current_leader;
-                Err(VoterChangeError::NotController { leader })
-            }
+        if self.leads() {
+            return Ok(());
         }
+        let leader = self.context.raft.server_metrics().borrow_watched().current_leader;
+        Err(VoterChangeError::NotController { leader })
     }
 
     /// Finds a live voter with the same `node.id` and another directory.

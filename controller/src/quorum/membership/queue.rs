@@ -50,11 +50,18 @@ pub enum VoterChangeError {
 
 /// A change, and the channel for its answer.
 pub(super) enum Request {
-    Join(RaftNodeId, Join, oneshot::Sender<JoinAnswer>),
+    Join(Joining),
     Add(RaftNodeId, Vec<ControllerEndpoint>, oneshot::Sender<Result<(), VoterChangeError>>),
     Remove(RaftNodeId, oneshot::Sender<Result<(), VoterChangeError>>),
     /// A broker was unregistered and will not come back. This request has no answer.
     Unregistered(BrokerId),
+}
+
+/// A node that asks to join, and the channel for its answer.
+pub(super) struct Joining {
+    pub(super) node: RaftNodeId,
+    pub(super) join: Join,
+    pub(super) answer: oneshot::Sender<JoinAnswer>,
 }
 
 /// Sender of the queue of membership changes.
@@ -71,7 +78,7 @@ impl MembershipQueue {
     /// Asks for `node` to be taken in. The node repeats the request until it has joined.
     pub(crate) async fn join(&self, node: RaftNodeId, request: Join) -> JoinAnswer {
         let (answer, answered) = oneshot::channel();
-        match self.0.try_send(Request::Join(node, request, answer)) {
+        match self.0.try_send(Request::Join(Joining { node, join: request, answer })) {
             Ok(()) => answered.await.unwrap_or(JoinAnswer::Pending),
             Err(_) => JoinAnswer::Pending,
         }

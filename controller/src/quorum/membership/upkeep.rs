@@ -86,10 +86,7 @@ impl MembershipChanges {
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
-        let ids: Vec<_> = match voters {
-            true => membership.voter_ids().collect(),
-            false => membership.learner_ids().collect(),
-        };
+        let ids: Vec<_> = if voters { membership.voter_ids().collect() } else { membership.learner_ids().collect() };
         let others = ids.into_iter().filter(|id| *id != metrics.id);
         others.map(|id| (id, acknowledged_ago(&metrics, &id))).collect()
     }
@@ -107,11 +104,10 @@ impl MembershipChanges {
         let may_be_lost = (voters - silent.len()).saturating_sub(voters / 2 + 1);
         let is_majority_away = (voters - silent.len()) * 2 <= voters;
         for voter in silent.difference(&self.away) {
-            let advice = match is_majority_away {
-                false => "if it does not come back, `weir cluster remove-voter` takes its vote",
-                true => {
-                    "nothing of the cluster can be changed until a majority runs; if their disks are lost, see `weir recover-quorum`"
-                }
+            let advice = if is_majority_away {
+                "nothing of the cluster can be changed until a majority runs; if their disks are lost, see `weir recover-quorum`"
+            } else {
+                "if it does not come back, `weir cluster remove-voter` takes its vote"
             };
             tracing::warn!(%voter, voters, away = silent.len(), may_be_lost, "a voter of the metadata quorum is away; {advice}");
         }

@@ -135,9 +135,10 @@ impl Admission {
         if votes || !self.peers.may_vote || !self.peers.voters.names(own) {
             return;
         }
-        let reason = match removed_voters(&self.publication.image()).contains(&own) {
-            true => "it was taken by hand",
-            false => "the file of the active controller does not name it",
+        let reason = if removed_voters(&self.publication.image()).contains(&own) {
+            "it was taken by hand"
+        } else {
+            "the file of the active controller does not name it"
         };
         tracing::warn!(
             "this controller has no vote, though controller.quorum.voters names it: {reason}; `weir cluster add-voter {own}` gives it one"

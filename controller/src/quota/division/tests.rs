@@ -30,7 +30,7 @@ impl World {
             *sum.entry(name.clone()).or_default() += amount;
         }
         let others = Others { claims: self.is_heard.then_some(&sum), brokers: self.claims.len() };
-        Division::new(("in", Some(LIMIT)), &self.demands[broker], others, |it| self.own_limits.get(it).copied())
+        Division::new("in", Some(LIMIT), &self.demands[broker], others, |it| self.own_limits.get(it).copied())
     }
 
     /// Returns what each tenant got on each broker.
@@ -145,7 +145,7 @@ fn a_count_is_what_the_others_leave_but_at_least_an_even_part() {
         let claims = Claims::from([("connections/used/a".into(), 6)]);
         let here = Demands::from([("a".into(), Demand::Used(3)), ("b".into(), Demand::Used(1))]);
         let others = Others { claims: Some(&claims), brokers: 2 };
-        Division::new(("connections", Some(10.0)), &here, others, |_| None).count(tenant, own_limit).amount
+        Division::new("connections", Some(10.0), &here, others, |_| None).count(tenant, own_limit).amount
     };
     assert_eq!([count("a", None), count("b", None), count("new", None), count("a", Some(4.0))], [3.0, 5.0, 4.0, 0.0]);
 }

@@ -1,6 +1,6 @@
 //! The shell around an autoscaler, as the broker has it, and the bugs that are planted there.
 
-use weir_controller::autoscale::{Autoscaler, Fleet, Outcome, Policy, Reports, Stage, Steps};
+use weir_controller::autoscale::{Autoscaler, Fleet, Now, Outcome, Policy, Reports, Stage, Steps};
 use weir_controller::decide::ControllerResponse;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::BrokerId;
@@ -51,7 +51,7 @@ impl Driver {
             None if !is_due => return None,
             None => {}
         }
-        Some(self.autoscaler.next((now_ms, now_ms), policy, image, reports.clone()))
+        Some(self.autoscaler.next(Now { monotonic_ms: now_ms, wall_ms: now_ms }, policy, image, reports.clone()))
     }
 }
 
