@@ -163,7 +163,12 @@ impl Provisioning {
                 let planned = || staffing::zones(census, &census.fleet).remove(&id).flatten();
                 ProvisionerCall::Start(id, census.image.broker(id).map_or_else(planned, |it| it.rack.clone()))
             }
-            Errand::Remove(id) => ProvisionerCall::Remove(self.listing.as_ref()?.instances.get(&id.0)?.clone()),
+            Errand::Remove(id) => {
+                let instance = self.listing.as_ref()?.instances.get(&id.0)?.clone();
+                let is_spare = retired.contains(&instance.broker) && census.replicas.on(instance.broker) == 0;
+                assert!(is_spare, "broker {} is removed only when it is retired and empty", instance.broker);
+                ProvisionerCall::Remove(instance)
+            }
         };
         self.under_way = Some(UnderWay { errand, call: call.clone(), since_ms: census.now_ms, retired });
         Some(call)

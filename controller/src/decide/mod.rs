@@ -8,6 +8,7 @@
 //! Errors have the codes and texts of Apache Kafka 4.3's controller, because clients show them to users.
 //!
 //! Invariant: the records of a decision apply without error to the image against which it was made.
+//! `invariants` asserts further ones.
 
 mod access_keys;
 mod acls;
@@ -36,6 +37,7 @@ mod form_cluster;
 mod full_log_dirs;
 mod incremental_alter_configs;
 mod internal_replication;
+mod invariants;
 mod lost_directories;
 mod manual_assignment;
 mod metered;
@@ -233,11 +235,13 @@ macro_rules! requests {
 
         /// Decides one request against an image.
         pub fn decide(image: &MetadataImage, request: &ControllerRequest, context: &mut Context<'_>) -> Decision {
-            match request {
+            let decision = match request {
                 $(ControllerRequest::$variant(request) => {
                     $decide(image, request, context).map(ControllerResponse::$variant)
                 })*
-            }
+            };
+            invariants::assert_kept(image, &decision.records);
+            decision
         }
 
         $(impl From<$request> for ControllerRequest {

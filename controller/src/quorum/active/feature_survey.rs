@@ -103,4 +103,8 @@ pub(super) fn keep_relevant_answers(request: &mut UpdateFeaturesRequest, members
             request.controllers.push(ControllerFeatures { controller: id.node_id, directory_id, supported });
         }
     }
+    let is_listed = |voter: RaftNodeId| {
+        request.controllers.iter().any(|it| (it.controller, it.directory_id) == (voter.node_id, voter.directory_id))
+    };
+    assert!(membership.voter_ids().all(|voter| voter == own || is_listed(voter)), "every voter has a say in a level");
 }

@@ -44,7 +44,7 @@ use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
-use openraft::raft::ClientWriteResult;
+use openraft::raft::{ClientWriteResponse, ClientWriteResult};
 use tokio::sync::{Mutex, Notify, mpsc, oneshot};
 use uuid::Uuid;
 use weir_protocol::ids::Offset;
@@ -414,6 +414,7 @@ impl ActiveController {
 
     /// Commits and applies `changes` one after the other.
     async fn write_all(&self, changes: Vec<Bytes>, term: u64) -> Result<(), SubmitError> {
+        assert!(self.proposing.try_lock().is_err(), "a proposal excludes changes of the membership");
         for change in changes {
             self.counters.proposals.fetch_add(1, Ordering::Relaxed);
             self.write(change, term).await?;
@@ -430,7 +431,12 @@ impl ActiveController {
             return Err(self.stopped());
         }
         match written.await {
-            Ok(Ok(_)) => Ok(()),
+            Ok(Ok(ClientWriteResponse { log_id, .. })) => {
+                assert_eq!(log_id.committed_leader_id().term, term, "a decision is committed in its own term");
+                let published = self.publication.image().applied().map(|applied| applied.offset.get().cast_unsigned());
+                assert!(published >= Some(log_id.index()), "entry {log_id} is published before it is answered");
+                Ok(())
+            }
             Ok(Err(ClientWriteError::ForwardToLeader(forward) | ClientWriteError::LogEntryDiscarded(forward))) => {
                 Err(SubmitError::NotController { leader: forward.leader_id })
             }

@@ -99,6 +99,7 @@ pub(crate) fn determine_member(
         record.set_member(directory_id).map_err(unwritable)?;
         vote.forget().map_err(unwritable)?;
         let id = RaftNodeId { node_id: config.node_id, directory_id };
+        assert!(id != former && vote.vote().is_none(), "a node without its log is another member, which has not voted");
         tracing::warn!(
             directory = %folder.display(), %former, %id,
             "the metadata log is gone, and with it perhaps entries that this node has acknowledged: it joins the quorum as another member, once the other controllers are there"

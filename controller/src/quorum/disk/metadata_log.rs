@@ -216,6 +216,7 @@ impl MetadataLog {
         }
         // Entries of a killed process may only be in the page cache, and this node is about to answer for them.
         opened.flush().map_err(|error| failed(error.to_string()))?;
+        assert!(opened.log.recovery_point() >= opened.log.log_end_offset(), "the log that a start finds is durable");
         Ok(opened)
     }
 
@@ -368,7 +369,7 @@ impl MetadataLog {
         // Called even if there is nothing to cut: after an interrupted truncation the log reads its folder again first,
         // and may end elsewhere.
         let end = self.log.truncate_to(keep, now_ms())?;
-        debug_assert!(end <= keep, "every entry is a batch of its own");
+        assert!(end <= keep, "the log ends at {end} after it was cut at {keep}");
         Ok(())
     }
 

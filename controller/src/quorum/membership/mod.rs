@@ -64,6 +64,9 @@ const LIVE_WITHIN_HEARTBEATS: u32 = 4;
 
 type Change = ChangeMembers<RaftNodeId, ControllerNode>;
 
+/// Proof that a majority of the voters after a change answers this leader. Only `check_majority` makes one.
+struct LiveMajority;
+
 /// Parts of the controller that membership changes need.
 pub(super) struct MembershipContext {
     pub(super) raft: RaftNode,
@@ -212,7 +215,7 @@ impl MembershipChanges {
         let replaced = replaced.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let changed = match checked {
             // The replaced directory is lost for good, so it does not stay as a learner.
-            Ok(()) => self.change(change, false).await,
+            Ok(majority) => self.change_voters(change, false, majority).await,
             Err(error) => Err(error),
         };
         match changed {
@@ -230,12 +233,15 @@ impl MembershipChanges {
     /// Removes the vote of a node that came back as a broker only: no node could dial it if it became leader.
     async fn retire(&self, node: RaftNodeId) -> JoinAnswer {
         let others = self.membership().voter_ids().filter(|voter| *voter != node).collect::<BTreeSet<_>>();
-        if let Err(error) = self.check_majority(others) {
-            return JoinAnswer::Denied(format!(
-                "it has a vote and is no controller any more, and the vote cannot be taken: {error}; start it as a controller until it can"
-            ));
-        }
-        match self.change(ChangeMembers::RemoveVoters(BTreeSet::from([node])), true).await {
+        let majority = match self.check_majority(others) {
+            Ok(majority) => majority,
+            Err(error) => {
+                return JoinAnswer::Denied(format!(
+                    "it has a vote and is no controller any more, and the vote cannot be taken: {error}; start it as a controller until it can"
+                ));
+            }
+        };
+        match self.change_voters(ChangeMembers::RemoveVoters(BTreeSet::from([node])), true, majority).await {
             Ok(()) => {
                 tracing::info!(%node, "a node that is no controller any more has no vote any more");
                 JoinAnswer::Joined
@@ -295,8 +301,8 @@ impl MembershipChanges {
         };
         let behind = |_| VoterChangeError::TimedOut(format!("node {learner} does not answer, or does not catch up"));
         tokio::time::timeout(CHANGE_TIMEOUT, caught_up).await.map_err(behind)??;
-        self.check_majority(self.membership().voter_ids().chain([learner]).collect())?;
-        self.change(ChangeMembers::AddVoterIds(BTreeSet::from([learner])), false).await
+        let majority = self.check_majority(self.membership().voter_ids().chain([learner]).collect())?;
+        self.change_voters(ChangeMembers::AddVoterIds(BTreeSet::from([learner])), false, majority).await
     }
 
     async fn remove(&self, voter: RaftNodeId) -> Result<(), VoterChangeError> {
@@ -308,7 +314,7 @@ impl MembershipChanges {
         if voters.len() == 1 {
             return Err(VoterChangeError::LastVoter(voter));
         }
-        self.until_majority(voters.into_iter().filter(|other| *other != voter).collect()).await?;
+        let majority = self.until_majority(voters.into_iter().filter(|other| *other != voter).collect()).await?;
         if voter == self.own_id() {
             // A leader without a vote would go on leading. So this node first hands over: its successor takes the vote,
             // and this node stays a member throughout.
@@ -319,14 +325,14 @@ impl MembershipChanges {
         // If no successor takes over in time, this node leaves the quorum, another voter becomes leader, and this node
         // joins again.
         let stays = voter != self.own_id();
-        self.change(ChangeMembers::RemoveVoters(BTreeSet::from([voter])), stays).await?;
+        self.change_voters(ChangeMembers::RemoveVoters(BTreeSet::from([voter])), stays, majority).await?;
         tracing::info!(%voter, "a controller's vote in the metadata quorum was taken by hand");
         Ok(())
     }
 
     /// Repeats [`Self::check_majority`] for a while, because a leader that was just elected has not heard all voters
     /// yet.
-    async fn until_majority(&self, voters: BTreeSet<RaftNodeId>) -> Result<(), VoterChangeError> {
+    async fn until_majority(&self, voters: BTreeSet<RaftNodeId>) -> Result<LiveMajority, VoterChangeError> {
         let begun = std::time::Instant::now();
         loop {
             match self.check_majority(voters.clone()) {
@@ -337,13 +343,32 @@ impl MembershipChanges {
     }
 
     /// Checks that `voters` could commit: a majority of them answers this leader.
-    fn check_majority(&self, voters: BTreeSet<RaftNodeId>) -> Result<(), VoterChangeError> {
+    fn check_majority(&self, voters: BTreeSet<RaftNodeId>) -> Result<LiveMajority, VoterChangeError> {
         let live = voters.iter().filter(|voter| self.is_live(voter)).count();
-        if live * 2 > voters.len() { Ok(()) } else { Err(VoterChangeError::NoMajority { voters: voters.len(), live }) }
+        if live * 2 > voters.len() {
+            Ok(LiveMajority)
+        } else {
+            Err(VoterChangeError::NoMajority { voters: voters.len(), live })
+        }
     }
 
-    /// Makes a change. Voters that it removes stay as learners if `retained` is set.
-    pub(super) async fn change(&self, change: Change, retained: bool) -> Result<(), VoterChangeError> {
+    /// Makes a change that chooses no voter: one of learners or addresses, or the second step of an earlier change.
+    async fn change(&self, change: Change, retained: bool) -> Result<(), VoterChangeError> {
+        let chooses_voters = match &change {
+            ChangeMembers::AddNodes(_) | ChangeMembers::SetNodes(_) | ChangeMembers::RemoveNodes(_) => false,
+            ChangeMembers::AddVoterIds(voters) => !voters.is_empty(),
+            _ => true,
+        };
+        assert!(!chooses_voters, "voters change only if a majority of the new ones answers: {change}");
+        self.propose(change, retained).await
+    }
+
+    async fn change_voters(&self, change: Change, retained: bool, _: LiveMajority) -> Result<(), VoterChangeError> {
+        self.propose(change, retained).await
+    }
+
+    /// Proposes a change, and waits for its commit. Voters that it removes stay as learners if `retained` is set.
+    async fn propose(&self, change: Change, retained: bool) -> Result<(), VoterChangeError> {
         let mut proposing = self.context.proposing.lock().await;
         let changed = self.context.raft.change_membership(change, retained);
         let Ok(changed) = tokio::time::timeout(CHANGE_TIMEOUT, changed).await else {

@@ -73,6 +73,8 @@ impl Incarnations {
     pub(crate) fn hear(&mut self, now: Instant, id: RaftNodeId, incarnation: Uuid) -> Result<(), SecondIncarnation> {
         self.check(now, id, incarnation)?;
         if let Some(heard) = self.heard.get_mut(&id) {
+            let was_silent = now.saturating_duration_since(heard.at) >= INCARNATION_SILENCE;
+            assert!(heard.incarnation == incarnation || was_silent, "no process takes the place of a live one");
             let rival = heard.rival.filter(|_| heard.incarnation == incarnation);
             *heard = Heard { incarnation, at: now, rival };
             return Ok(());

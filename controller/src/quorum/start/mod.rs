@@ -125,6 +125,7 @@ pub(super) fn open(config: &ControllerConfig) -> Result<Opened, StartError> {
         record.note().map_err(unusable)?;
     }
     let mut vote = vote?;
+    assert!(vote.vote().is_none() || vote.fsyncs() > 0, "the vote that a start finds is durable");
     let supported = &config.defaults.supported_features;
     // The snapshot and the log are both checked before any metadata is written.
     let machine = StateMachine::open(&directory, supported.clone())?;
