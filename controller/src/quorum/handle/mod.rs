@@ -6,6 +6,9 @@
 //! once and uses no CPU while idle. This module never touches `meta.properties`; the ids in it are arguments and
 //! results.
 //!
+//! The futures are boxed. An `impl Future` would be compiled again, with all of openraft that it calls, in each crate
+//! that awaits it.
+//!
 //! | file | owns |
 //! |---|---|
 //! | `requests`, `describe`, `voter_changes` | requests about the quorum; the progress of each member; votes that an operator gives and removes |
@@ -16,13 +19,13 @@ pub(super) mod describe;
 pub(super) mod requests;
 mod voter_changes;
 
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{Instant, ServerState};
 use parking_lot::Mutex;
@@ -278,39 +281,33 @@ impl Controller {
 
     /// Resolves once the active controller that this node knows is not `seen` any more; `None` means that it knows
     /// none.
-    pub fn active_controller_other_than(
-        &self,
-        seen: Option<RaftNodeId>,
-    ) -> impl Future<Output = ()> + Send + 'static + use<> {
+    pub fn active_controller_other_than(&self, seen: Option<RaftNodeId>) -> BoxFuture<'static, ()> {
         let mut server = self.raft.server_metrics();
         // A controller that stands still reports no active controller, while openraft still names the last one. That
         // one counts as seen.
         let seen = seen.or_else(|| server.borrow_watched().current_leader.filter(|_| self.is_out_of_quorum()));
-        async move {
+        Box::pin(async move {
             while server.borrow_watched().current_leader == seen {
                 if server.changed().await.is_err() {
                     // Nothing changes any more in a controller that has ended.
                     return std::future::pending().await;
                 }
             }
-        }
+        })
     }
 
     /// Resolves once the metadata up to `offset` is applied here and published; fails if the controller ends before
     /// that.
-    pub fn until_applied(
-        &self,
-        offset: Offset,
-    ) -> impl Future<Output = Result<(), SubmitError>> + Send + 'static + use<> {
+    pub fn until_applied(&self, offset: Offset) -> BoxFuture<'static, Result<(), SubmitError>> {
         let (raft, publication) = (self.raft.clone(), Arc::clone(&self.shared.publication));
-        async move {
+        Box::pin(async move {
             let mut progress = raft.data_metrics();
             let is_behind = || publication.image().applied().is_none_or(|applied| applied.offset < offset);
             while is_behind() {
                 progress.changed().await.map_err(|_| ended(&raft, &publication))?;
             }
             Ok(())
-        }
+        })
     }
 
     /// The controller's own runtime, for tasks that must not wait behind the data path. With peers it also drives
@@ -326,7 +323,7 @@ impl Controller {
     pub fn submit(
         &self,
         mut request: ControllerRequest,
-    ) -> impl Future<Output = Result<ControllerResponse, SubmitError>> + Send + 'static + use<> {
+    ) -> BoxFuture<'static, Result<ControllerResponse, SubmitError>> {
         let submissions = self.submissions.clone();
         let publication = Arc::clone(&self.shared.publication);
         let survey = self.peers.as_ref().map(|peers| peers.survey.clone());
@@ -337,7 +334,7 @@ impl Controller {
             }
             _ => None,
         };
-        async move {
+        Box::pin(async move {
             if let (ControllerRequest::UpdateFeatures(request), Some(survey)) = (&mut request, survey) {
                 // The survey runs here so that the loop does not wait for other nodes. It yields nothing if the
                 // controller is stopping; the submission below fails then.
@@ -353,7 +350,7 @@ impl Controller {
                 changes.unregistered(broker);
             }
             answer
-        }
+        })
     }
 
     /// The current metadata.
@@ -430,10 +427,10 @@ impl Controller {
 
     /// Writes a snapshot of everything applied so far without waiting until one is due. The part of the log that it
     /// replaces is deleted.
-    pub fn snapshot(&self) -> impl Future<Output = Result<(), SubmitError>> + Send + 'static + use<> {
+    pub fn snapshot(&self) -> BoxFuture<'static, Result<(), SubmitError>> {
         let raft = self.raft.clone();
         let publication = Arc::clone(&self.shared.publication);
-        async move {
+        Box::pin(async move {
             let wanted = publication.image().applied().and_then(|applied| u64::try_from(applied.offset.get()).ok());
             let mut progress = raft.data_metrics();
             loop {
@@ -448,7 +445,7 @@ impl Controller {
                     progress.changed().await.map_err(|_| ended(&raft, &publication))?;
                 }
             }
-        }
+        })
     }
 
     /// Finishes the proposal in flight, refuses the waiting submissions, flushes and ends the thread. A second call

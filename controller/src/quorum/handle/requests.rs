@@ -1,14 +1,12 @@
 //! Requests about the quorum itself, which only the active controller can serve.
 
-use std::future::Future;
-
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::Controller;
 use super::describe::QuorumDescription;
 use crate::quorum::failure::SubmitError;
 use crate::quorum::membership::queue::VoterChangeError;
-use crate::quorum::peers::transport::PeerFuture;
 use crate::quorum::raft::types::{ControllerEndpoint, RaftNodeId};
 
 /// A question about the quorum, or a change of its voters.
@@ -41,18 +39,15 @@ pub enum QuorumResponse {
 
 impl Controller {
     /// Serves a request about the quorum. Fails with the leader's id if this node is not the active controller.
-    pub fn ask(
-        &self,
-        request: QuorumRequest,
-    ) -> impl Future<Output = Result<QuorumResponse, SubmitError>> + Send + 'static + use<> {
+    pub fn ask(&self, request: QuorumRequest) -> BoxFuture<'static, Result<QuorumResponse, SubmitError>> {
         let described = self.describe_quorum();
         let own = self.node_id();
-        let change: Option<PeerFuture<Result<(), VoterChangeError>>> = match request {
+        let change = match request {
             QuorumRequest::Describe => None,
-            QuorumRequest::AddVoter { voter, endpoints } => Some(Box::pin(self.add_voter(voter, endpoints))),
-            QuorumRequest::RemoveVoter { voter } => Some(Box::pin(self.remove_voter(voter))),
+            QuorumRequest::AddVoter { voter, endpoints } => Some(self.add_voter(voter, endpoints)),
+            QuorumRequest::RemoveVoter { voter } => Some(self.remove_voter(voter)),
         };
-        async move {
+        Box::pin(async move {
             if described.leader != Some(own) {
                 return Err(SubmitError::NotController { leader: described.leader });
             }
@@ -63,6 +58,6 @@ impl Controller {
                     outcome => Ok(QuorumResponse::VotersChanged(outcome)),
                 },
             }
-        }
+        })
     }
 }

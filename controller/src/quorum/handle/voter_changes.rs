@@ -2,7 +2,7 @@
 //!
 //! Owns the two parts of such a change: the membership, and the record that an operator removed the vote.
 
-use std::future::Future;
+use futures_util::future::BoxFuture;
 
 use super::Controller;
 use crate::decide::{ControllerResponse, NoteVoteRequest};
@@ -16,28 +16,25 @@ impl Controller {
         &self,
         voter: RaftNodeId,
         endpoints: Vec<ControllerEndpoint>,
-    ) -> impl Future<Output = Result<(), VoterChangeError>> + Send + 'static + use<> {
+    ) -> BoxFuture<'static, Result<(), VoterChangeError>> {
         let queue = self.membership_queue();
         let note = self.note_vote(voter, false);
-        async move {
+        Box::pin(async move {
             queue?.add(voter, endpoints).await?;
             if let Err(error) = note.await {
                 // The node votes now, and the record only matters for a node without a vote.
                 tracing::warn!(%voter, %error, "could not clear the record that an operator had removed this voter's vote");
             }
             Ok(())
-        }
+        })
     }
 
     /// Removes a node's vote, and records that an operator did so. The node goes on as a learner (KIP-853,
     /// RemoveRaftVoter).
-    pub fn remove_voter(
-        &self,
-        voter: RaftNodeId,
-    ) -> impl Future<Output = Result<(), VoterChangeError>> + Send + 'static + use<> {
+    pub fn remove_voter(&self, voter: RaftNodeId) -> BoxFuture<'static, Result<(), VoterChangeError>> {
         let queue = self.membership_queue();
         let (note, take_back) = (self.note_vote(voter, true), self.note_vote(voter, false));
-        async move {
+        Box::pin(async move {
             let queue = queue?;
             // Noted first: a leader that removes itself can note nothing afterwards, and a removed node may ask for its
             // vote back at once.
@@ -54,24 +51,20 @@ impl Controller {
                 take_back.await?;
             }
             removed
-        }
+        })
     }
 
     /// Records that an operator removed a vote, or gave it. Returns whether that changed the record.
-    fn note_vote(
-        &self,
-        voter: RaftNodeId,
-        is_removed: bool,
-    ) -> impl Future<Output = Result<bool, VoterChangeError>> + Send + 'static + use<> {
+    fn note_vote(&self, voter: RaftNodeId, is_removed: bool) -> BoxFuture<'static, Result<bool, VoterChangeError>> {
         let noted = self.submit(NoteVoteRequest { voter: voter.node_id, is_removed }.into());
-        async move {
+        Box::pin(async move {
             match noted.await {
                 Ok(ControllerResponse::NoteVote(is_news)) => Ok(is_news),
                 Ok(other) => Err(VoterChangeError::Refused(format!("{other:?}"))),
                 Err(SubmitError::NotController { leader }) => Err(VoterChangeError::NotController { leader }),
                 Err(error) => Err(VoterChangeError::Refused(error.to_string())),
             }
-        }
+        })
     }
 
     fn membership_queue(&self) -> Result<MembershipQueue, VoterChangeError> {

@@ -6,12 +6,12 @@
 //! for room on its disk, every call is refused, because none could be carried out. A refusal is encoded as an answer
 //! too.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
 use openraft::raft::AppendEntriesResponse;
@@ -66,9 +66,9 @@ impl PeerService {
     }
 
     /// Answers one call. The future owns all it needs and may be awaited on any runtime.
-    pub fn answer(&self, kind: PeerRpcKind, body: Bytes) -> impl Future<Output = Bytes> + Send + 'static + use<> {
+    pub fn answer(&self, kind: PeerRpcKind, body: Bytes) -> BoxFuture<'static, Bytes> {
         let inner = Arc::clone(&self.inner);
-        async move {
+        Box::pin(async move {
             let (answer, answered) = oneshot::channel();
             let serving = Arc::clone(&inner);
             inner.runtime.spawn(async move {
@@ -77,7 +77,7 @@ impl PeerService {
             });
             let stopped = || inner.refuse(&PeerRefusal::Unavailable("the controller has stopped".into()));
             answered.await.unwrap_or_else(|_| stopped())
-        }
+        })
     }
 }
 
