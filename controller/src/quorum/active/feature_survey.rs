@@ -28,13 +28,13 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Asks the other controllers.
 #[derive(Clone)]
 pub(crate) struct FeatureSurvey {
-    pub(super) raft: RaftNode,
-    pub(super) client: PeerClient,
+    pub(crate) raft: RaftNode,
+    pub(crate) client: PeerClient,
 }
 
 impl FeatureSurvey {
     /// Asks all of them at once and returns their answers; an empty list if this node does not lead.
-    pub(super) async fn run(self) -> Vec<ControllerFeatures> {
+    pub(crate) async fn run(self) -> Vec<ControllerFeatures> {
         self.ask_all(|controller, error| {
             tracing::warn!(%controller, %error, "a controller does not say which features it supports");
         })
@@ -42,7 +42,7 @@ impl FeatureSurvey {
     }
 
     /// Like [`Self::run`], for a survey that is repeated: it does not warn of a controller that is silent.
-    pub(super) async fn run_quietly(self) -> Vec<ControllerFeatures> {
+    pub(crate) async fn run_quietly(self) -> Vec<ControllerFeatures> {
         self.ask_all(|_, _| {}).await
     }
 

@@ -24,14 +24,14 @@
 pub(super) mod broker_watch;
 pub(super) mod feature_survey;
 mod fencing;
-pub(super) mod finalizing;
+mod finalizing;
 pub(super) mod first_records;
-pub(super) mod internal_topics;
-pub(super) mod leaderless;
-pub(super) mod log_reports;
-pub(super) mod mutation_quotas;
-pub(super) mod rebalance;
-pub(super) mod term;
+mod internal_topics;
+mod leaderless;
+mod log_reports;
+mod mutation_quotas;
+mod rebalance;
+mod term;
 mod topic_news;
 
 use std::collections::VecDeque;
@@ -51,6 +51,7 @@ use weir_protocol::ids::Offset;
 use weir_storage::identity::random_uuid;
 
 use self::broker_watch::BrokerWatch;
+use self::feature_survey::FeatureSurvey;
 use self::finalizing::{Finalizing, finalize_features};
 use self::internal_topics::{InternalTopics, raise_internal_topics};
 use self::leaderless::{LeaderlessElections, elect_leaderless};
@@ -58,6 +59,7 @@ use self::log_reports::LogReports;
 use self::mutation_quotas::{MutationQuotas, Payer};
 use self::rebalance::{LeaderRebalance, return_leaderships};
 use self::term::LeadingTerm;
+use super::config::ControllerConfig;
 use super::disk::space::DiskSpace;
 use super::failure::SubmitError;
 use super::publisher::Publication;
@@ -98,9 +100,9 @@ impl Submission {
 }
 
 /// Input of every decision besides the image; fixed for the life of the process.
-pub(crate) struct DecisionContext {
-    pub(crate) catalog: Arc<dyn ConfigCatalog>,
-    pub(crate) defaults: Defaults,
+struct DecisionContext {
+    catalog: Arc<dyn ConfigCatalog>,
+    defaults: Defaults,
 }
 
 /// Counters of the loop.
@@ -118,37 +120,45 @@ pub(crate) struct Proposing {
     pub(crate) unsettled: bool,
 }
 
+/// Parts that the handle and the thread share from the beginning.
+pub(super) struct Intake {
+    pub(super) submissions: mpsc::Receiver<Submission>,
+    pub(super) counters: Arc<LoopCounters>,
+    pub(super) stop: Arc<Notify>,
+    pub(super) watch: Option<Arc<BrokerWatch>>,
+}
+
 /// The loop of the active controller.
 pub(crate) struct ActiveController {
     pub(crate) raft: RaftNode,
     pub(crate) publication: Arc<Publication>,
-    pub(crate) context: DecisionContext,
-    pub(crate) submissions: mpsc::Receiver<Submission>,
-    pub(crate) counters: Arc<LoopCounters>,
+    context: DecisionContext,
+    submissions: mpsc::Receiver<Submission>,
+    counters: Arc<LoopCounters>,
     /// Held from a decision to its commit, and during a membership change.
     pub(crate) proposing: Arc<Mutex<Proposing>>,
     /// With peers: how long a majority may be silent before this node no longer counts as the leader.
-    pub(crate) quorum_loss: Option<Duration>,
+    quorum_loss: Option<Duration>,
     /// Space on the disk of the metadata log. Nothing is decided while a write waits for it.
     pub(crate) disk_space: Arc<DiskSpace>,
     /// The term in which this node leads, and whether it may decide in it yet.
-    pub(crate) term: LeadingTerm,
+    term: LeadingTerm,
     /// Tracks which brokers are alive; `None` on a node that never leads others.
     pub(crate) watch: Option<Arc<BrokerWatch>>,
     /// Schedule for returning leaderships to preferred replicas.
-    pub(crate) rebalance: LeaderRebalance,
+    rebalance: LeaderRebalance,
     /// Schedule for finding partitions without a leader.
-    pub(crate) leaderless: LeaderlessElections,
+    leaderless: LeaderlessElections,
     /// Schedule for adding replicas to internal topics.
-    pub(crate) internal_topics: InternalTopics,
+    internal_topics: InternalTopics,
     /// Schedule for finalizing the automatic features.
-    pub(crate) finalizing: Finalizing,
+    finalizing: Finalizing,
     /// Log reports of brokers on partitions without a leader.
-    pub(crate) log_reports: LogReports,
+    log_reports: LogReports,
     /// The use of `controller_mutation_rate`.
-    pub(crate) mutation_quotas: MutationQuotas,
+    mutation_quotas: MutationQuotas,
     /// Log directories without room for clients.
-    pub(crate) full_log_dirs: FullLogDirs,
+    full_log_dirs: FullLogDirs,
 }
 
 /// Requests decided together.
@@ -173,6 +183,40 @@ impl Batch {
 }
 
 impl ActiveController {
+    pub(super) fn new(
+        config: &ControllerConfig,
+        raft: RaftNode,
+        publication: Arc<Publication>,
+        disk_space: Arc<DiskSpace>,
+        intake: Intake,
+    ) -> Self {
+        let peers = config.peers.as_ref();
+        Self {
+            raft,
+            publication,
+            context: DecisionContext { catalog: Arc::clone(&config.catalog), defaults: config.defaults.clone() },
+            submissions: intake.submissions,
+            counters: intake.counters,
+            proposing: Arc::default(),
+            quorum_loss: peers.map(|peers| peers.timing.quorum_loss()),
+            disk_space,
+            term: LeadingTerm::default(),
+            watch: intake.watch,
+            rebalance: LeaderRebalance::new(peers.and_then(|peers| peers.leader_rebalance_interval)),
+            leaderless: LeaderlessElections::default(),
+            internal_topics: InternalTopics::default(),
+            finalizing: Finalizing::default(),
+            log_reports: LogReports::default(),
+            mutation_quotas: MutationQuotas::new(config.defaults.mutation_window),
+            full_log_dirs: FullLogDirs::default(),
+        }
+    }
+
+    /// Has `survey` ask the other controllers before a feature is finalized.
+    pub(super) fn use_survey(&mut self, survey: FeatureSurvey) {
+        self.finalizing = Finalizing::with_peers(survey);
+    }
+
     /// Serves until `stop` is notified or every handle is dropped, then refuses the submissions that still wait. The
     /// first leader of a cluster without an id gives it the id `configured_cluster_id`, or a random one.
     pub(crate) async fn run(mut self, stop: &Notify, configured_cluster_id: Option<Arc<str>>) {

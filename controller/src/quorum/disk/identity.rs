@@ -34,10 +34,10 @@ pub trait MemberRecord: Send + Sync {
 
 /// This node as a member of its quorum.
 pub(crate) struct Member {
-    pub(super) id: RaftNodeId,
+    pub(crate) id: RaftNodeId,
     /// Whether this node was another member before, whose log is lost. Its cluster exists somewhere, so this node forms
     /// none.
-    pub(super) lost_log: bool,
+    pub(crate) lost_log: bool,
 }
 
 /// A member, and the record in which it is noted.

@@ -14,7 +14,7 @@ use crate::record::{FeatureLevelRecord, MetadataRecord, for_each_framed};
 /// Description of the record or feature level that only a newer build knows.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}: a newer build wrote it, and this one cannot read it; upgrade this node")]
-pub struct OfNewerBuild(pub(super) String);
+pub struct OfNewerBuild(pub(crate) String);
 
 /// Checks the records of one change, in order.
 pub(crate) fn check_change(change: &[u8], supported: &SupportedFeatures) -> Result<(), OfNewerBuild> {

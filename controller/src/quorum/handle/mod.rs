@@ -37,7 +37,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, Offset};
 use self::broker_clocks::{BrokerClocks, ClockChange};
 use self::describe::QuorumDescription;
 use super::active::broker_watch::BrokerWatch;
-use super::active::{LoopCounters, MAX_WAITING_SUBMISSIONS, Submission};
+use super::active::{Intake, LoopCounters, MAX_WAITING_SUBMISSIONS, Submission};
 use super::config::ControllerConfig;
 use super::disk::metadata_log::MetadataLog;
 use super::disk::quorum_state::QuorumStateFile;
@@ -49,7 +49,7 @@ use super::raft::RaftNode;
 use super::raft::status::{ended, known_leader, stopped};
 use super::raft::types::RaftNodeId;
 use super::start::error::StartError;
-use super::start::{self, Intake, Launched, PeerAccess, Progress};
+use super::start::{self, Launched, PeerAccess, Progress};
 use crate::decide::{ControllerRequest, ControllerResponse};
 use crate::image::MetadataImage;
 
@@ -67,14 +67,14 @@ pub struct ControllerStats {
 }
 
 /// State shared by the controller's handle and its thread.
-pub(super) struct Shared {
-    pub(super) publication: Arc<Publication>,
-    pub(super) log: Arc<MetadataLog>,
-    pub(super) vote: Arc<Mutex<QuorumStateFile>>,
-    pub(super) counters: Arc<LoopCounters>,
-    pub(super) stop: Arc<Notify>,
-    pub(super) watch: Option<Arc<BrokerWatch>>,
-    pub(super) clocks: Mutex<BrokerClocks>,
+struct Shared {
+    publication: Arc<Publication>,
+    log: Arc<MetadataLog>,
+    vote: Arc<Mutex<QuorumStateFile>>,
+    counters: Arc<LoopCounters>,
+    stop: Arc<Notify>,
+    watch: Option<Arc<BrokerWatch>>,
+    clocks: Mutex<BrokerClocks>,
 }
 
 /// A running controller. Dropping it also stops the controller, without waiting for its end.
@@ -84,7 +84,7 @@ pub struct Controller {
     submissions: mpsc::Sender<Submission>,
     raft: RaftNode,
     runtime: Handle,
-    pub(super) peers: Option<PeerAccess>,
+    peers: Option<PeerAccess>,
     shared: Shared,
     thread: Mutex<Option<JoinHandle<()>>>,
 }

@@ -43,25 +43,25 @@ pub struct PeerService {
 }
 
 pub(crate) struct Inner {
-    pub(super) runtime: Handle,
-    pub(super) identity: Arc<PeerIdentity>,
-    pub(super) raft: RaftNode,
-    pub(super) receiver: SnapshotReceiver,
-    pub(super) membership: MembershipQueue,
+    pub(crate) runtime: Handle,
+    pub(crate) identity: Arc<PeerIdentity>,
+    pub(crate) raft: RaftNode,
+    pub(crate) receiver: SnapshotReceiver,
+    pub(crate) membership: MembershipQueue,
     /// Liveness of the brokers; `None` where this node may not lead.
-    pub(super) watch: Option<Arc<BrokerWatch>>,
+    pub(crate) watch: Option<Arc<BrokerWatch>>,
     /// Free space on the disk of the metadata log.
-    pub(super) disk_space: Arc<DiskSpace>,
+    pub(crate) disk_space: Arc<DiskSpace>,
     /// The voters that the configuration names, and whether this node may vote.
-    pub(super) configured: String,
-    pub(super) may_vote: bool,
+    pub(crate) configured: String,
+    pub(crate) may_vote: bool,
     /// Feature levels that this build supports.
-    pub(super) supported: SupportedFeatures,
-    pub(super) in_progress: AtomicUsize,
+    pub(crate) supported: SupportedFeatures,
+    pub(crate) in_progress: AtomicUsize,
 }
 
 impl PeerService {
-    pub(super) fn new(inner: Inner) -> Self {
+    pub(crate) fn new(inner: Inner) -> Self {
         Self { inner: Arc::new(inner) }
     }
 

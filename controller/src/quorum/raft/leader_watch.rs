@@ -36,10 +36,10 @@ const NEXT_ATTEMPT: Duration = Duration::from_secs(1);
 
 /// Watches the leader that this node follows.
 pub(crate) struct LeaderWatch {
-    pub(super) raft: RaftNode,
-    pub(super) identity: Arc<PeerIdentity>,
-    pub(super) transport: Arc<dyn PeerTransport>,
-    pub(super) addresses: Arc<Addresses>,
+    pub(crate) raft: RaftNode,
+    pub(crate) identity: Arc<PeerIdentity>,
+    pub(crate) transport: Arc<dyn PeerTransport>,
+    pub(crate) addresses: Arc<Addresses>,
 }
 
 /// The leader that this node follows.
@@ -53,7 +53,7 @@ struct Followed {
 
 impl LeaderWatch {
     /// Watches until openraft ends.
-    pub(super) async fn run(self) {
+    pub(crate) async fn run(self) {
         let mut server = self.raft.server_metrics();
         loop {
             let followed = {

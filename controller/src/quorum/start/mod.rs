@@ -26,22 +26,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::Notify;
 
 use self::admission::Admission;
 use self::alone::lead_alone;
 use self::error::StartError;
-use super::active::broker_watch::BrokerWatch;
 use super::active::feature_survey::FeatureSurvey;
-use super::active::finalizing::Finalizing;
 use super::active::first_records::form_cluster;
-use super::active::internal_topics::InternalTopics;
-use super::active::leaderless::LeaderlessElections;
-use super::active::log_reports::LogReports;
-use super::active::mutation_quotas::MutationQuotas;
-use super::active::rebalance::LeaderRebalance;
-use super::active::term::LeadingTerm;
-use super::active::{ActiveController, DecisionContext, LoopCounters, Submission};
+use super::active::{ActiveController, Intake};
 use super::config::{ControllerConfig, PeerConfig};
 use super::disk::identity::{Member, determine_member, record_of};
 use super::disk::metadata_log::{CLUSTER_METADATA_FOLDER, MetadataLog};
@@ -62,7 +54,6 @@ use super::raft::ticks::Ticks;
 use super::raft::timing::QuorumTiming;
 use super::raft::types::RaftNodeId;
 use super::raft::{self, RaftNode};
-use crate::decide::FullLogDirs;
 
 /// The opened contents of a controller's directory.
 pub(super) struct Opened {
@@ -99,14 +90,6 @@ pub(super) struct Progress {
     pub(super) launched: SyncSender<Result<Launched, StartError>>,
     /// The id of the cluster, once the image is complete.
     pub(super) ready: SyncSender<Result<Arc<str>, StartError>>,
-}
-
-/// Parts that the handle and the thread share from the beginning.
-pub(super) struct Intake {
-    pub(super) submissions: mpsc::Receiver<Submission>,
-    pub(super) counters: Arc<LoopCounters>,
-    pub(super) stop: Arc<Notify>,
-    pub(super) watch: Option<Arc<BrokerWatch>>,
 }
 
 /// Opens a directory, and creates it if needed. Everything that is found is durable on return, whatever state the last
@@ -177,26 +160,8 @@ async fn serve(config: ControllerConfig, opened: Opened, intake: Intake, progres
     let snapshots = tokio::spawn(raft::make_due_snapshots(raft.clone(), snapshot_due));
     let ticks = timing.map(|timing| Ticks { identity: Arc::clone(&identity), timing });
     let raft_watch = tokio::spawn(raft::watch(raft.clone(), Arc::clone(&publication), ticks));
-    let Intake { submissions, counters, stop, watch } = intake;
-    let active = ActiveController {
-        raft: raft.clone(),
-        publication: Arc::clone(&publication),
-        context: DecisionContext { catalog: Arc::clone(&config.catalog), defaults: config.defaults.clone() },
-        submissions,
-        counters,
-        proposing: Arc::default(),
-        quorum_loss: timing.map(|timing| timing.quorum_loss()),
-        disk_space,
-        term: LeadingTerm::default(),
-        watch,
-        log_reports: LogReports::default(),
-        mutation_quotas: MutationQuotas::new(config.defaults.mutation_window),
-        full_log_dirs: FullLogDirs::default(),
-        rebalance: LeaderRebalance::new(config.peers.as_ref().and_then(|peers| peers.leader_rebalance_interval)),
-        leaderless: LeaderlessElections::default(),
-        internal_topics: InternalTopics::default(),
-        finalizing: Finalizing::default(),
-    };
+    let stop = Arc::clone(&intake.stop);
+    let active = ActiveController::new(&config, raft.clone(), publication, disk_space, intake);
     match (client, &config.peers) {
         (Some(client), Some(peers)) => {
             let receiver = SnapshotReceiver::new(directory);
@@ -277,7 +242,7 @@ async fn serve_with_peers(
         in_progress: AtomicUsize::new(0),
     });
     let survey = FeatureSurvey { raft: raft.clone(), client: client.clone() };
-    active.finalizing = Finalizing::with_peers(survey.clone());
+    active.use_survey(survey.clone());
     let identity = Arc::clone(&client.identity);
     let access = PeerAccess { service, changes: queue, survey, identity, quorum_loss: peers.timing.quorum_loss() };
     let launched = Launched { raft: raft.clone(), runtime: Handle::current(), peers: Some(access) };

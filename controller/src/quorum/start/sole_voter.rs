@@ -14,7 +14,7 @@ use openraft::vote::RaftLeaderId;
 use weir_protocol::ids::BrokerId;
 
 use super::error::StartError;
-use super::{self, Opened};
+use super::{Opened, open};
 use crate::quorum::config::ControllerConfig;
 use crate::quorum::disk::entry_batch::log_id;
 use crate::quorum::disk::metadata_log::{EncodedEntries, MetadataLog};
@@ -50,7 +50,7 @@ pub enum SoleVoterError {
 impl Controller {
     /// Makes this node the only voter. `lost` holds the ids of all other voters, which must be lost for good.
     pub fn become_sole_voter(config: &ControllerConfig, lost: &BTreeSet<BrokerId>) -> Result<(), SoleVoterError> {
-        let Opened { member, machine, log, vote, .. } = start::open(config)?;
+        let Opened { member, machine, log, vote, .. } = open(config)?;
         let last = log.last()?.ok_or(SoleVoterError::Blank(config.node_id))?;
         let membership = last_membership(&log)?.unwrap_or_else(|| machine.membership().membership().clone());
         let own = member.id;
