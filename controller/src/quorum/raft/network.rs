@@ -186,7 +186,9 @@ impl RaftNetworkV2<RaftTypes> for Peer {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<RaftTypes>, RPCError<RaftTypes>> {
         let timeout = option.soft_ttl().max(APPEND_TIMEOUT);
-        self.ask(&AppendEntries(rpc), RPCTypes::AppendEntries, timeout).await
+        let request = AppendEntries(rpc);
+        let answer = self.ask(&request, RPCTypes::AppendEntries, timeout).await?;
+        request.check(answer).map_err(|error| self.unreachable(&error.into()).into())
     }
 
     async fn vote(

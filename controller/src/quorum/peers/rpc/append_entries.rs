@@ -20,6 +20,19 @@ use crate::quorum::raft::types::{Entry, RaftTypes};
 #[derive(Debug)]
 pub(crate) struct AppendEntries(pub(crate) AppendEntriesRequest<RaftTypes>);
 
+impl AppendEntries {
+    /// Refuses a conflict before the first entry of the log. No follower can have one, and openraft would panic.
+    pub(crate) fn check(
+        &self,
+        answer: AppendEntriesResponse<RaftTypes>,
+    ) -> Result<AppendEntriesResponse<RaftTypes>, RpcDecodeError> {
+        if answer == AppendEntriesResponse::Conflict && self.0.prev_log_id.is_none() {
+            return Err(RpcDecodeError::Entry("a conflict before the first entry of the log".into()));
+        }
+        Ok(answer)
+    }
+}
+
 impl Rpc for AppendEntries {
     const KIND: PeerRpcKind = PeerRpcKind::AppendEntries;
     type Answer = AppendEntriesResponse<RaftTypes>;

@@ -270,3 +270,11 @@ fn entries_that_do_not_follow_one_another_are_refused() {
     RequestHeader::decode(&mut body).unwrap();
     assert!(matches!(decode_body::<AppendEntries>(body), Err(RpcDecodeError::Entry(_))));
 }
+
+#[test]
+fn a_conflict_before_the_first_entry_is_no_answer() {
+    let mut request = append();
+    assert_eq!(request.check(AppendEntriesResponse::Conflict), Ok(AppendEntriesResponse::Conflict));
+    request.0.prev_log_id = None;
+    assert!(request.check(AppendEntriesResponse::Conflict).is_err());
+}
