@@ -24,8 +24,8 @@ const USABLE: f64 = 0.8;
 /// Time until a disk is full at which retention is shortened: if no broker can be added, and in any case.
 const SHORT_S: u64 = 3_600;
 const VERY_SHORT_S: u64 = 600;
-/// Time for which retention stays short after the disk has room again. Data that was deleted does not come back, so
-/// the shortage would.
+/// Time for which retention stays short after the disk has room again. The room comes from the short retention, so the
+/// disk would soon be full again without it.
 const RELIEF_MS: i64 = 10 * MINUTE_MS;
 /// Samples that must agree before retention is shortened or a size is believed.
 const SAMPLES: usize = 3;

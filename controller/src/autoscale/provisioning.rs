@@ -141,7 +141,7 @@ impl Provisioning {
             let inherited_ms = if is_retired(&id) { census.now_ms + LATE_CALL_MS } else { 0 };
             self.doubts.entry(id).or_insert(Doubt { inherited_ms, ..Doubt::default() });
         }
-        // The id may come back with another instance.
+        // A freed id may be used for a new instance, about which an earlier list says nothing.
         self.listing.iter_mut().for_each(|listing| listing.retired.retain(is_retired));
         self.under_way.iter_mut().for_each(|call| call.retired.retain(is_retired));
     }

@@ -1,10 +1,10 @@
 //! Finalizes the automatic features once every node supports them.
 //!
 //! Owns the schedule. `decide::pending_features` chooses the features, and an UpdateFeatures request checks them as it
-//! checks an operator's. A round begins with a term, and after each change of the brokers or of the features, and
-//! after a new ACL for a range. A broker that lacks a feature needs no timer, because it registers again when it is upgraded. A controller does not register,
-//! so the controllers are asked again and again while one of them holds a feature back. The survey runs beside the
-//! loop, which waits for no other node.
+//! checks an operator's. A round runs at the start of a term, after each change of the brokers or of the features, and
+//! after a new ACL for a range of addresses. A broker that lacks a feature needs no timer, because it registers again
+//! when it is upgraded. A controller does not register, so the survey is repeated while a controller holds a feature
+//! back. The survey runs beside the loop, which waits for no other node.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use super::{ActiveController, MAX_RECORDS_PER_PART, Submission};
 use crate::decide::{ControllerResponse, ElectLeaderlessRequest};
 
-/// Delay of a round after a term began or such a change was made. More urgent work comes first.
+/// Delay of a round, which lets more urgent requests go first.
 const SETTLE: Duration = Duration::from_secs(1);
 
 /// Schedule of the rounds.

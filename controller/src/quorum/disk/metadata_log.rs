@@ -164,7 +164,7 @@ impl MetadataLog {
         let failed = |reason: String| MetadataLogError::Open { directory: directory.to_path_buf(), reason };
         let context = StorageContext::new(directory, Arc::new(FileCache::new(MAX_OPEN_FILES)));
         let covered = snapshot.map_or(0, |snapshot| snapshot.end_offset);
-        // Nothing records how the last process ended, so everything that no snapshot covers is read. It is little.
+        // Nothing records how the last process ended, so every entry behind the snapshot is checked. They are few.
         let shutdown = match check_tail(directory, to_offset(covered).get(), supported)
             .map_err(|error| failed(error.to_string()))?
         {

@@ -36,8 +36,8 @@ impl Controller {
         let (note, take_back) = (self.note_vote(voter, true), self.note_vote(voter, false));
         Box::pin(async move {
             let queue = queue?;
-            // Noted first: a leader that removes itself can note nothing afterwards, and a removed node may ask for its
-            // vote back at once.
+            // The record comes before the removal: a leader that removes itself can write nothing afterwards, and a
+            // removed node may ask for its vote back at once.
             let is_news = note.await?;
             let removed = queue.remove(voter).await;
             let is_voter_still = !matches!(

@@ -150,7 +150,7 @@ impl Peer {
             let timeout = if last { INSTALL_TIMEOUT } else { CHUNK_TIMEOUT };
             match self.call(&chunk, timeout).await {
                 Ok(answer) if answer.vote > vote || answer.next_position >= size => return Ok(answer.vote),
-                // A receiver that starts over says so once. It must not keep the sender in a loop.
+                // A receiver may ask for an earlier position when it starts over, but not for ever.
                 Ok(answer) if answer.next_position <= position && attempts >= CHUNK_ATTEMPTS => {
                     let reason = format!("{} asks for the same part of the snapshot again and again", self.address());
                     return Err(NetworkError::from_string(reason).into());

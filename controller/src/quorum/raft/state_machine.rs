@@ -296,7 +296,7 @@ impl RaftStateMachine<RaftTypes> for StateMachine {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotFile) -> io::Result<()> {
         let (directory, expected, supported) = (self.directory.clone(), meta.clone(), self.supported.clone());
         let place = format!("the metadata snapshot {}", snapshot.id);
-        // On a thread of its own, because heartbeats are answered on this one.
+        // Loading runs on another thread, because this one must go on answering heartbeats.
         let installed = tokio::task::spawn_blocking(move || {
             let failed = |source| SnapshotError::Io { path: snapshot.path.clone(), source };
             // The snapshot is loaded before it gets its final name, because the next start trusts a file with that

@@ -34,7 +34,7 @@ pub(crate) struct Ticks {
     pub(crate) timing: QuorumTiming,
 }
 
-/// Role that determines the setting.
+/// Role of this node in the quorum, which determines the setting of the ticks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
     Alone,
@@ -43,7 +43,7 @@ enum Role {
     Seeking,
 }
 
-/// Setting that holds until something changes.
+/// Whether the ticks are on. It holds until the role changes, or until `until`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Setting {
     ticks: bool,

@@ -114,8 +114,9 @@ pub(crate) enum Step {
 /// begins with the first round in which a majority was ready.
 pub(crate) fn next_step(local: &LocalNode, voters: &ConfiguredVoters, found: &[Found], waited_enough: bool) -> Step {
     let others = || found.iter().filter(|found| found.responder != local.id);
-    // If the id is configured, a blank node that may vote has it from there. One that has lost its log may not vote. A
-    // node without an id cannot tell: it would give the cluster another id, which the others refuse.
+    // A blank peer that may vote has its cluster id from the configuration, not from a running cluster. (A peer that
+    // has lost its log may not vote.) If this node has no id, it takes such a peer for a member all the same: it would
+    // otherwise form a cluster under a new id, which that peer refuses.
     let is_new = |found: &&Found| local.cluster_id.is_some() && found.answer.blank && found.answer.may_vote;
     let knows = |found: &&Found| found.answer.cluster_id.is_some() && !is_new(found);
     let ours = |found: &&Found| local.cluster_id.is_none() || found.answer.cluster_id == local.cluster_id;
@@ -188,7 +189,7 @@ pub(crate) fn missing_cluster_id(local: &LocalNode, voters: &ConfiguredVoters, f
     let cluster_ids: BTreeMap<BrokerId, Option<&str>> = others.chain(own).collect();
     let forms = match voters {
         ConfiguredVoters::Named(named) => named.keys().next()?,
-        // One that is away may have a lower id.
+        // A server that did not answer may have the lowest id, so the node that would form the cluster is unknown.
         ConfiguredVoters::Bootstrap(servers) if found.len() < servers.len() => return None,
         ConfiguredVoters::Bootstrap(_) => cluster_ids.keys().next()?,
     };
