@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use uuid::Uuid;
@@ -115,7 +116,7 @@ impl BrokerWatch {
             tracing::warn!(held_up_ms, "the active controller was held up: every broker gets a full session");
         }
         for dial in actions.dials {
-            tokio::spawn(Arc::clone(self).dial(dial, self.endpoints(image, dial.broker)));
+            tokio::spawn(Arc::clone(self).dial(dial, self.endpoints(image, dial.broker)).boxed());
         }
         actions.fence
     }

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
@@ -114,7 +115,7 @@ pub(super) async fn finalize_features(active: &mut ActiveController, step: Step)
     }
     let controllers = match (step, &active.finalizing.survey) {
         (Step::Look, Some(survey)) => {
-            active.finalizing.asking = Some(tokio::spawn(survey.clone().run_quietly()));
+            active.finalizing.asking = Some(tokio::spawn(survey.clone().run_quietly().boxed()));
             return;
         }
         (Step::Look, None) => Vec::new(),

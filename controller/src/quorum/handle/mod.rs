@@ -25,6 +25,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{Instant, ServerState};
@@ -338,7 +339,7 @@ impl Controller {
             if let (ControllerRequest::UpdateFeatures(request), Some(survey)) = (&mut request, survey) {
                 // The survey runs here so that the loop does not wait for other nodes. It yields nothing if the
                 // controller is stopping; the submission below fails then.
-                request.controllers = runtime.spawn(survey.run()).await.unwrap_or_default();
+                request.controllers = runtime.spawn(survey.run().boxed()).await.unwrap_or_default();
             }
             let (answer, answered) = oneshot::channel();
             if submissions.send(Submission { request, answer }).await.is_err() {

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
@@ -71,10 +72,11 @@ impl PeerService {
         Box::pin(async move {
             let (answer, answered) = oneshot::channel();
             let serving = Arc::clone(&inner);
-            inner.runtime.spawn(async move {
+            let serve = async move {
                 // The caller may have gone.
                 let _ = answer.send(serving.serve(kind, body).await);
-            });
+            };
+            inner.runtime.spawn(serve.boxed());
             let stopped = || inner.refuse(&PeerRefusal::Unavailable("the controller has stopped".into()));
             answered.await.unwrap_or_else(|_| stopped())
         })

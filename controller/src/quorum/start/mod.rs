@@ -3,7 +3,7 @@
 //! Owns the order of a start: vote, snapshot, log, openraft, then lead alone or be admitted by peers, ready. An unsafe
 //! start is refused with one sentence. Tasks run beside the loop: one makes snapshots when they are due, one notices
 //! that openraft has stopped. With peers, one joins the quorum, one changes its membership, and one watches for the
-//! leader's death.
+//! leader's death. They are boxed, so that the runtime's code for a task is compiled once for all of them.
 //!
 //! | file | owns |
 //! |---|---|
@@ -24,6 +24,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
@@ -134,7 +135,7 @@ pub(super) fn run(config: ControllerConfig, opened: Opened, intake: Intake, prog
         Err(error) => return drop(progress.launched.send(Err(StartError::Thread(error)))),
     };
     let log = Arc::clone(&opened.log);
-    runtime.block_on(serve(config, opened, intake, progress));
+    runtime.block_on(serve(config, opened, intake, progress).boxed_local());
     drop(runtime);
     if let Err(error) = log.close() {
         tracing::error!(%error, "the metadata log could not be flushed at shutdown");
@@ -157,9 +158,9 @@ async fn serve(config: ControllerConfig, opened: Opened, intake: Intake, progres
         Err(error) => return drop(progress.launched.send(Err(error))),
     };
     addresses.follow(&raft);
-    let snapshots = tokio::spawn(raft::make_due_snapshots(raft.clone(), snapshot_due));
+    let snapshots = tokio::spawn(raft::make_due_snapshots(raft.clone(), snapshot_due).boxed());
     let ticks = timing.map(|timing| Ticks { identity: Arc::clone(&identity), timing });
-    let raft_watch = tokio::spawn(raft::watch(raft.clone(), Arc::clone(&publication), ticks));
+    let raft_watch = tokio::spawn(raft::watch(raft.clone(), Arc::clone(&publication), ticks).boxed());
     let stop = Arc::clone(&intake.stop);
     let active = ActiveController::new(&config, raft.clone(), publication, disk_space, intake);
     match (client, &config.peers) {
@@ -249,14 +250,14 @@ async fn serve_with_peers(
     if progress.launched.send(Ok(launched)).is_err() {
         return;
     }
-    let changes = tokio::spawn(changes.run());
+    let changes = tokio::spawn(changes.run().boxed());
     let leader_watch = LeaderWatch {
         raft: raft.clone(),
         identity: Arc::clone(&client.identity),
         transport: Arc::clone(&peers.transport),
         addresses: Arc::clone(&addresses),
     };
-    let leader_watch = tokio::spawn(leader_watch.run());
+    let leader_watch = tokio::spawn(leader_watch.run().boxed());
     let admission = Admission {
         raft: raft.clone(),
         publication: Arc::clone(&active.publication),
@@ -267,10 +268,8 @@ async fn serve_with_peers(
         accepted: AtomicBool::new(false),
     };
     let ready = progress.ready;
-    let admission = tokio::spawn(async move {
-        // The caller that started the controller may have given up waiting.
-        admission.run(|outcome| drop(ready.send(outcome))).await;
-    });
+    // The caller that started the controller may have given up waiting.
+    let admission = tokio::spawn(admission.run(move |outcome| drop(ready.send(outcome))).boxed());
     active.run(stop, config.cluster_id.clone()).await;
     admission.abort();
     leader_watch.abort();
