@@ -83,16 +83,16 @@ pub(super) struct MembershipContext {
 
 /// Serves the queue of membership changes.
 pub(crate) struct MembershipChanges {
-    pub(super) context: MembershipContext,
+    context: MembershipContext,
     requests: mpsc::Receiver<Request>,
-    pub(super) silent_learners: SilentMembers,
-    pub(super) silent_voters: SilentMembers,
+    silent_learners: SilentMembers,
+    silent_voters: SilentMembers,
     /// Voters that were logged as away.
-    pub(super) away: BTreeSet<RaftNodeId>,
+    away: BTreeSet<RaftNodeId>,
     /// Unregistered brokers whose node is still a learner.
-    pub(super) unregistered: BTreeSet<BrokerId>,
+    unregistered: BTreeSet<BrokerId>,
     /// Longest time since the last acknowledgement of a live member.
-    pub(super) live_within: Duration,
+    live_within: Duration,
 }
 
 impl MembershipChanges {
@@ -385,15 +385,15 @@ impl MembershipChanges {
         }
     }
 
-    pub(super) fn own_id(&self) -> RaftNodeId {
+    fn own_id(&self) -> RaftNodeId {
         self.context.raft.server_metrics().borrow_watched().id
     }
 
-    pub(super) fn membership(&self) -> Membership {
+    fn membership(&self) -> Membership {
         self.context.raft.server_metrics().borrow_watched().membership_config.membership().clone()
     }
 
-    pub(super) fn leads(&self) -> bool {
+    fn leads(&self) -> bool {
         self.context.raft.server_metrics().borrow_watched().state == ServerState::Leader
     }
 
@@ -431,6 +431,6 @@ impl MembershipChanges {
 }
 
 /// Whether a change of the voters is between its two steps (joint consensus).
-pub(super) fn is_joint(membership: &Membership) -> bool {
+fn is_joint(membership: &Membership) -> bool {
     membership.get_joint_config().len() > 1
 }
