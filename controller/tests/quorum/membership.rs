@@ -165,6 +165,8 @@ fn a_change_of_voters_whose_leader_died_half_way_is_finished_by_the_next() {
     quorum.kill(leader);
     quorum.start(leader);
     quorum.wait("the second step", || (!voters(&quorum).contains(&lost)).then_some(()));
+    // The leader shows that step before it is committed. A later change is committed only together with it.
+    quorum.create("before");
     // If the lost directory still had a vote, the two voters that are left would be no majority of four.
     quorum.kill(quorum.leader());
     quorum.create("after");
