@@ -5,6 +5,17 @@
 //! - `publisher`, `reconfigure`, `departures`: its reactions to changes of the metadata.
 //! - `administration`: the parts that administration APIs use; `client_address`: the address that a client is told;
 //!   `survey`: figures that need a disk or other brokers.
+//!
+//! # A change of the metadata
+//!
+//! 1. A handler, such as `api/create_topics.rs`, makes a `ControllerRequest`. `peers/controller_client.rs` submits it
+//!    to the active controller, on this node or another, and retries while there is none.
+//! 2. The active controller decides all waiting requests one after the other, and makes one Raft proposal of their
+//!    records.
+//! 3. Once a majority has fsynced the entry, each node applies it to its image and calls its publishers. The broker's
+//!    own, `publisher.rs`, updates the table of partitions, then passes roles to `replication/control.rs` and files to
+//!    `replication/files.rs`.
+//! 4. The client gets its answer once the broker that it asked has applied the change too, or 2 s later.
 
 pub mod administration;
 pub(crate) mod client_address;

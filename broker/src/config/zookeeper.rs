@@ -2,7 +2,7 @@
 //!
 //! Brokers of such a cluster know each other only through ZooKeeper. Here each would be a cluster by itself, and
 //! clients would see other topics at each address. A node sees only its own settings, so it looks in them for signs of
-//! other brokers. `start::without_zookeeper` acts on the result.
+//! other brokers. `server::without_zookeeper` acts on the result.
 
 use std::collections::BTreeMap;
 

@@ -4,6 +4,27 @@
 //! carries out the effects that the cores of [`crate::partition::decide`] return. It checks that this broker leads at the
 //! epoch the client names, appends, and moves the high watermark; it never decides who leads. It corresponds to Kafka's
 //! `Partition`, and [`PartitionTable`] to `ReplicaManager`.
+//!
+//! # Produce
+//!
+//! 1. The connection's task (`net/connection.rs`) receives the request into a buffer of its own. `api/dispatch.rs`
+//!    finds its row in the table of APIs, and has it checked and decoded without copying.
+//! 2. `api/produce.rs` authorises, and passes each batch to its partition. `append.rs` checks that this broker leads
+//!    and, for acks=all, that enough replicas are in sync.
+//! 3. The log checks the CRC, every record and the producer's sequence. It writes base offset and leader epoch into the
+//!    batch in place, and makes one write to the page cache. It compresses again only if the topic asks for another
+//!    codec.
+//! 4. `append.rs` moves the high watermark as far as the ISR allows, and wakes the fetches that wait in `purgatory.rs`.
+//! 5. For acks=all, the answer waits until the high watermark has passed the records. If the topic asks for a flush, it
+//!    waits for that too, also for acks=1. `net/answers.rs` sends answers in the order of their requests.
+//!
+//! # Fetch
+//!
+//! 1. `api/fetch.rs` updates the fetch session, and reads each partition once. A read gives slices of segment files.
+//! 2. If the slices have too few bytes, the request waits in the purgatory, and reads again when one of its partitions
+//!    grows.
+//! 3. `net/transport` sends the slices: with `sendfile` in plaintext, read and encrypted with TLS. Another thread first
+//!    reads data that is not in memory (`net/cold_read.rs`), so that a cold reader delays no other connection.
 
 mod acknowledge;
 mod append;

@@ -1,4 +1,31 @@
 //! The process that a node runs in: its threads, its log, its standing troubles, and what ends a start early.
+//!
+//! # The threads of a node
+//!
+//! A feature's threads start when it is switched on or first used (`lazy_thread.rs`).
+//!
+//! | thread | work |
+//! |---|---|
+//! | `weir-net-N` | accept, receive, dispatch, append, send; a connection stays on one thread |
+//! | blocking threads beside those | read data that is not in memory; match regular expressions of groups; hash passwords |
+//! | `controller`, `metadata-flush` | the quorum, decisions and publishers; fsyncs of the metadata log |
+//! | `weir-peers-0` | requests on controller listeners |
+//! | `weir-life` | registration and heartbeats, unless the node is a cluster by itself |
+//! | `weir-replicas` | roles, in the order of the metadata; the check for followers that lag |
+//! | `weir-fetch-N`, `weir-catchup-N` | fetch from leaders and append; the latter for replicas that are behind, at nice 10 |
+//! | `weir-flush-N` | for one log directory: fsyncs, checkpoints, free space |
+//! | `weir-clean-N` | compaction, at nice 10 |
+//! | `weir-housekeep` | retention, delayed deletion, `flush.ms`, expiry of producers |
+//! | `weir-move` | copies replicas to one log directory |
+//! | `weir-files` | recovery at the start; then opens and deletes partitions, and loads coordinators |
+//! | `weir-side` | tasks that wait for replicas; leaders' requests to the active controller |
+//! | `weir-timers` | deadlines of coordinators |
+//! | `weir-markers`, `weir-mark-disk` | markers of decided transactions; their appends to one of several log directories |
+//! | `weir-hanging` | aborts transactions that no coordinator knows |
+//! | `weir-tls`, `weir-token-keys` | reload stores and revocation lists; read a token provider's keys at the start |
+//! | `weir-audit-file`, `weir-audit` | write audit events to the file and to the topic |
+//! | `weir-sense`, `weir-scale`, `weir-usage` | in serverless mode: measure the load; scale; write the usage |
+//! | `weir-http`, `weir-survey` | metrics and health; the lag of groups, and how far other replicas were compacted |
 
 #[cfg(test)]
 pub(crate) mod kernel_thread;

@@ -12,6 +12,20 @@
 //! ```
 //!
 //! Corresponds to Kafka's `ReplicaManager`, `ReplicaFetcherManager` and `AlterPartitionManager`.
+//!
+//! # The path of a record
+//!
+//! 1. `control.rs` takes the roles that the metadata gives this broker: `partition/decide/role.rs` decides, and
+//!    `partition/role.rs` acts.
+//! 2. `fetcher.rs` fetches from one leader, with one connection, one fetch session and one request at a time. The
+//!    request waits at the leader until an append wakes it. Replicas that are behind have fetchers of their own
+//!    (`lane.rs`).
+//! 3. `apply_response.rs` appends the records, truncates a log that has diverged, and flushes if the topic asks for it.
+//!    Only then does the next fetch confirm them.
+//! 4. On the leader, that fetch moves the high watermark (`partition/replicate.rs`), which wakes consumers and
+//!    producers. The follower learns the new value with the next records, or 5 ms later.
+//! 5. The same fetch may propose the follower for the ISR. A check every half `replica.lag.time.max.ms` proposes
+//!    removals. `isr.rs` sends all proposals, in one AlterPartition request at a time.
 
 mod apply_response;
 mod cleaned;

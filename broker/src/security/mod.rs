@@ -1,8 +1,18 @@
-//! Which client is who, and may do what: logins, principals, the authoriser, and the audit log.
+//! Who a client is, and what it may do: logins, principals, the authoriser, and the audit log.
 //!
-//! Reads no setting and knows no connection: `security_settings` builds these parts, and `gate` leads a connection
-//! through its login. Asks nothing by itself: the handler of each API asks (`Call::authorise`), where Kafka does, and
-//! answers a refusal.
+//! `settings` builds these parts from the configuration, and `gate` leads a connection through its login. Nothing here
+//! checks a request by itself: the handler of each API asks (`Call::authorise`), where Kafka does, and answers a refusal.
+//!
+//! # From a connection to a decision
+//!
+//! 1. `net/pending_login.rs` bounds a new connection until its TLS handshake and its login have ended. `gate` takes its
+//!    SASL requests, and passes nothing else but ApiVersions.
+//! 2. `sasl` checks the messages against the credentials in the image. The principal goes into the connection's
+//!    `Session`.
+//! 3. A handler calls `Call::authorise`. `acl_authoriser.rs` decides by the ACLs in the image, and the connection keeps
+//!    the decision until they change. `access.rs` tells the audit log.
+//! 4. A change that is forwarded to the active controller is not authorised again: `peers/quorum/listener.rs` takes it
+//!    only from a principal with ClusterAction.
 
 pub(crate) mod access;
 mod acl_authoriser;

@@ -3,11 +3,22 @@
 //! | file | runs on | owns |
 //! |---|---|---|
 //! | `sensor` | each broker | the measurement of its load |
-//! | `exchange` | each node | the figures that ride on heartbeats; the active controller's explanation |
 //! | `driver` | each controller, while it is the active one | the loop that asks the core and does what it says |
 //! | `orders`, `provisioner` | the same | the settings of an added broker; its start and its removal |
 //! | `troubles` | each controller | the troubles of scaling that `weir health` shows |
 //! | `published_ports` | a node in a container | the limit that added processes without published ports put on the size |
+//!
+//! # Scaling
+//!
+//! 1. `sensor.rs` measures each broker's load once a second, and the next heartbeat carries it to the active controller
+//!    (`peers/load_exchange.rs`).
+//! 2. There `driver.rs` asks the core for the next steps, each second and after each change of the metadata.
+//! 3. A new target becomes a change of the fleet in the metadata: the added brokers, each serving, leaving or retired.
+//! 4. A provisioner starts the brokers that should serve and do not run. The balancer plans their share, or empties
+//!    those that leave, and the moves are ordinary reassignments.
+//! 5. An empty broker is retired. Then the provisioner removes it with its disk, and it is unregistered. Nothing else
+//!    releases a disk, and a broker with replicas is not started on a new one. A provisioner keeps a disk that it finds
+//!    to be ahead of the metadata, as after a restore.
 
 mod driver;
 mod orders;

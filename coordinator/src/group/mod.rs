@@ -5,6 +5,17 @@
 //! - `consumer`: groups of the consumer protocol (KIP-848), which are durable whole, and their assignors.
 //! - `record`: the records, in Kafka's byte format.
 //! - `coordinator`: the wire requests. [`crate`] runs the shards, appends their records, releases answers.
+//!
+//! # A request
+//!
+//! 1. FindCoordinator names the leader of the `__consumer_offsets` partition that the group's id hashes to.
+//! 2. There `coordinator` turns each request into an operation on that partition's shard, which returns records and
+//!    answers.
+//! 3. The runtime appends the records, replays them into the shard, and sends the answers once the records are
+//!    replicated.
+//! 4. OffsetFetch writes nothing. If it asks for stable offsets, its answer waits for a round trip to the followers, so
+//!    that a coordinator which was replaced, and does not know it yet, returns no old ones. `docs/groups.md` has the
+//!    exceptions.
 
 mod classic;
 mod cluster_view;

@@ -10,6 +10,17 @@
 //!
 //! A node that is a cluster of its own sends no heartbeats: it registers once, in service, and starts no thread.
 //! Corresponds to Kafka's `BrokerLifecycleManager` (KIP-631).
+//!
+//! # A heartbeat
+//!
+//! 1. `runner.rs` sends one every `broker.heartbeat.interval.ms`, and at once if there is news, such as a failed
+//!    directory. Its connection to another node is not shared with clients' changes, so that the active controller can
+//!    tell from its end that this process may have died.
+//! 2. The active controller compares the heartbeat with the registration. Records follow only from a change: the broker
+//!    enters or leaves service, wants to stop, or has other directories.
+//! 3. Once that decision holds, the broker's deadline moves to one session from now.
+//! 4. With the answer, `life.rs` decides the broker's next step. A broker without a working directory asks to be
+//!    fenced, and one that is told to stop waits up to 5 s for its leaderships to move.
 
 mod life;
 mod missing_dirs;

@@ -5,6 +5,16 @@
 //! - `finisher`: brings the markers of each decided transaction to its partitions; `markers`: appends them.
 //! - `hanging`: a partition's leader aborts the transactions that no coordinator knows, after a log has lost its end.
 //! - `disk_threads`: keep a disk that does not answer from the finisher's thread.
+//!
+//! # A transaction
+//!
+//! 1. Before its first batch in a partition, the leader asks the coordinator, which adds the partition or verifies it.
+//!    Later requests of the connection wait. The log refuses the batch if a marker has come meanwhile.
+//! 2. EndTxn stores the decision in `__transaction_state`, and is answered once that is replicated.
+//! 3. The finisher has a marker appended to each partition. In `__consumer_offsets`, the group's shard applies it to
+//!    the pending offsets.
+//! 4. Once all markers are replicated the transaction is complete, and the producer's next request, which has waited
+//!    for that, goes on.
 
 mod disk_threads;
 mod enlistment;

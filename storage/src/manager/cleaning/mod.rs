@@ -8,6 +8,17 @@
 //! A pass ends within one buffer when the log is deleted, moved or cut below what was committed, when its directory
 //! fails, and when the node stops. It leaves nothing to repair: the next pass repeats what is not done. How far a log
 //! was cleaned is in Kafka's `cleaner-offset-checkpoint`; what is lost from it is cleaned again.
+//!
+//! # Compaction
+//!
+//! 1. After a change, a thread of the cleaner asks `choice.rs` about each compacted log. For those that are due,
+//!    `look.rs` closes the active segment and makes everything durable, recovery points included.
+//! 2. `pass.rs` runs one pass over a log. The pass finds the records that a later one replaces, and writes segments
+//!    without them.
+//! 3. `log/replace.rs` puts each new segment in the place of the old ones, in one step for readers, followers and a
+//!    start.
+//! 4. The offset up to which the log is clean goes to the checkpoint. Other replicas ask for it before they remove a
+//!    tombstone.
 
 mod agenda;
 mod choice;

@@ -11,6 +11,13 @@
 //! | `patterns` | when regular expressions are resolved, and what follows from the result |
 //! | `classic_members`, `upgrade`, `downgrade` | members of the classic protocol; the change of a group's type |
 //! | `offsets`, `describe` | checks of commits and fetches of offsets; ConsumerGroupDescribe |
+//!
+//! # A rebalance
+//!
+//! 1. A heartbeat or a timer changes the members or finds other topics, and `epoch.rs` begins a new epoch of the group.
+//! 2. The next heartbeat has an assignor compute every member's target, at most once a second (`target.rs`).
+//! 3. Each heartbeat moves its own member a step towards its target (`group/consumer/reconcile.rs`): first the member
+//!    gives up partitions, and then it gets those that no other member holds.
 
 mod classic_members;
 mod deadlines;

@@ -1,6 +1,6 @@
 //! The roles of a simulated broker. The core of replication decides them, as it does in the broker.
 //!
-//! The broker's own thread for roles (`replicas::control`) does not take every role at once, nor in order: a role waits
+//! The broker's own thread for roles (`replication::control`) does not take every role at once, nor in order: a role waits
 //! while its disk does not answer, and where the thread is behind, it may get to a change of the metadata after it has
 //! acted on a newer one.
 

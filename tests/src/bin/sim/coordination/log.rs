@@ -3,7 +3,7 @@
 //!
 //! The replica belongs to its broker. The broker reports the replica's state here before it calls the coordinator, and
 //! takes the appended records afterwards. `append`, `is_replicated` and `on_replicated` answer as their namesakes in
-//! `broker::coordinator::partition_log` do.
+//! `weir_broker::coordinators::partition_log` do.
 
 use std::sync::Mutex;
 

@@ -1,6 +1,6 @@
 //! The real group coordinator of a broker, and a simulation of the threads that the broker runs beside it.
 //!
-//! As in the broker, a change of leadership reaches the coordinator late (`replicas::control`), and the coordinator
+//! As in the broker, a change of leadership reaches the coordinator late (`replication::control`), and the coordinator
 //! reads its log later still (`partition_log::load`). Answers leave when the coordinator releases them. The limit on its
 //! wait for replicas is not simulated: that limit is in real time, which does not pass here.
 
