@@ -63,11 +63,15 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Client {
+    /// A client that dials no broker until its first request.
+    pub fn new(config: ClientConfig) -> Self {
+        let known = Known { metadata: Arc::default(), topics_at: HashMap::new(), coordinators: HashMap::new() };
+        Self { inner: Arc::new(Inner { config, connections: Mutex::default(), known: Mutex::new(known) }) }
+    }
+
     /// Asks the bootstrap list, in order, for the cluster's brokers.
     pub async fn connect(config: ClientConfig) -> Result<Self, ClientError> {
-        let known = Known { metadata: Arc::default(), topics_at: HashMap::new(), coordinators: HashMap::new() };
-        let inner = Inner { config, connections: Mutex::default(), known: Mutex::new(known) };
-        let client = Self { inner: Arc::new(inner) };
+        let client = Self::new(config);
         client.refresh(Some(&[]), false).await?;
         Ok(client)
     }
@@ -249,6 +253,9 @@ impl Client {
     /// The addresses of the known brokers and of the bootstrap list. Those with open connections come first, because a
     /// dead broker must not cost a dial each time.
     fn addresses(&self) -> Vec<Address> {
+        if self.config().dialler.is_some() {
+            return self.config().bootstrap.clone();
+        }
         let mut addresses: Vec<Address> = Vec::new();
         for address in self.metadata().brokers.values().map(|it| &it.address).chain(&self.inner.config.bootstrap) {
             if !addresses.contains(address) {

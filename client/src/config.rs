@@ -1,6 +1,7 @@
 //! The settings of a client, with Kafka's names and defaults where Kafka has them.
 
-use super::{Address, Login, RetryListener, TlsConfig};
+use super::{Address, Dialler, Login, RetryListener, TlsConfig};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How a client reaches a cluster.
@@ -14,6 +15,9 @@ pub struct ClientConfig {
     pub tls: Option<TlsConfig>,
     /// SASL for every connection; `None` means no login.
     pub login: Option<Login>,
+    /// Opens every socket in place of `tls` and `login`, for a client inside a node. The bootstrap address is then that
+    /// node's, and requests that any broker can answer go to it alone.
+    pub dialler: Option<Arc<dyn Dialler>>,
     /// Longest time for a dial, including the TLS handshake and the login.
     pub connect_timeout: Duration,
     /// `request.timeout.ms`: after this the connection is closed, since answers come in order.
@@ -45,6 +49,7 @@ impl ClientConfig {
             client_id: "weir".to_owned(),
             tls: None,
             login: None,
+            dialler: None,
             connect_timeout: Duration::from_secs(10),
             request_timeout: Duration::from_secs(30),
             max_in_flight: 32,

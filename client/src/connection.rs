@@ -19,14 +19,14 @@ use weir_protocol::response::decode::{self, DecodeError};
 
 use super::config::ClientConfig;
 use super::versions::{BrokerVersions, api_of};
-use super::{Address, ClientError, SerialConnection, TlsConfig};
+use super::{Address, ClientError, Reader, SerialConnection, Socket, TlsConfig, Writer};
 use bytes::{BufMut, Bytes, BytesMut};
 use rustls::pki_types::ServerName;
 use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -34,9 +34,6 @@ use tokio::time::{Instant, timeout};
 
 /// Initial capacity of a response's buffer, which grows as bytes arrive.
 const FIRST_READ_BYTES: usize = 16 * 1024;
-
-pub(super) type Reader = Box<dyn AsyncRead + Send + Unpin>;
-pub(super) type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 
 /// A connection to a broker. Clones share the socket, which closes when the last one is dropped.
 #[derive(Clone, Debug)]
@@ -136,8 +133,8 @@ impl Connection {
     /// Dials `address` and logs in. The versions are not known yet: see [`Connection::negotiate`].
     pub async fn connect_with(address: Address, config: &ClientConfig) -> Result<Self, ClientError> {
         let opened = timeout(config.connect_timeout, SerialConnection::open(&address, config)).await;
-        let (reader, writer, usable_until) = match opened {
-            Ok(opened) => opened?.into_parts(),
+        let Socket { reader, writer, usable_until } = match opened {
+            Ok(opened) => opened?.into_socket(),
             Err(_) => return Err(ClientError::ConnectTimeout { address, timeout: config.connect_timeout }),
         };
         let pipeline = Arc::new(Mutex::new(Pipeline::default()));

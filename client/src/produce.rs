@@ -7,7 +7,7 @@ use weir_protocol::messages::produce_response::PartitionProduceResponse;
 use weir_protocol::messages::{ApiKey, ProduceRequest};
 
 use super::cluster::topic_name;
-use super::producer::{Acks, Delivery, ProducerConfig};
+use super::producer::{Acks, Delivery, ProducerConfig, TaggedFields};
 use super::{Client, ClientError, Connection};
 use bytes::Bytes;
 use std::time::Duration;
@@ -30,7 +30,10 @@ pub(super) async fn produce(
         Err(error) => return all(error),
     };
     let id = client.metadata().topics.get(topic).and_then(|topic| topic.id);
-    let request = produce_request(config, topic, id, batches);
+    let mut request = produce_request(config, topic, id, batches);
+    if let Some(TaggedFields(of_leader)) = &config.tagged_fields {
+        request.unknown_tagged_fields = of_leader(leader);
+    }
     let within = client.config().request_timeout.max(config.acks_timeout);
     match exchange(&connection, config, &request, id, within).await {
         Err(error) => all(error),

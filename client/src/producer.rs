@@ -17,6 +17,7 @@ use super::retry::Failures;
 use super::{Client, ClientError};
 use bytes::Bytes;
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -51,6 +52,18 @@ pub struct ProducerConfig {
     pub acks_timeout: Duration,
     /// Whether the broker may create a missing topic, if its own `auto.create.topics.enable` allows that.
     pub create_topics: bool,
+    /// Adds fields of Weir's own to each Produce request.
+    pub tagged_fields: Option<TaggedFields>,
+}
+
+/// Gives the tagged fields (KIP-482) of a request to a leader.
+#[derive(Clone)]
+pub struct TaggedFields(pub Arc<dyn Fn(BrokerId) -> BTreeMap<i32, Bytes> + Send + Sync>);
+
+impl fmt::Debug for TaggedFields {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TaggedFields")
+    }
 }
 
 impl Default for ProducerConfig {
@@ -63,6 +76,7 @@ impl Default for ProducerConfig {
             max_request_bytes: 1 << 20,
             acks_timeout: Duration::from_secs(30),
             create_topics: true,
+            tagged_fields: None,
         }
     }
 }

@@ -10,12 +10,13 @@ use weir_protocol::frame;
 use weir_protocol::messages::{
     ApiKey, ApiVersionsRequest, ApiVersionsResponse, Encodable, Request, RequestHeader, StrBytes,
 };
+use weir_protocol::private_api::{self, PrivateApi};
 use weir_protocol::response::decode::{self, DecodeError};
 
 use super::config::ClientConfig;
-use super::connection::{Reader, Writer, dial, protocol_hint};
+use super::connection::{dial, protocol_hint};
 use super::versions::{BrokerVersions, api_of};
-use super::{Address, ClientError};
+use super::{Address, ClientError, PrivateCallError, Reader, Socket, Writer};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -62,9 +63,15 @@ impl SerialConnection {
         }
     }
 
-    /// Dials `address` and logs in, without a time limit for the dial.
-    pub(super) async fn open(address: &Address, config: &ClientConfig) -> Result<Self, ClientError> {
-        let (reader, writer) = dial(address, config.tls.as_ref()).await?;
+    /// Dials `address` and logs in, without a time limit for the dial. The broker's versions stay unknown.
+    pub async fn open(address: &Address, config: &ClientConfig) -> Result<Self, ClientError> {
+        let Socket { reader, writer, usable_until } = match &config.dialler {
+            Some(dialler) => dialler.dial(address).await?,
+            None => {
+                let (reader, writer) = dial(address, config.tls.as_ref()).await?;
+                Socket { reader, writer, usable_until: None }
+            }
+        };
         let mut connection = Self {
             address: address.clone(),
             client_id: StrBytes::from_string(config.client_id.clone()),
@@ -77,17 +84,17 @@ impl SerialConnection {
             last: Bytes::new(),
             small_answers: 0,
             arrived_bytes: Arc::default(),
-            usable_until: None,
+            usable_until,
         };
-        if let Some(login) = &config.login {
+        if let (Some(login), None) = (&config.login, &config.dialler) {
             connection.usable_until = login.perform(&mut connection, config.connect_timeout).await?;
         }
         Ok(connection)
     }
 
-    /// The two halves of the socket, and the time from which it must take no new request.
-    pub(super) fn into_parts(self) -> (Reader, Writer, Option<Instant>) {
-        (self.reader, self.writer, self.usable_until)
+    /// The socket, for a caller that sends all further requests itself.
+    pub fn into_socket(self) -> Socket {
+        Socket { reader: self.reader, writer: self.writer, usable_until: self.usable_until }
     }
 
     /// Whether the session of its login ends soon, so that a new connection must take its place.
@@ -125,6 +132,23 @@ impl SerialConnection {
         }
     }
 
+    /// Sends a request of Weir's own and receives the body of its answer (see [`private_api`]). It has no time limit.
+    pub async fn call_private(
+        &mut self,
+        api: PrivateApi,
+        version: i16,
+        body: &[u8],
+    ) -> Result<Bytes, PrivateCallError> {
+        let correlation_id = self.take_correlation_id();
+        let frame = private_api::encode(api, version, correlation_id, body);
+        self.request = frame.ok_or(PrivateCallError::TooLarge(body.len()))?;
+        let answer = self.round_trip().await.map_err(|reason| PrivateCallError::Disconnected(reason.into()))?;
+        if !answer.starts_with(&correlation_id.to_be_bytes()) {
+            return Err(PrivateCallError::Disconnected("an answer to another request".into()));
+        }
+        Ok(answer.slice(size_of::<i32>()..))
+    }
+
     /// Asks for the broker's versions at our newest version of ApiVersions, and at version 0 if the broker refuses that
     /// (KIP-511).
     async fn negotiate(&mut self) -> Result<(), ClientError> {
@@ -159,19 +183,7 @@ impl SerialConnection {
 
     async fn exchange<R: Request>(&mut self, request: &R, version: i16) -> Result<Bytes, ClientError> {
         let correlation_id = self.encode(request, version)?;
-        self.arrived_bytes.store(0, Ordering::Relaxed);
-        let sent = async {
-            self.writer.write_all(&self.request).await?;
-            // TLS holds back what it has encrypted until it is flushed.
-            self.writer.flush().await
-        };
-        if let Err(error) = sent.await {
-            return Err(self.disconnected(api_of::<R>(), format!("write failed: {error}")));
-        }
-        let answer = match self.receive().await {
-            Ok(answer) => answer,
-            Err(reason) => return Err(self.disconnected(api_of::<R>(), reason)),
-        };
+        let answer = self.round_trip().await.map_err(|reason| self.disconnected(api_of::<R>(), reason))?;
         match decode::correlation_id(&answer) {
             Ok(id) if id == correlation_id => Ok(answer),
             Ok(id) => {
@@ -182,12 +194,29 @@ impl SerialConnection {
         }
     }
 
+    /// Sends the encoded request, and receives an answer.
+    async fn round_trip(&mut self) -> Result<Bytes, String> {
+        self.arrived_bytes.store(0, Ordering::Relaxed);
+        let sent = async {
+            self.writer.write_all(&self.request).await?;
+            // TLS holds back what it has encrypted until it is flushed.
+            self.writer.flush().await
+        };
+        sent.await.map_err(|error| format!("write failed: {error}"))?;
+        self.receive().await
+    }
+
+    fn take_correlation_id(&mut self) -> i32 {
+        let correlation_id = self.next_correlation_id;
+        self.next_correlation_id = correlation_id.wrapping_add(1);
+        correlation_id
+    }
+
     /// Encodes length, header and body into the buffer for requests. Returns the correlation id.
     fn encode<R: Request>(&mut self, request: &R, version: i16) -> Result<i32, ClientError> {
         let api = api_of::<R>();
         let fail = |reason: String| ClientError::Encode { api, version, reason };
-        let correlation_id = self.next_correlation_id;
-        self.next_correlation_id = correlation_id.wrapping_add(1);
+        let correlation_id = self.take_correlation_id();
         let header = RequestHeader::default()
             .with_request_api_key(R::KEY)
             .with_request_api_version(version)
