@@ -61,12 +61,22 @@ pub enum PrivateApi {
     Autoscale = 20_005,
     /// A question of a client about the present use of the limits: see [`crate::usage`].
     Usage = 20_006,
+    /// A broker names the user for whom all further requests of its connection to another broker are made.
+    ActFor = 20_007,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 7] =
-        [Self::PeerCall, Self::Submit, Self::TakeCall, Self::Quorum, Self::Accounts, Self::Autoscale, Self::Usage];
+    pub const ALL: [Self; 8] = [
+        Self::PeerCall,
+        Self::Submit,
+        Self::TakeCall,
+        Self::Quorum,
+        Self::Accounts,
+        Self::Autoscale,
+        Self::Usage,
+        Self::ActFor,
+    ];
 
     /// The API with this key.
     pub fn from_key(key: i16) -> Option<Self> {

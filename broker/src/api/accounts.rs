@@ -1,73 +1,60 @@
 //! Weir's own API about users, for `weir`: the principal of a connection, the topics that are closed to it, and access keys.
 
-use std::rc::Rc;
-use std::sync::Arc;
-
 use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_controller::decide::{AccessKeyRequest, ApiError, ControllerResponse};
 use weir_controller::record::AccessKeyRecord;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse, VERSION};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::sasl::{Secret, random_bytes};
 use weir_protocol::usage::USAGE_TOPIC;
 
-use super::call::refuse_private;
-use super::connection_state::Connection;
+use super::private_call::{PrivateCall, refuse_private};
 use crate::cluster::administration::Administration;
-use crate::net::{Dispatch, Response};
-use crate::security::access::Access;
+use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
 /// The largest request: a name, with every character escaped.
 const MAX_REQUEST_BYTES: usize = 256 * 1024;
 
-pub(super) fn handle(node: Arc<Administration>, connection: Rc<Connection>, request: &PrivateRequest) -> Dispatch {
-    let PrivateRequest { version, correlation_id, ref body, .. } = *request;
-    let body = Some(body).filter(|body| version == VERSION && body.len() <= MAX_REQUEST_BYTES);
+pub(super) fn handle(call: PrivateCall) -> Dispatch {
+    let body =
+        Some(&call.request.body).filter(|body| call.request.version == VERSION && body.len() <= MAX_REQUEST_BYTES);
     let Some(request) = body.and_then(|body| serde_json::from_slice(body).ok()) else {
-        return refuse_private(&connection);
+        return refuse_private(&call.connection);
     };
     Dispatch::Waiting(Box::pin(async move {
-        let answer = answer(&node, &connection, request)
-            .await
-            .unwrap_or_else(|ApiError { code, message }| AccountsResponse::Refused(code, message.unwrap_or_default()));
-        serde_json::to_vec(&answer)
-            .map_or_else(|_| Response::close(), |body| Response::private(correlation_id, body.into()))
+        let refused = |ApiError { code, message }| AccountsResponse::Refused(code, message.unwrap_or_default());
+        call.reply(&answer(&call, request).await.unwrap_or_else(refused))
     }))
 }
 
-async fn answer(
-    node: &Administration,
-    connection: &Connection,
-    request: AccountsRequest,
-) -> Result<AccountsResponse, ApiError> {
-    let access = || Access::new(&node.security, connection, &PrivateApi::Accounts, None);
-    let authorise = |operation| access().authorise(|| Some(node.image()), operation, Resource::Cluster);
+async fn answer(call: &PrivateCall, request: AccountsRequest) -> Result<AccountsResponse, ApiError> {
+    let PrivateCall { node, connection, .. } = call;
     match request {
         AccountsRequest::Principal => Ok(AccountsResponse::Principal(connection.state.session.principal().to_string())),
         AccountsRequest::GuardedTopics => {
-            let allows = |operation, name| access().allows(|| Some(node.image()), operation, Resource::Topic(name));
+            let allows =
+                |operation, name| call.access().allows(|| Some(node.image()), operation, Resource::Topic(name));
             let own = node.security.audit.topic().into_iter().chain([USAGE_TOPIC]);
             let guarded = own.filter(|name| allows(Operation::Describe, *name) && !allows(Operation::Write, *name));
             Ok(AccountsResponse::GuardedTopics(guarded.map(str::to_owned).collect()))
         }
         AccountsRequest::ListAccessKeys => {
-            authorise(Operation::Describe)?;
+            call.authorise(Operation::Describe)?;
             Ok(AccountsResponse::AccessKeys(node.image().accounts().access_keys().map(|key| listing(key)).collect()))
         }
         AccountsRequest::CreateAccessKey { user } => {
-            authorise(Operation::Alter)?;
+            call.authorise(Operation::Alter)?;
             let (key, secret) = new_key(node, &user)?;
             submit(node, AccessKeyRequest::Create(key.clone())).await?;
-            access().note_change(|| format!("created the access key {} of User:{user}", key.id));
+            call.access().note_change(|| format!("created the access key {} of User:{user}", key.id));
             Ok(AccountsResponse::Created(listing(&key), secret))
         }
         AccountsRequest::DeleteAccessKey { id } => {
-            authorise(Operation::Alter)?;
+            call.authorise(Operation::Alter)?;
             submit(node, AccessKeyRequest::Delete(id.as_str().into())).await?;
-            access().note_change(|| format!("deleted the access key {id}"));
+            call.access().note_change(|| format!("deleted the access key {id}"));
             Ok(AccountsResponse::Deleted)
         }
     }

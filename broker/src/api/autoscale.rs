@@ -2,31 +2,25 @@
 //!
 //! The request is empty. The answer is JSON: the status, or an error code and a sentence.
 
-use std::rc::Rc;
-use std::sync::Arc;
-
 use weir_controller::autoscale::Status;
 use weir_controller::decide::ApiError;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::private_api::PrivateApi;
 
-use super::connection_state::Connection;
-use crate::cluster::administration::Administration;
+use super::private_call::{PrivateCall, refuse_private};
 use crate::config::serverless::ENABLE;
-use crate::net::{Dispatch, Response};
-use crate::security::access::Access;
-use crate::security::{Operation, Resource};
+use crate::net::Dispatch;
+use crate::security::Operation;
 
-pub(super) fn handle(node: Arc<Administration>, connection: Rc<Connection>, correlation_id: i32) -> Dispatch {
-    Dispatch::Waiting(Box::pin(async move {
-        let body = serde_json::to_vec(&answer(&node, &connection).await);
-        body.map_or_else(|_| Response::close(), |body| Response::private(correlation_id, body.into()))
-    }))
+pub(super) fn handle(call: PrivateCall) -> Dispatch {
+    if call.request.version != 0 {
+        return refuse_private(&call.connection);
+    }
+    Dispatch::Waiting(Box::pin(async move { call.reply(&answer(&call).await) }))
 }
 
-async fn answer(node: &Administration, connection: &Connection) -> Result<Status, ApiError> {
-    let access = Access::new(&node.security, connection, &PrivateApi::Autoscale, None);
-    access.authorise(|| Some(node.image()), Operation::Describe, Resource::Cluster)?;
+async fn answer(call: &PrivateCall) -> Result<Status, ApiError> {
+    call.authorise(Operation::Describe)?;
+    let node = &call.node;
     if !node.settings.flag(ENABLE) {
         let message = format!("broker {} does not run in serverless mode", node.id);
         return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));

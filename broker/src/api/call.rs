@@ -62,7 +62,7 @@ impl<N: AsRef<Administration>> Call<N> {
     /// The endpoint of `broker` on the client's listener; for this broker, one that fits the client's connection.
     pub(super) fn endpoint(&self, broker: &BrokerRegistration) -> Option<BrokerEndpoint> {
         let (node, registered) = ((*self.node).as_ref(), broker.endpoint(&self.connection.listener)?);
-        if broker.id != node.id {
+        if broker.id != node.id || self.connection.in_process.is_some() {
             return Some(registered.clone());
         }
         Some(node.client_addresses.endpoint(&self.connection, &self.connection.state.can_use_address_again, registered))
@@ -159,10 +159,4 @@ impl<N: AsRef<Administration> + 'static> Call<N> {
             }
         }
     }
-}
-
-/// Closes the connection of a private request that is malformed, or not for this listener.
-pub(super) fn refuse_private(connection: &Connection) -> Dispatch {
-    tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
-    Dispatch::Close
 }

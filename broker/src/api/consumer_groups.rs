@@ -50,7 +50,7 @@ pub(super) fn heartbeat(call: Call, request: ConsumerGroupHeartbeatRequest) -> D
 fn start(call: &Call, search: PatternSearch) {
     let (groups, authoriser) = (call.node.groups.clone(), call.node.administration.security.authoriser.clone());
     let acls = call.image().acls().clone();
-    let (principal, host) = (call.principal().clone(), call.connection.peer_address.ip());
+    let (principal, host) = (call.principal().clone(), call.connection.state.session.address(&call.connection).ip());
     let may_see = move |topic: &str| {
         let asker = Asker { principal: &principal, host, decisions: None };
         authoriser.as_ref().is_none_or(|it| it.allows(Some(&acls), asker, Operation::Describe, Resource::Topic(topic)))

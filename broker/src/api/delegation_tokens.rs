@@ -178,11 +178,13 @@ pub(super) fn describe(call: Call<Administration>, request: DescribeDelegationTo
 }
 
 fn check_client(call: &Call<Administration>) -> Result<(), ErrorCode> {
+    let session = &call.connection.state.session;
     let is_anonymous = !call.connection.security_protocol.uses_sasl() && call.principal() == Principal::ANONYMOUS;
-    match is_anonymous || call.connection.state.session.is_by_delegation_token() {
-        true => Err(ErrorCode::DelegationTokenRequestNotAllowed),
-        false => Ok(()),
+    // A service may have authenticated its user by a token.
+    if is_anonymous || session.is_by_delegation_token() || session.acts_for_user() {
+        return Err(ErrorCode::DelegationTokenRequestNotAllowed);
     }
+    Ok(())
 }
 
 fn enabled(call: &Call<Administration>) -> Result<&DelegationTokens, ErrorCode> {

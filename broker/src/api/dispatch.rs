@@ -7,15 +7,14 @@ use std::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{RequestKind, StrBytes};
-use weir_protocol::private_api::{PrivateApi, PrivateRequest};
 use weir_protocol::request::{self, RequestError, RequestHeader};
 use weir_protocol::{private_api, response};
 
-use super::call::{Call, refuse_private};
+use super::call::Call;
 use super::connection_state::{Connection, ConnectionState};
+use super::private_call::{PrivateCall, refuse_private};
 use super::table::{self, ApiHandler, ListenerKind};
 use super::throttling::meter_without_call;
-use super::{accounts, autoscale};
 use crate::broker::Broker;
 use crate::cluster::administration::Administration;
 use crate::metering::request_metrics::RequestMetrics;
@@ -53,14 +52,12 @@ impl Handler for Apis {
         let (arrived, administration) = (Instant::now(), &self.broker.administration);
         if private_api::is_private(frame.as_slice()) {
             meter_without_call(connection, &administration.quotas, arrived);
-            let (node, connection) = (administration.clone(), connection.clone());
-            return match private_api::decode(frame.share()) {
-                Ok(PrivateRequest { api: PrivateApi::Autoscale, version: 0, correlation_id, .. }) => {
-                    autoscale::handle(node, connection, correlation_id)
+            let request = private_api::decode(frame.share()).ok();
+            return match request.and_then(|request| Some((table::find_private(request.api)?, request))) {
+                Some((row, request)) => {
+                    (row.handler)(PrivateCall { node: administration.clone(), connection: connection.clone(), request })
                 }
-                Ok(request) if request.api == PrivateApi::Usage => super::usage::handle(&node, &connection, &request),
-                Ok(request) if request.api == PrivateApi::Accounts => accounts::handle(node, connection, &request),
-                _ => refuse_private(&connection),
+                None => refuse_private(connection),
             };
         }
         let (handler, header, request) = match open(connection, &mut frame, &administration.requests, Some) {

@@ -164,9 +164,11 @@ fn authorised(call: &Call, image: &MetadataImage, asked: Asked, creates: bool) -
     }
 }
 
-/// Whether missing topics may be created. Before version 4 a client could not forbid it.
+/// Whether missing topics may be created. Before version 4 a client could not forbid it. The node itself
+/// gets its topics whatever the settings say.
 fn allows_creation(call: &Call, request: &MetadataRequest) -> bool {
-    call.node.auto_create_topics && (call.version() < 4 || request.allow_auto_topic_creation)
+    (call.node.auto_create_topics || call.connection.state.session.is_node())
+        && (call.version() < 4 || request.allow_auto_topic_creation)
 }
 
 fn missing(image: &MetadataImage, asked: &[Asked]) -> Vec<String> {

@@ -9,6 +9,7 @@
 
 mod accounts;
 mod acls;
+mod act_for;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
@@ -50,6 +51,7 @@ mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
 mod operations;
+mod private_call;
 mod produce;
 mod produce_in_transaction;
 mod produced_batch;

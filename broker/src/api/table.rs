@@ -6,8 +6,10 @@
 
 use weir_protocol::api::{self, ApiKey, ApiVersions};
 use weir_protocol::messages::RequestKind;
+use weir_protocol::private_api::PrivateApi;
 
 use super::call::Call;
+use super::private_call::PrivateCall;
 use crate::cluster::administration::Administration;
 use crate::net::{Dispatch, Frame};
 use crate::security::{Operation, ResourceType};
@@ -127,6 +129,28 @@ pub(super) static TABLE: &[Api] = &[
     api!(RemoveRaftVoter, AnyNode, raft_voters::remove, [Alter on Cluster]),
 ];
 
+/// A row for an API of Weir's own.
+pub(super) struct PrivateRow {
+    key: PrivateApi,
+    /// The operations on the cluster that the handler authorises.
+    pub(super) on_cluster: &'static [Operation],
+    pub(super) handler: fn(PrivateCall) -> Dispatch,
+}
+
+macro_rules! private_api {
+    ($key:ident, $file:ident::$handler:ident, [$($operation:ident),+]) => {
+        PrivateRow { key: PrivateApi::$key, on_cluster: &[$(Operation::$operation),+], handler: super::$file::$handler }
+    };
+}
+
+/// The APIs of Weir's own on the listeners of brokers. They are never advertised.
+static PRIVATE_TABLE: &[PrivateRow] = &[
+    private_api!(Accounts, accounts::handle, [Describe, Alter]),
+    private_api!(Autoscale, autoscale::handle, [Describe]),
+    private_api!(Usage, usage::handle, [DescribeConfigs]),
+    private_api!(ActFor, act_for::handle, [ClusterAction]),
+];
+
 /// Closes the connection of a request that the codec crate has decoded as another API's.
 fn misdecoded(key: ApiKey) -> Dispatch {
     tracing::error!(?key, "a request was decoded as another API's; the connection is closed");
@@ -150,6 +174,11 @@ impl Api {
 /// The row of `key`.
 pub(super) fn find(key: ApiKey) -> Option<&'static Api> {
     TABLE.iter().find(|api| api.key == key)
+}
+
+/// The row of a private API.
+pub(super) fn find_private(key: PrivateApi) -> Option<&'static PrivateRow> {
+    PRIVATE_TABLE.iter().find(|row| row.key == key)
 }
 
 /// The versions to advertise on this kind of listener.

@@ -38,8 +38,7 @@ impl<N: AsRef<Administration>> Call<N> {
     /// false if a limit closes the connection.
     pub(super) fn meter(&self, request: &RequestKind, frame_bytes: usize, arrived: Instant) -> bool {
         let (quotas, accounts) = (self.quotas(), &self.connection.state.accounts);
-        // Before its login a client has no user whose quota could pay.
-        if accounts.is_unused(quotas) || self.connection.state.session.awaits_login() {
+        if accounts.is_unused(quotas) || !has_payer(&self.connection) {
             return true;
         }
         if self.is_of_audit_log(request) || self.is_of_usage(request) {
@@ -185,7 +184,7 @@ impl<N: AsRef<Administration>> Call<N> {
 
 /// Applies `request_percentage` to a request that becomes no call: a private one, or one of an unknown version.
 pub(super) fn meter_without_call(connection: &Connection, quotas: &Quotas, arrived: Instant) {
-    if connection.state.accounts.is_unused(quotas) || connection.state.session.awaits_login() {
+    if connection.state.accounts.is_unused(quotas) || !has_payer(connection) {
         return;
     }
     connection.state.accounts.update(quotas, (connection.state.session.principal().name(), ""), arrived);
@@ -193,6 +192,11 @@ pub(super) fn meter_without_call(connection: &Connection, quotas: &Quotas, arriv
         accounts.begin_request(true);
         mute_while_in_debt(connection, &accounts, quotas, arrived);
     }
+}
+
+/// Whether there is a user whose quotas pay. A client has none before its login, and the node itself has none.
+fn has_payer(connection: &Connection) -> bool {
+    !connection.state.session.awaits_login() && !connection.state.session.is_node()
 }
 
 fn mute_while_in_debt(connection: &Connection, accounts: &ClientAccounts, quotas: &Quotas, now: Instant) {

@@ -18,7 +18,7 @@ use super::address_rate::close_later;
 use super::connection_quota::ConnectionQuota;
 use super::listener::Listener;
 use super::metrics::NetworkThreadMetrics;
-use super::network_thread::Accepted;
+use super::network_thread::{Accepted, Arrival};
 use super::open_sockets::OpenSockets;
 use super::placement::{self, ThreadView};
 use super::thread_load::ThreadLoad;
@@ -30,12 +30,12 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_millis(100);
 const HAND_OVER_LOOK: Duration = Duration::from_millis(250);
 
 /// Ids of connections, unique in the process.
-static NEXT_CONNECTION_ID: AtomicU64 = AtomicU64::new(1);
+pub(super) static NEXT_CONNECTION_ID: AtomicU64 = AtomicU64::new(1);
 
 /// A thread that connections can be handed to.
 #[derive(Clone)]
 pub(super) struct ThreadHandle {
-    pub(super) accepted: mpsc::Sender<Accepted>,
+    pub(super) accepted: mpsc::Sender<Arrival>,
     pub(super) metrics: Arc<NetworkThreadMetrics>,
     pub(super) load: Arc<ThreadLoad>,
     pub(super) sockets: Arc<OpenSockets>,
@@ -131,7 +131,8 @@ impl Acceptor {
                 Ok(Ok(place)) => {
                     thread.metrics.connections.fetch_add(1, Ordering::Relaxed);
                     let socket = thread.sockets.enter(&stream);
-                    return place.send(Accepted { id, socket, stream, peer_address, listener, slot, handshake });
+                    let accepted = Accepted { id, socket, stream, peer_address, listener, slot, handshake };
+                    return place.send(Arrival::Accepted(accepted));
                 }
             }
         }

@@ -46,6 +46,24 @@ impl SecurityProtocol {
     }
 }
 
+/// The identity of a client inside this process.
+#[derive(Debug, Clone)]
+pub enum InProcessClient {
+    /// The node itself.
+    Node,
+    /// A service that acts for a user.
+    User(User),
+}
+
+/// A user whom a service has authenticated.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct User {
+    /// The name of the user's principal, without `User:`.
+    pub name: String,
+    /// The address from which the user has reached the service, for the hosts in ACLs and for the audit log.
+    pub address: SocketAddr,
+}
+
 /// One connection with the handler's state for it. Lives on the connection's thread, behind an `Rc`.
 #[derive(Debug)]
 pub struct Connection<S> {
@@ -73,6 +91,8 @@ pub struct ConnectionContext {
     pub peer_certificates: Vec<CertificateDer<'static>>,
     /// The name in that certificate, mapped by `ssl.principal.mapping.rules`; `None` if the client sent none.
     pub(crate) certificate_name: Option<String>,
+    /// The client, if it is inside this process.
+    pub(crate) in_process: Option<Box<InProcessClient>>,
     /// The timer that the connection's waiting requests use, one after the other.
     pub alarm: RefCell<Alarm>,
     /// Whether a [`Hold`] exists.
@@ -130,6 +150,7 @@ impl ConnectionContext {
             client_host: OnceCell::new(),
             peer_certificates: Vec::new(),
             certificate_name: None,
+            in_process: None,
             alarm: RefCell::default(),
             is_held: Cell::new(false),
             muted_until: Cell::new(None),

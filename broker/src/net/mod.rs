@@ -12,6 +12,8 @@
 //!                                                                               |  order: answers
 //!                                                                               |  send: outbox, transport
 //! ```
+//!
+//! `in_process` has the connections of clients inside this process, which come to no listener.
 
 mod acceptor;
 mod address_rate;
@@ -29,6 +31,7 @@ mod creation_rate;
 mod frame;
 mod frame_reader;
 mod handler;
+mod in_process;
 mod listener;
 mod memory_budget;
 mod metrics;
@@ -50,9 +53,10 @@ mod transport;
 pub use address_rate::AddressRate;
 pub use config::{ListenerConfig, ListenerSecurity, NetworkConfig};
 pub use connection_quota::{ConnectionLimits, ConnectionQuota, ListenerLimits};
-pub use context::{Connection, ConnectionContext, SecurityProtocol};
+pub use context::{Connection, ConnectionContext, InProcessClient, SecurityProtocol, User};
 pub use frame::{Frame, FrameShared};
 pub use handler::{Dispatch, Handler, WaitingResponse};
+pub(crate) use in_process::InProcessNetwork;
 pub use listener::BindError;
 pub use metrics::{ListenerMetrics, NetworkMetrics, NetworkThreadMetrics};
 pub use response::{Chunk, FileSlice, Response};

@@ -16,6 +16,7 @@ use std::time::Duration;
 use slab::Slab;
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, mpsc, watch};
+use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout};
 
 use super::cold_read::BLOCKING_THREADS;
@@ -26,9 +27,10 @@ use super::connection_use::ConnectionUse;
 use super::context::{Connection, ConnectionContext};
 use super::frame_reader::FrameReader;
 use super::handler::Handler;
+use super::in_process::{self, Paired};
 use super::listener::Listener;
 use super::memory_budget::{MemoryBudget, Reservation};
-use super::metrics::NetworkThreadMetrics;
+use super::metrics::{ListenerMetrics, NetworkThreadMetrics};
 use super::open_sockets::OpenSocket;
 use super::pending_login::PendingLogin;
 use super::thread_load::ThreadLoad;
@@ -42,6 +44,12 @@ const MAX_REFUSED_BYTES: usize = 64 * 1024;
 const STACK_BYTES: usize = 1024 * 1024;
 /// Idle time after which blocking threads end.
 const COLD_READER_KEEP_ALIVE: Duration = Duration::from_secs(5);
+
+/// A new connection for a thread.
+pub(super) enum Arrival {
+    Accepted(Accepted),
+    Paired(Paired),
+}
 
 /// A socket on its way from an acceptor to its thread.
 pub(super) struct Accepted {
@@ -76,16 +84,20 @@ impl ThreadShared {
 }
 
 /// A connection's entry in its thread's list: added when its task begins, removed when this is dropped.
-struct Membership {
+pub(super) struct Membership {
     thread: Rc<ThreadShared>,
-    listener: Arc<Listener>,
+    listener: Arc<ListenerMetrics>,
     key: usize,
 }
 
 impl Membership {
-    fn enter(thread: Rc<ThreadShared>, listener: Arc<Listener>, usage: Arc<ConnectionUse>) -> Membership {
+    pub(super) fn enter(
+        thread: Rc<ThreadShared>,
+        listener: Arc<ListenerMetrics>,
+        usage: Arc<ConnectionUse>,
+    ) -> Membership {
         let key = thread.connections.borrow_mut().insert(usage);
-        listener.metrics.connections.fetch_add(1, Ordering::Relaxed);
+        listener.connections.fetch_add(1, Ordering::Relaxed);
         Membership { thread, listener, key }
     }
 }
@@ -94,7 +106,7 @@ impl Drop for Membership {
     fn drop(&mut self) {
         self.thread.connections.borrow_mut().remove(self.key);
         self.thread.metrics.connections.fetch_sub(1, Ordering::Relaxed);
-        self.listener.metrics.connections.fetch_sub(1, Ordering::Relaxed);
+        self.listener.connections.fetch_sub(1, Ordering::Relaxed);
         self.thread.left.notify_one();
     }
 }
@@ -107,7 +119,7 @@ pub(super) struct ThreadSetup<H> {
     pub(super) metrics: Arc<NetworkThreadMetrics>,
     pub(super) load: Arc<ThreadLoad>,
     pub(super) memory: Arc<MemoryBudget>,
-    pub(super) accepted: mpsc::Receiver<Accepted>,
+    pub(super) accepted: mpsc::Receiver<Arrival>,
     /// The time by which connections must have ended, once the broker stops.
     pub(super) stop: watch::Receiver<Option<Instant>>,
 }
@@ -163,9 +175,12 @@ async fn serve<H: Handler>(mut setup: ThreadSetup<H>) {
     let deadline = loop {
         tokio::select! {
             accepted = setup.accepted.recv() => match accepted {
-                Some(accepted) => {
+                Some(arrival) => {
                     let (shared, handler) = (Rc::clone(&shared), Arc::clone(&setup.handler));
-                    tokio::task::spawn_local(connection_task(accepted, shared, handler));
+                    match arrival {
+                        Arrival::Accepted(accepted) => spawn_local(connection_task(accepted, shared, handler)),
+                        Arrival::Paired(paired) => spawn_local(in_process::serve(paired, shared, handler)),
+                    };
                 }
                 None => break Instant::now(),
             },
@@ -191,7 +206,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
     let Accepted { id, socket, stream, peer_address, listener, slot, handshake } = accepted;
     let usage = Arc::clone(slot.usage());
     usage.begins(poll_fn(|context| Poll::Ready(context.waker().clone())).await);
-    let _membership = Membership::enter(Rc::clone(&thread), Arc::clone(&listener), Arc::clone(&usage));
+    let _membership = Membership::enter(Rc::clone(&thread), Arc::clone(&listener.metrics), Arc::clone(&usage));
     let login = listener.pending_logins.as_ref().map(|pending| pending.admit(id, &usage));
     let mut reader = match &login {
         Some(login) => login.reader(&thread.config),
@@ -229,6 +244,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         client_host: OnceCell::new(),
         peer_certificates: transport.peer_certificates(),
         certificate_name,
+        in_process: None,
         alarm: RefCell::default(),
         is_held: Cell::new(false),
         muted_until: Cell::new(None),

@@ -23,7 +23,7 @@ pub const SHUTDOWN_BOUND: Duration = Duration::from_millis(200);
 /// Bound listeners that are not served yet: clients connect and wait.
 #[derive(Debug)]
 pub struct BoundNetwork {
-    config: NetworkConfig,
+    pub(super) config: NetworkConfig,
     listeners: Vec<Arc<Listener>>,
     metrics: Arc<NetworkMetrics>,
     quota: Arc<ConnectionQuota>,
@@ -81,7 +81,7 @@ impl BoundNetwork {
 pub struct Network<H> {
     handler: Arc<H>,
     metrics: Arc<NetworkMetrics>,
-    threads: Arc<NetworkThreads<H>>,
+    pub(super) threads: Arc<NetworkThreads<H>>,
     stop: watch::Sender<Option<Instant>>,
 }
 

@@ -23,7 +23,7 @@ use super::handler::Handler;
 use super::listener::Listener;
 use super::memory_budget::MemoryBudget;
 use super::metrics::NetworkMetrics;
-use super::network_thread::{self, MAX_HANDED_OVER, ThreadSetup};
+use super::network_thread::{self, Arrival, MAX_HANDED_OVER, ThreadSetup};
 use super::open_sockets::OpenSockets;
 use super::thread_load::{HeldWatch, ThreadLoad};
 
@@ -38,6 +38,17 @@ pub trait SuperviseThreads: Send + Sync {
 
     /// Replaces every thread that has been at the same request for `patience`. Returns their number.
     fn replace_held(&self, now: Instant, patience: Duration) -> usize;
+}
+
+/// Supervises the threads of several networks.
+impl SuperviseThreads for Vec<Arc<dyn SuperviseThreads>> {
+    fn look(&self, now: Instant) {
+        self.iter().for_each(|threads| threads.look(now));
+    }
+
+    fn replace_held(&self, now: Instant, patience: Duration) -> usize {
+        self.iter().map(|threads| threads.replace_held(now, patience)).sum()
+    }
 }
 
 /// The parts that every thread is created with.
@@ -79,11 +90,7 @@ impl<H: Handler> NetworkThreads<H> {
 
     /// Starts the thread at `index`. Connections fill the threads from the first, so the acceptors run on the last,
     /// where they disturb least.
-    fn spawn(
-        &self,
-        index: usize,
-        accepted: mpsc::Receiver<super::network_thread::Accepted>,
-    ) -> io::Result<JoinHandle<()>> {
+    fn spawn(&self, index: usize, accepted: mpsc::Receiver<Arrival>) -> io::Result<JoinHandle<()>> {
         let Parts { config, handler, metrics, memory, stop, .. } = &self.parts;
         let setup = ThreadSetup {
             index,
@@ -99,6 +106,11 @@ impl<H: Handler> NetworkThreads<H> {
         let acceptors = if is_last { self.acceptors() } else { Vec::new() };
         let also = move || acceptors.into_iter().for_each(|acceptor| drop(tokio::task::spawn_local(acceptor.run())));
         network_thread::spawn(setup, also)
+    }
+
+    /// The first thread, for connections that no acceptor places.
+    pub(super) fn first(&self) -> ThreadHandle {
+        self.handles.load()[0].clone()
     }
 
     fn acceptors(&self) -> Vec<Acceptor> {
@@ -170,7 +182,7 @@ impl<H: Handler> SuperviseThreads for NetworkThreads<H> {
     }
 }
 
-fn handle(metrics: &NetworkMetrics, index: usize) -> (ThreadHandle, mpsc::Receiver<super::network_thread::Accepted>) {
+fn handle(metrics: &NetworkMetrics, index: usize) -> (ThreadHandle, mpsc::Receiver<Arrival>) {
     let (accepted, receiver) = mpsc::channel(MAX_HANDED_OVER);
     let handle = ThreadHandle {
         accepted,

@@ -4,21 +4,15 @@
 //! until it is acknowledged, so an event may be there twice. Meanwhile events wait in their bounded queue.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::sleep;
-use weir_coordinator::clock::now_ms;
-use weir_protocol::compression::Codec;
+use weir_client::{Client, ClientError, NewRecord, Producer, ProducerConfig};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::PartitionIndex;
-use weir_protocol::records::{BatchBuilder, BuildError};
-
-use crate::broker::Broker;
-use crate::observe::own_batch;
-use crate::peers::Peers;
+use weir_protocol::ids::{BrokerId, PartitionIndex};
 
 /// The most events in a batch. Even the longest fit the default of `max.message.bytes`.
 const MAX_BATCH_EVENTS: usize = 32;
@@ -27,39 +21,53 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Failed attempts in a row after which the log says so.
 const ATTEMPTS_BEFORE_WARNING: u32 = 20;
 
-/// Writes `events` to `topic` until the task is dropped.
-pub(crate) async fn write_audit_topic(
-    broker: Arc<Broker>,
-    peers: Arc<Peers>,
-    topic: String,
-    mut events: Receiver<Bytes>,
-) {
-    let mut lines = Vec::new();
-    while events.recv_many(&mut lines, MAX_BATCH_EVENTS).await > 0 {
-        for attempt in 1.. {
-            let Err(code) = write(&broker, &peers, &topic, &lines).await else { break };
-            let is_hopeless = matches!(code, ErrorCode::MessageTooLarge | ErrorCode::InvalidRecord);
-            if is_hopeless || attempt == ATTEMPTS_BEFORE_WARNING {
-                tracing::warn!(topic, error = code.name(), "audit events cannot be written to audit.log.topic");
+/// The topic, as one broker writes to it.
+pub(crate) struct AuditTopic {
+    pub(crate) name: String,
+    pub(crate) broker: BrokerId,
+    /// Acts as the node itself.
+    pub(crate) client: Client,
+    /// Counts the events that the topic will never take.
+    pub(crate) dropped: Arc<AtomicU64>,
+}
+
+impl AuditTopic {
+    /// Writes `events` until the task is dropped.
+    pub(crate) async fn write(self, mut events: Receiver<Bytes>) {
+        let config = ProducerConfig {
+            idempotent: false,
+            // The events of one attempt are one batch, so all are written or none.
+            batch_bytes: usize::MAX,
+            acks_timeout: self.client.config().request_timeout,
+            ..ProducerConfig::default()
+        };
+        let (mut producer, mut lines) = (Producer::new(self.client.clone(), config), Vec::new());
+        while events.recv_many(&mut lines, MAX_BATCH_EVENTS).await > 0 {
+            for attempt in 1.. {
+                let Err(error) = self.send(&mut producer, &lines).await else { break };
+                let is_hopeless = matches!(error.code(), Some(ErrorCode::MessageTooLarge | ErrorCode::InvalidRecord));
+                if is_hopeless || attempt == ATTEMPTS_BEFORE_WARNING {
+                    tracing::warn!(topic = self.name, %error, "audit events cannot be written to audit.log.topic");
+                }
+                if is_hopeless {
+                    self.dropped.fetch_add(lines.len() as u64, Ordering::Relaxed);
+                    break;
+                }
+                sleep(RETRY_PAUSE).await;
             }
-            if is_hopeless {
-                broker.administration.security.audit.dropped.fetch_add(lines.len() as u64, Ordering::Relaxed);
-                break;
-            }
-            sleep(RETRY_PAUSE).await;
+            lines.clear();
         }
-        lines.clear();
     }
-}
 
-async fn write(broker: &Broker, peers: &Peers, name: &str, lines: &[Bytes]) -> Result<(), ErrorCode> {
-    let batch = batch(lines).map_err(|_| ErrorCode::InvalidRecord)?;
-    let choose = |partitions: usize| PartitionIndex(broker.id().get() % partitions.max(1) as i32);
-    own_batch::write(broker, peers, name, choose, batch).await
-}
-
-fn batch(lines: &[Bytes]) -> Result<BytesMut, BuildError> {
-    let mut batch = BatchBuilder::new(Codec::None);
-    lines.iter().try_for_each(|line| batch.append(now_ms(), None, Some(line), &[]).map(drop))?;
-    batch.build()
+    async fn send(&self, producer: &mut Producer, lines: &[Bytes]) -> Result<(), Arc<ClientError>> {
+        let metadata = match self.client.metadata_of(&self.name).await {
+            Err(error) if error.is_unknown_topic() => self.client.refresh(Some(&[&self.name]), true).await?,
+            known => known?,
+        };
+        let partitions = metadata.topics.get(&*self.name).map_or(0, |topic| topic.partitions.len());
+        let partition = Some(PartitionIndex(self.broker.get() % partitions.max(1) as i32));
+        let record = |line: &Bytes| NewRecord { partition, value: Some(line.clone()), ..NewRecord::default() };
+        let records: Vec<_> = lines.iter().map(record).collect();
+        producer.send(&self.name, &records).await.into_iter().try_for_each(|outcome| outcome.map(drop))
+    }
 }

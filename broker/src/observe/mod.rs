@@ -4,4 +4,3 @@ pub(crate) mod audit_topic;
 pub mod http;
 pub(crate) mod lost_logs;
 pub mod metrics;
-pub(crate) mod own_batch;

@@ -2,7 +2,10 @@
 //!
 //! Each request has a connection to itself until it is answered, because answers come in order and some wait: an
 //! addition to a transaction for markers, a marker for replicas. For the same reason each API has a limit of its own. A
-//! fetcher never pauses, so it keeps the connection that [`Peers::connect`] gives it.
+//! fetcher never pauses, so it keeps the connection that [`Peers::connect`] gives it, and so does a service
+//! (`for_services`).
+
+pub(super) mod for_services;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +35,8 @@ pub(crate) enum Purpose {
     Transactions,
     Audit,
     Usage,
+    /// The login of a connection that then acts for a user.
+    Service,
 }
 
 impl Purpose {
@@ -43,15 +48,16 @@ impl Purpose {
             Self::Transactions => "transactions",
             Self::Audit => "audit",
             Self::Usage => "usage",
+            Self::Service => "service",
         }
     }
 
     /// Longest time for a dial, with its handshake and login.
-    fn connect_timeout(self) -> Duration {
+    pub(crate) fn connect_timeout(self) -> Duration {
         Duration::from_secs(match self {
             Self::Cleaner | Self::Lag => 1,
             Self::Fetcher => 2,
-            Self::Transactions | Self::Audit | Self::Usage => 5,
+            Self::Transactions | Self::Audit | Self::Usage | Self::Service => 5,
         })
     }
 }
@@ -135,6 +141,11 @@ impl Peers {
         }
     }
 
+    /// The client id of this broker's requests.
+    pub(crate) fn client_id(&self, purpose: Purpose) -> String {
+        format!("broker-{}-{}", self.id, purpose.name())
+    }
+
     fn address(&self, broker: BrokerId) -> Result<Address, ClientError> {
         let (image, listener) = ((self.image)(), &self.listener.name);
         let endpoint = image.broker(broker).and_then(|registered| registered.endpoint(listener));
@@ -144,7 +155,7 @@ impl Peers {
 
     fn config(&self, purpose: Purpose) -> ClientConfig {
         let mut config = ClientConfig {
-            client_id: format!("broker-{}-{}", self.id, purpose.name()),
+            client_id: self.client_id(purpose),
             tls: self.listener.tls.clone(),
             login: self.listener.login.clone(),
             connect_timeout: purpose.connect_timeout(),

@@ -57,7 +57,10 @@ impl<'a> Access<'a> {
         resource: Resource<'_>,
     ) -> bool {
         let Some(authoriser) = &self.security.authoriser else { return true };
-        let (image, asker) = (image(), self.session.asker(self.connection.peer_address.ip()));
+        if self.session.is_node() {
+            return true;
+        }
+        let (image, asker) = (image(), self.session.asker(self.session.address(self.connection).ip()));
         let allows =
             |operation, resource| authoriser.allows(image.as_ref().map(|it| it.acls()), asker, operation, resource);
         // A right to write to all topics must not include the audit log or the bill.
@@ -88,7 +91,7 @@ impl<'a> Access<'a> {
         }
         let (resource_type, name) = (resource.resource_type().name(), resource.name());
         if !is_allowed {
-            let (principal, peer) = (self.session.principal().as_str(), self.connection.peer_address);
+            let (principal, peer) = (self.session.principal().as_str(), self.session.address(self.connection));
             let name = name.map(|name| &name[..name.floor_char_boundary(MAX_LOGGED_NAME_BYTES)]);
             tracing::info!(principal, %peer, api = ?self.api, %operation, resource_type, resource = name, "denied");
         }
@@ -109,10 +112,14 @@ impl<'a> Access<'a> {
     }
 
     fn record(&self, kind: Kind, event: Event<'_>) {
+        // The node writes the audit log's topic, so each of its events would cause another.
+        if self.session.is_node() {
+            return;
+        }
         let api = format!("{:?}", self.api);
         let event = Event {
             principal: Some(self.session.principal().as_str()),
-            client: Some(self.connection.peer_address),
+            client: Some(self.session.address(self.connection)),
             listener: Some(&self.connection.listener),
             client_id: self.client_id,
             via: Some(&api),

@@ -38,6 +38,11 @@ struct Outcomes {
 }
 
 impl Decisions {
+    /// Forgets every decision, because the connection has another principal now.
+    pub(super) fn clear(&self) {
+        self.0.take();
+    }
+
     /// The kept decision, or else that of `decide`.
     pub(super) fn get_or_decide(
         &self,

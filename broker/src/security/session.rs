@@ -6,9 +6,10 @@
 //! ```
 //!
 //! A connection without SASL is `LoggedIn` from its start. The principal is set once, and a later login must repeat it.
+//! A broker's connection may then act for a user, once and for good: from there on it has only that user's rights.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use tokio::time::Instant;
 use weir_protocol::sasl::Mechanism;
@@ -17,7 +18,7 @@ use super::audit::Seen;
 use super::decisions::Decisions;
 use super::sasl::Exchange;
 use super::{Asker, Principal};
-use crate::net::ConnectionContext;
+use crate::net::{ConnectionContext, InProcessClient, User};
 
 /// A handler's state of a connection, which includes the session.
 pub(crate) trait WithSession: 'static {
@@ -31,6 +32,9 @@ pub(crate) trait WithSession: 'static {
 #[derive(Debug)]
 pub(crate) struct Session {
     principal: OnceCell<Principal>,
+    /// The principal and the address of the user for whom a service makes the requests.
+    user: OnceCell<Box<(Principal, SocketAddr)>>,
+    is_node: bool,
     is_by_delegation_token: Cell<bool>,
     pub(crate) progress: RefCell<Progress>,
     decisions: Decisions,
@@ -79,17 +83,54 @@ impl Session {
         }
         let certificate_name = context.certificate_name.as_deref();
         let principal = certificate_name.map_or_else(|| Principal::ANONYMOUS.clone(), Principal::user);
-        Self::new(principal.into(), Progress::LoggedIn(None))
+        let mut session = Self::new(principal.into(), Progress::LoggedIn(None));
+        match context.in_process.as_deref() {
+            Some(InProcessClient::Node) => session.is_node = true,
+            Some(InProcessClient::User(user)) => session.act_for(user),
+            None => {}
+        }
+        session
     }
 
     fn new(principal: OnceCell<Principal>, progress: Progress) -> Self {
         let (decisions, audited) = Default::default();
-        Self { principal, is_by_delegation_token: Cell::new(false), progress: progress.into(), decisions, audited }
+        Self {
+            principal,
+            user: OnceCell::new(),
+            is_node: false,
+            is_by_delegation_token: Cell::new(false),
+            progress: progress.into(),
+            decisions,
+            audited,
+        }
     }
 
     /// The client's identity; anonymous before its login.
     pub(crate) fn principal(&self) -> &Principal {
-        self.principal.get().unwrap_or(Principal::ANONYMOUS)
+        self.user.get().map(|user| &user.0).or(self.principal.get()).unwrap_or(Principal::ANONYMOUS)
+    }
+
+    /// The client's address: that of the user for whom a service acts, or else that of the connection.
+    pub(crate) fn address(&self, context: &ConnectionContext) -> SocketAddr {
+        self.user.get().map_or(context.peer_address, |user| user.1)
+    }
+
+    /// Whether the client is this node itself, inside its process. No ACL, quota or limit applies to it, and the audit log
+    /// leaves it out.
+    pub(crate) fn is_node(&self) -> bool {
+        self.is_node
+    }
+
+    /// Whether a service makes the requests for a user.
+    pub(crate) fn acts_for_user(&self) -> bool {
+        self.user.get().is_some()
+    }
+
+    /// Makes all further requests those of `user`. Has no effect if the connection acts for a user already.
+    pub(crate) fn act_for(&self, user: &User) {
+        self.user.get_or_init(|| Box::new((Principal::user(&user.name), user.address)));
+        self.decisions.clear();
+        self.audited.clear();
     }
 
     /// Whether the first login is still to succeed.

@@ -16,6 +16,7 @@ mod formatted;
 mod listeners;
 mod metadata_dir;
 mod node;
+mod own_clients;
 mod recovery;
 mod security;
 mod sole_voter;
@@ -33,7 +34,7 @@ use crate::api::{Apis, ControllerApis};
 use crate::broker::Broker;
 use crate::cluster::lifecycle;
 use crate::config::{BrokerConfig, serverless};
-use crate::net::Network;
+use crate::net::{InProcessNetwork, Network, SuperviseThreads};
 use crate::observe::http::HttpServer;
 use crate::observe::metrics::Exposition;
 use crate::peers::quorum::ControllerListener;
@@ -50,6 +51,7 @@ use disks::Disks;
 pub use formatted::{Formatted, FormattedError};
 use listeners::Listeners;
 pub use node::Node;
+use own_clients::OwnClients;
 pub use sole_voter::{RecoverQuorumError, recover_quorum};
 use tasks::{Stage, TaskInputs, Tasks};
 
@@ -57,6 +59,10 @@ use tasks::{Stage, TaskInputs, Tasks};
 pub struct Server {
     broker: Arc<Broker>,
     network: Network<Gate<Apis>>,
+    /// Serves the services of this node, until the last of them has stopped.
+    own_clients: OwnClients,
+    /// Of both networks.
+    supervisor: Arc<dyn SuperviseThreads>,
     /// Network of the controller listeners, on a node with other controllers.
     controller_network: Option<Network<Gate<ControllerListener<ControllerApis>>>>,
     addresses: Vec<(Arc<str>, SocketAddr)>,
@@ -112,11 +118,16 @@ impl Server {
         if let Some(controllers) = &quorum.network {
             controllers.handler().inner.set_apis(ControllerApis::new(broker.administration.clone()));
         }
+        let endpoints = lifecycle::endpoints(config, &network.local_addresses());
+        let gate = Arc::new(Gate { inner: Apis::new(broker.clone()), security });
+        let in_process = InProcessNetwork::new(&network, &config.inter_broker_listener, gate.clone());
+        let own_clients =
+            OwnClients::new(&config.inter_broker_listener, &endpoints, in_process, peers, &quorum.controller);
         let tasks = Tasks::start(TaskInputs {
             config,
             broker: &broker,
             network: network.metrics(),
-            peers,
+            own_clients: &own_clients,
             decisions: Some(decisions),
             file_tasks: Some(file_tasks),
             audit_events,
@@ -126,12 +137,24 @@ impl Server {
         if serverless::is_only_node(config) {
             broker.lifecycle.enter_service(broker.controller());
         }
-        let endpoints = lifecycle::endpoints(config, &network.local_addresses());
-        let gate = Arc::new(Gate { inner: Apis::new(broker.clone()), security });
         let network = network.start(gate).map_err(StartError::Thread)?;
-        broker.lifecycle.set_ready(&network.supervisor());
+        let supervisor: Arc<dyn SuperviseThreads> = Arc::new(vec![network.supervisor(), own_clients.network.clone()]);
+        broker.lifecycle.set_ready(&supervisor);
         let controller_network = quorum.network;
-        Ok(Self { broker, network, controller_network, addresses, endpoints, http, disks, side, survey, tasks })
+        Ok(Self {
+            broker,
+            network,
+            own_clients,
+            supervisor,
+            controller_network,
+            addresses,
+            endpoints,
+            http,
+            disks,
+            side,
+            survey,
+            tasks,
+        })
     }
 
     /// Stops the broker: hands leaderships over, answers waiting requests, ends the controller, flushes every log and
@@ -142,9 +165,15 @@ impl Server {
         recovery::end_doubt(&broker);
         broker.lifecycle.stop();
         broker.coordinators.shutdown();
+        drop(self.supervisor);
         self.network.shutdown();
 
         self.tasks.stop(Stage::WithoutClients);
+        if broker.logs.has_stalled() {
+            self.own_clients.network.abandon();
+        } else {
+            self.own_clients.network.shutdown();
+        }
         self.http.stop();
         self.side.stop();
         self.survey.abandon();

@@ -4,10 +4,13 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use weir_client::ClientConfig;
+
 use super::Formatted;
 use super::Server;
 use super::controller_node::ControllerNode;
 use crate::config::BrokerConfig;
+use crate::net::User;
 use crate::process::{StartError, StartInterrupt};
 use crate::security::Security;
 
@@ -69,6 +72,15 @@ impl Node {
         match self {
             Self::Broker(server) => server.cluster_id(),
             Self::Controller(node) => node.cluster_id(),
+        }
+    }
+
+    /// The settings of a client by which a service in this process acts for `user`; `None` on a controller alone. The
+    /// cluster treats the client as if the user had logged in.
+    pub fn client_for(&self, user: User, client_id: String) -> Option<ClientConfig> {
+        match self {
+            Self::Broker(server) => Some(server.own_clients.for_user(user, client_id)),
+            Self::Controller(_) => None,
         }
     }
 

@@ -14,13 +14,14 @@ use weir_controller::quorum::MetadataPublisher;
 use weir_coordinator::transaction::Decided;
 use weir_coordinator::{InternalTopic, TRANSACTION_STATE};
 
+use super::own_clients::OwnClients;
 use super::recovery::spawn_files_thread;
 use crate::broker::Broker;
 use crate::config::BrokerConfig;
 use crate::coordinators::transactions::{DiskThreads, abort_hanging_transactions, finish_transactions};
 use crate::net::NetworkMetrics;
-use crate::observe::audit_topic::write_audit_topic;
-use crate::peers::Peers;
+use crate::observe::audit_topic::AuditTopic;
+use crate::peers::Purpose;
 use crate::process::StartError;
 use crate::process::lazy_thread::{LazyHandle, LazyThread};
 use crate::process::runtime_thread::RuntimeThread;
@@ -55,7 +56,7 @@ struct Task {
 pub(super) enum Stage {
     /// The broker still leads its partitions and answers clients.
     InService,
-    /// Client connections are closed. Logs and controller still work.
+    /// The listeners are closed. Logs, controller and the clients inside the node still work.
     WithoutClients,
     /// The logs are closed.
     Closed,
@@ -70,7 +71,7 @@ pub(super) struct TaskInputs<'a> {
     pub(super) config: &'a BrokerConfig,
     pub(super) broker: &'a Arc<Broker>,
     pub(super) network: Arc<NetworkMetrics>,
-    pub(super) peers: Arc<Peers>,
+    pub(super) own_clients: &'a OwnClients,
     pub(super) decisions: Option<UnboundedReceiver<Decided>>,
     pub(super) file_tasks: Option<mpsc::Receiver<FileTask>>,
     pub(super) audit_events: Option<Receiver<Bytes>>,
@@ -156,13 +157,16 @@ fn hanging_transactions(inputs: &mut TaskInputs<'_>) -> Started {
 }
 
 fn audit_topic(inputs: &mut TaskInputs<'_>) -> Started {
-    let topic = inputs.broker.administration.security.audit.topic();
-    let Some((topic, events)) = topic.zip(inputs.audit_events.take()) else { return Ok(None) };
-    on_thread("weir-audit", write_audit_topic(inputs.broker.clone(), inputs.peers.clone(), topic.to_owned(), events))
+    let audit = &inputs.broker.administration.security.audit;
+    let Some((name, events)) = audit.topic().zip(inputs.audit_events.take()) else { return Ok(None) };
+    let client = inputs.own_clients.of_node(Purpose::Audit);
+    let topic =
+        AuditTopic { name: name.to_owned(), broker: inputs.broker.id(), client, dropped: audit.dropped.clone() };
+    on_thread("weir-audit", topic.write(events))
 }
 
 fn usage(inputs: &mut TaskInputs<'_>) -> Started {
-    let writer = UsageWriter::start(inputs.broker, inputs.peers.clone(), &inputs.config.log_dirs);
+    let writer = UsageWriter::start(inputs.broker, inputs.own_clients.of_node(Purpose::Usage), &inputs.config.log_dirs);
     Ok(writer.map_err(StartError::Thread)?.map(|writer| Box::new(|| writer.finish()) as Stop))
 }
 

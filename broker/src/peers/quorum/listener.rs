@@ -155,6 +155,7 @@ impl<A: Handler<State: WithSession>> ControllerListener<A> {
                 Ok(Dispatch::Ready(Response::private(correlation_id, status.into())))
             }
             PrivateApi::Usage => Err("only brokers answer questions about usage".to_owned()),
+            PrivateApi::ActFor => Err("only brokers take requests for a user".to_owned()),
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
                 Ok(Dispatch::Waiting(Box::pin(

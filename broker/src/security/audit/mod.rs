@@ -206,6 +206,11 @@ impl Rate {
 pub(crate) struct Seen(RefCell<Option<Box<AHashSet<u64>>>>);
 
 impl Seen {
+    /// Forgets every event, because the connection has another principal now.
+    pub(super) fn clear(&self) {
+        self.0.take();
+    }
+
     /// Notes an event. Returns whether it is new.
     pub(crate) fn is_new(&self, event: impl Hash) -> bool {
         let mut seen = self.0.borrow_mut();

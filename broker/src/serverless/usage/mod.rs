@@ -4,3 +4,5 @@ mod unsent;
 mod writer;
 
 pub(crate) use writer::UsageWriter;
+#[cfg(test)]
+pub(crate) use writer::producer;

@@ -8,10 +8,9 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
-use bytes::BytesMut;
 use uuid::Uuid;
-use weir_protocol::compression::Codec;
-use weir_protocol::records::{BatchBuilder, BuildError};
+use weir_client::NewRecord;
+use weir_protocol::ids::PartitionIndex;
 use weir_protocol::usage::{UsageKey, UsageRecord};
 
 /// Bytes of records from which a batch takes no more.
@@ -44,17 +43,24 @@ impl Unsent {
         }
     }
 
-    /// A batch of the oldest records, and their number. A record's timestamp is the end of its interval.
-    pub(super) fn batch(&self) -> Result<(BytesMut, usize), BuildError> {
-        let mut batch = BatchBuilder::new(Codec::Lz4);
+    /// The oldest records, as many as make a batch. A record's timestamp is the end of its interval.
+    pub(super) fn batch(&self) -> Vec<NewRecord> {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         for (key, record) in &self.records {
-            batch.append(record.end_ms, Some(key.as_bytes()), Some(json(record).as_bytes()), &[])?;
-            if batch.uncompressed_size_bytes() >= FULL_BATCH_BYTES {
+            let value = json(record);
+            bytes += key.len() + value.len();
+            batch.push(NewRecord {
+                partition: Some(PartitionIndex(0)),
+                timestamp: Some(record.end_ms),
+                key: Some(key.clone().into()),
+                value: Some(value.into()),
+                headers: Vec::new(),
+            });
+            if bytes >= FULL_BATCH_BYTES {
                 break;
             }
         }
-        let count = batch.records_count() as usize;
-        Ok((batch.build()?, count))
+        batch
     }
 
     /// Forgets the records of a batch that was acknowledged.
@@ -107,6 +113,6 @@ mod tests {
         after.extend(vec![record("new")]);
         assert_eq!(after.records[0], before.records[0]);
         let keys: Vec<_> = after.records.iter().map(|(key, _)| key.replace('0', "")).collect();
-        assert_eq!((keys, after.batch().unwrap().1), (vec!["1-1:1".to_owned(), "1-2:".to_owned()], 2));
+        assert_eq!((keys, after.batch().len()), (vec!["1-1:1".to_owned(), "1-2:".to_owned()], 2));
     }
 }

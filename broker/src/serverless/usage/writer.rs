@@ -4,25 +4,26 @@
 //! acknowledged. Meanwhile the open interval grows, so nothing piles up and nothing is dropped. The last interval is
 //! written when clients are served no more; what the topic does not take then waits in a file for the next start.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
+use weir_client::{Client, ClientError, Producer, ProducerConfig, TaggedFields};
 use weir_coordinator::clock::now_ms;
-use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::PartitionIndex;
+use weir_protocol::compression::Codec;
+use weir_protocol::private_api::LEADER_INCARNATION_TAG;
 use weir_protocol::usage::USAGE_TOPIC;
 
 use super::unsent::Unsent;
 use crate::broker::Broker;
 use crate::config::key;
 use crate::metering::limits::Limits;
-use crate::observe::own_batch;
-use crate::peers::Peers;
 use crate::process::runtime_thread::RuntimeThread;
 
 /// The file of unsent records, in the first log directory.
@@ -45,13 +46,20 @@ pub(crate) struct UsageWriter {
 }
 
 impl UsageWriter {
-    /// Starts the thread, in serverless mode.
-    pub(crate) fn start(broker: &Arc<Broker>, peers: Arc<Peers>, log_dirs: &[PathBuf]) -> io::Result<Option<Self>> {
+    /// Starts the thread, in serverless mode. `client` acts as the node itself.
+    pub(crate) fn start(broker: &Arc<Broker>, client: Client, log_dirs: &[PathBuf]) -> io::Result<Option<Self>> {
         let Some((limits, dir)) = broker.administration.quotas.limits.clone().zip(log_dirs.first()) else {
             return Ok(None);
         };
         let unsent = Unsent::new(broker.id().get(), Uuid::new_v4());
-        let task = Task { broker: broker.clone(), limits, peers, unsent, file: dir.join(UNSENT_FILE), has_file: false };
+        let task = Task {
+            broker: broker.clone(),
+            limits,
+            producer: producer(broker.clone(), client),
+            unsent,
+            file: dir.join(UNSENT_FILE),
+            has_file: false,
+        };
         let thread = RuntimeThread::spawn("weir-usage")?;
         let ((stop, stopped), (running, ended)) = (oneshot::channel(), mpsc::channel());
         thread.handle().spawn(async move {
@@ -70,10 +78,28 @@ impl UsageWriter {
     }
 }
 
+/// A producer that shows each leader its incarnation id. Only nodes know it, so no client can write to the topic.
+pub(crate) fn producer(broker: Arc<Broker>, client: Client) -> Producer {
+    let proof = move |leader| {
+        let id = broker.image().broker(leader).map(|it| Bytes::copy_from_slice(it.incarnation_id.as_bytes()));
+        BTreeMap::from_iter(id.map(|id| (LEADER_INCARNATION_TAG, id)))
+    };
+    let config = ProducerConfig {
+        codec: Codec::Lz4,
+        idempotent: false,
+        // The records of one attempt are one batch, so all are written or none.
+        batch_bytes: usize::MAX,
+        acks_timeout: client.config().request_timeout,
+        tagged_fields: Some(TaggedFields(Arc::new(proof))),
+        ..ProducerConfig::default()
+    };
+    Producer::new(client, config)
+}
+
 struct Task {
     broker: Arc<Broker>,
     limits: Arc<Limits>,
-    peers: Arc<Peers>,
+    producer: Producer,
     unsent: Unsent,
     file: PathBuf,
     /// Whether the file has records that the topic may lack.
@@ -127,10 +153,10 @@ impl Task {
     async fn send(&mut self) {
         let (mut attempts, mut pause) = (0, FIRST_PAUSE);
         while !self.unsent.is_empty() {
-            let Err(code) = self.send_batch().await else { continue };
+            let Err(error) = self.send_batch().await else { continue };
             attempts += 1;
             if attempts == ATTEMPTS_BEFORE_WARNING {
-                tracing::warn!(error = code.name(), "{USAGE_TOPIC} takes no records; the usage is kept until it does");
+                tracing::warn!(%error, "{USAGE_TOPIC} takes no records; the usage is kept until it does");
             }
             sleep(pause).await;
             pause = (pause * 2).min(self.interval());
@@ -141,10 +167,10 @@ impl Task {
         }
     }
 
-    async fn send_batch(&mut self) -> Result<(), ErrorCode> {
-        let (batch, count) = self.unsent.batch().map_err(|_| ErrorCode::InvalidRecord)?;
-        own_batch::write(&self.broker, &self.peers, USAGE_TOPIC, |_| PartitionIndex(0), batch).await?;
-        self.unsent.acknowledge(count);
+    async fn send_batch(&mut self) -> Result<(), Arc<ClientError>> {
+        let batch = self.unsent.batch();
+        self.producer.send(USAGE_TOPIC, &batch).await.into_iter().try_for_each(|outcome| outcome.map(drop))?;
+        self.unsent.acknowledge(batch.len());
         Ok(())
     }
 }

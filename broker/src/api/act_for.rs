@@ -1,0 +1,38 @@
+//! Weir's own API by which a broker passes a user on: all further requests of its connection are that user's.
+//!
+//! It does for a connection what Kafka's Envelope does for one request. The sender needs ClusterAction. Without ACLs every
+//! client has that right, so the sender must also know this broker's incarnation id, which no API tells to clients.
+
+use weir_protocol::error_code::ErrorCode;
+
+use super::private_call::{PrivateCall, refuse_private};
+use crate::net::{Dispatch, User};
+use crate::peers::{ACT_FOR_VERSION, ActFor};
+use crate::security::{Operation, Resource};
+
+/// The largest request: a name, with every character escaped.
+const MAX_REQUEST_BYTES: usize = 256 * 1024;
+
+pub(super) fn handle(call: PrivateCall) -> Dispatch {
+    let (request, state) = (&call.request, &call.connection.state);
+    // A connection counts in the limits of one tenant for good.
+    let is_unused = !state.session.acts_for_user() && state.accounts.tenancy.get().is_none();
+    let body = Some(&request.body).filter(|body| request.version == ACT_FOR_VERSION && body.len() <= MAX_REQUEST_BYTES);
+    let Some(request) = body.filter(|_| is_unused).and_then(|body| serde_json::from_slice::<ActFor>(body).ok()) else {
+        return refuse_private(&call.connection);
+    };
+    if let Err(code) = check_sender(&call, &request) {
+        return Dispatch::Ready(call.reply(&code).then_close());
+    }
+    state.session.act_for(&User { name: request.user, address: request.address });
+    Dispatch::Ready(call.reply(&ErrorCode::None))
+}
+
+fn check_sender(call: &PrivateCall, request: &ActFor) -> Result<(), ErrorCode> {
+    let image = call.node.image();
+    if image.broker(call.node.id).is_some_and(|this| this.incarnation_id.as_u128() == request.incarnation_id) {
+        return call.authorise(Operation::ClusterAction);
+    }
+    call.access().note(Operation::ClusterAction, Resource::Cluster, false);
+    Err(ErrorCode::ClusterAuthorizationFailed)
+}

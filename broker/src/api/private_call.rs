@@ -1,0 +1,49 @@
+//! One request of a private API being answered, on a listener of a broker.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use serde::Serialize;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::private_api::PrivateRequest;
+
+use super::connection_state::Connection;
+use super::table;
+use crate::cluster::administration::Administration;
+use crate::net::{Dispatch, Response};
+use crate::security::access::Access;
+use crate::security::{Operation, Resource};
+
+/// A request with its context.
+pub(super) struct PrivateCall {
+    pub(super) node: Arc<Administration>,
+    pub(super) connection: Rc<Connection>,
+    pub(super) request: PrivateRequest,
+}
+
+impl PrivateCall {
+    /// Checks that the client may perform `operation` on the cluster. The API's row lists every such operation.
+    pub(super) fn authorise(&self, operation: Operation) -> Result<(), ErrorCode> {
+        let api = self.request.api;
+        let is_listed = table::find_private(api).is_some_and(|row| row.on_cluster.contains(&operation));
+        assert!(is_listed, "the row of {api:?} does not list {operation:?}");
+        self.access().authorise(|| Some(self.node.image()), operation, Resource::Cluster)
+    }
+
+    /// This request, as the authoriser and the audit log see it.
+    pub(super) fn access(&self) -> Access<'_> {
+        Access::new(&self.node.security, &self.connection, &self.request.api, None)
+    }
+
+    /// Encodes an answer as JSON.
+    pub(super) fn reply(&self, answer: &impl Serialize) -> Response {
+        let body = serde_json::to_vec(answer);
+        body.map_or_else(|_| Response::close(), |body| Response::private(self.request.correlation_id, body.into()))
+    }
+}
+
+/// Closes the connection of a private request that is malformed, or not for this listener.
+pub(super) fn refuse_private(connection: &Connection) -> Dispatch {
+    tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
+    Dispatch::Close
+}
