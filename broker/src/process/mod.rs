@@ -7,6 +7,7 @@
 //! | thread | work |
 //! |---|---|
 //! | `weir-net-N` | accept, receive, dispatch, append, send; a connection stays on one thread |
+//! | `weir-inner-0` | the same for the clients inside the node, from their first connection on |
 //! | blocking threads beside those | read data that is not in memory; match regular expressions of groups; hash passwords |
 //! | `controller`, `metadata-flush` | the quorum, decisions and publishers; fsyncs of the metadata log |
 //! | `weir-peers-0` | requests on controller listeners |
