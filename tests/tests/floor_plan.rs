@@ -1,0 +1,178 @@
+//! The floor plan: no import runs in a circle, between crates or between the rooms of one.
+//!
+//! A room is a top-level module of a crate. Imports are read from the text of the source, without comments and tests. A
+//! name that the crate's root re-exports counts for the room that it comes from.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The product's crates. Each depends only on those before it.
+const CRATES: [&str; 7] = ["protocol", "client", "storage", "controller", "coordinator", "broker", "cli"];
+
+/// The broker's rooms. Each imports only those before it.
+const BROKER_ROOMS: [&str; 15] = [
+    "net",
+    "config",
+    "process",
+    "security",
+    "metering",
+    "partition",
+    "peers",
+    "coordinators",
+    "replication",
+    "cluster",
+    "broker",
+    "api",
+    "observe",
+    "serverless",
+    "server",
+];
+
+/// For each room, the rooms that it imports, each with a file that does so.
+type Imports = BTreeMap<String, BTreeMap<String, PathBuf>>;
+
+fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
+}
+
+/// The source files below `dir` that are not tests.
+fn sources(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let of_product = entries.filter(|path| !path.file_stem().unwrap().to_str().unwrap().ends_with("tests"));
+    let files = of_product.flat_map(|path| if path.is_dir() { sources(&path) } else { vec![path] });
+    files.filter(|path| path.extension().is_some_and(|extension| extension == "rs")).collect()
+}
+
+/// The words and the punctuation of paths in a source text, up to its module of tests.
+fn tokens(source: &str) -> Vec<&str> {
+    let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
+    let is_of_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let mut tokens = Vec::new();
+    for mut line in code.lines().filter(|line| !line.trim_start().starts_with("//")) {
+        while let Some(first) = line.chars().next() {
+            let word = line.find(|letter| !is_of_word(letter)).unwrap_or(line.len());
+            let length = if line.starts_with("::") { 2 } else { word.max(first.len_utf8()) };
+            tokens.extend((!first.is_whitespace()).then_some(&line[..length]));
+            line = &line[length..];
+        }
+    }
+    tokens
+}
+
+/// The first name of a path, or of each path in a group: `{a::b, c}` gives `a` and `c`.
+fn first_names<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
+    let (mut names, mut depth) = (Vec::new(), 0);
+    for (place, token) in tokens.iter().enumerate() {
+        match *token {
+            "{" => depth += 1,
+            "}" => depth -= 1,
+            name if place == 0 || depth == 1 && matches!(tokens[place - 1], "{" | ",") => names.push(name),
+            _ => {}
+        }
+        if depth == 0 {
+            break;
+        }
+    }
+    names
+}
+
+/// The names in the crate's root that a module uses, which lies `depth` levels below the root.
+fn names_from_root(source: &str, depth: usize) -> Vec<&str> {
+    let (tokens, up) = (tokens(source), ["super", "::"].repeat(depth));
+    let starts = (0..tokens.len()).filter(|place| *place == 0 || tokens[place - 1] != "::");
+    let paths = starts.filter_map(|it| tokens[it..].strip_prefix(&["crate", "::"]).or(tokens[it..].strip_prefix(&*up)));
+    paths.flat_map(first_names).collect()
+}
+
+/// The room of each name that the root has by `use room::…;`.
+fn re_exports(root: &str) -> BTreeMap<&str, &str> {
+    let tokens = tokens(root);
+    let statements = tokens.split(|token| *token == ";");
+    let paths = statements.filter_map(|it| it.split(|token| *token == "use").nth(1)?.split_first());
+    paths.flat_map(|(room, names)| names.iter().map(|name| (*name, *room))).collect()
+}
+
+fn imports(name: &str) -> Imports {
+    let src = repository().join(name).join("src");
+    let root = fs::read_to_string(src.join("lib.rs")).or_else(|_| fs::read_to_string(src.join("main.rs"))).unwrap();
+    let re_exports = re_exports(&root);
+    let is_room = |room: &&str| src.join(room).is_dir() || src.join(format!("{room}.rs")).is_file();
+    let mut imports = Imports::new();
+    for file in sources(&src) {
+        let module = file.strip_prefix(&src).unwrap().with_extension("");
+        let module: Vec<_> = module.iter().map(|part| part.to_str().unwrap()).filter(|part| *part != "mod").collect();
+        if matches!(*module, ["lib" | "main"]) {
+            continue;
+        }
+        let source = fs::read_to_string(&file).unwrap();
+        let names = names_from_root(&source, module.len());
+        let rooms = names.iter().filter_map(|name| Some(*name).filter(is_room).or(re_exports.get(name).copied()));
+        let others = rooms.filter(|room| is_room(room) && *room != module[0]);
+        imports.entry(module[0].to_owned()).or_default().extend(others.map(|room| (room.to_owned(), file.clone())));
+    }
+    imports
+}
+
+/// The imports that lie on a circle.
+fn circles(imports: &Imports) -> Vec<String> {
+    let reaches = |from: &str, goal: &str| {
+        let (mut seen, mut open) = (BTreeSet::new(), vec![from]);
+        while let Some(room) = open.pop() {
+            let next = imports.get(room).into_iter().flat_map(BTreeMap::keys).map(String::as_str);
+            open.extend(next.filter(|next| seen.insert(*next)));
+        }
+        seen.contains(goal)
+    };
+    let all = imports.iter().flat_map(|(room, others)| others.iter().map(move |(other, file)| (room, other, file)));
+    let on_circle = all.filter(|(room, other, _)| reaches(other, room));
+    on_circle.map(|(room, other, file)| format!("{room} -> {other} in {}", file.display())).collect()
+}
+
+#[test]
+fn a_crate_depends_only_on_crates_before_it() {
+    for (place, name) in CRATES.iter().enumerate() {
+        let manifest = fs::read_to_string(repository().join(name).join("Cargo.toml")).unwrap();
+        let used = manifest.lines().filter_map(|line| line.strip_prefix("weir-")?.split(['.', ' ']).next());
+        let later: Vec<_> = used.filter(|used| !CRATES[..place].contains(used)).collect();
+        assert!(later.is_empty(), "{name} depends on {later:?}");
+    }
+}
+
+#[test]
+fn no_import_runs_in_a_circle_between_the_rooms_of_a_crate() {
+    let circles: Vec<_> = CRATES.iter().flat_map(|name| circles(&imports(name))).collect();
+    assert!(circles.is_empty(), "{circles:#?}");
+}
+
+#[test]
+fn a_room_of_the_broker_imports_only_rooms_before_it() {
+    let imports = imports("broker");
+    assert_eq!(imports.keys().map(String::as_str).collect::<BTreeSet<_>>(), BTreeSet::from(BROKER_ROOMS));
+    for (place, room) in BROKER_ROOMS.iter().enumerate() {
+        let later = imports[*room].iter().filter(|(other, _)| !BROKER_ROOMS[..place].contains(&other.as_str()));
+        assert_eq!(later.collect::<Vec<_>>(), [], "{room} imports a later room");
+    }
+}
+
+#[test]
+fn only_the_quorum_names_openraft() {
+    let files = CRATES.iter().flat_map(|name| sources(&repository().join(name).join("src")));
+    let outside = files.filter(|file| !file.starts_with(repository().join("controller/src/quorum")));
+    let is_naming = |source: &str| source.contains("use openraft");
+    assert_eq!(
+        outside.filter(|file| is_naming(&fs::read_to_string(file).unwrap())).collect::<Vec<_>>(),
+        [""; 0].map(PathBuf::from)
+    );
+}
+
+#[test]
+fn imports_are_found_in_every_form_and_circles_with_them() {
+    let source = "// crate::no\nuse crate::{a::{no, not}, b};\nuse super::{no, super::no};\nfn f() { super::super::c::no() }\n\
+                  #[cfg(test)]\nmod tests { use crate::no; }";
+    assert_eq!(names_from_root(source, 2), ["a", "b", "c"]);
+    assert_eq!(re_exports("mod a;\npub use b::{Name, Other};")["Other"], "b");
+    let edge = |(from, to): (&str, &str)| (from.to_owned(), BTreeMap::from([(to.to_owned(), PathBuf::from("f"))]));
+    let imports = Imports::from([("a", "b"), ("b", "a"), ("c", "a")].map(edge));
+    assert_eq!(circles(&imports), ["a -> b in f", "b -> a in f"]);
+}
