@@ -7,7 +7,7 @@ use weir_protocol::records::{BuildError, RecordError};
 use weir_protocol::response::decode::DecodeError;
 use weir_protocol::sasl::Mechanism;
 
-use super::{Address, InvalidAddress};
+use crate::{Address, InvalidAddress};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use weir_protocol::messages::{ApiKey, FindCoordinatorRequest, StrBytes};
 
 use super::{Client, CoordinatorKind, lock};
 use crate::ClientError;
-use crate::retry::Failures;
+use crate::connection::retry::Failures;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

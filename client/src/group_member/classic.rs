@@ -20,13 +20,13 @@ use weir_protocol::messages::{
     SyncGroupRequest, SyncGroupResponse,
 };
 
-use super::super::consumer_protocol::assigned_partitions;
 use super::assignor::{Assignor, Member, PartitionCounts};
 use super::config::MemberConfig;
 use super::state::{
     Answer, GroupEvent, MemberState, Next, Offsets, REBALANCE_TIMEOUT, REJOIN_PAUSE, Request, commit_of, refusal_of,
 };
 use super::subscription::{Subscription, encode_assignment};
+use crate::admin::consumer_protocol::assigned_partitions;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

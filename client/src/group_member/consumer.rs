@@ -14,11 +14,11 @@ use weir_protocol::ids::{TopicId, TopicPartition};
 use weir_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use weir_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupId, StrBytes};
 
-use super::super::cluster::topic_name;
 use super::config::MemberConfig;
 use super::state::{
     Answer, GroupEvent, MemberState, Next, Offsets, REBALANCE_TIMEOUT, REJOIN_PAUSE, Request, commit_of, refusal_of,
 };
+use crate::cluster::topic_name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -9,8 +9,8 @@ use weir_protocol::messages::{
     SyncGroupRequest, SyncGroupResponse,
 };
 
-use super::super::cluster::by_topic;
 use super::assignor::PartitionCounts;
+use crate::cluster::by_topic;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;

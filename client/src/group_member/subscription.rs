@@ -14,7 +14,7 @@ use weir_protocol::messages::{
     consumer_protocol_assignment as assignment,
 };
 
-use super::super::cluster::topic_name;
+use crate::cluster::topic_name;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The reasons why TLS settings cannot be used. None shows a password or a key.
 
-use super::super::key_store::StoreFault;
+use crate::tls::key_store::StoreFault;
 
 /// Why a TLS configuration is refused.
 #[derive(Debug, thiserror::Error)]

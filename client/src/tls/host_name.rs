@@ -9,8 +9,8 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, Error, OtherError};
 use std::sync::Arc;
 
-use super::super::x509::Certificate;
 use super::relaxed::Relaxed;
+use crate::tls::x509::Certificate;
 
 /// The certificate names the host in its common name only.
 #[derive(Debug, thiserror::Error)]

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
-use super::super::key_store::{Store, StoreFault};
-use super::super::x509::Certificate;
 use super::{TlsConfigError, host_name};
+use crate::tls::key_store::{Store, StoreFault};
+use crate::tls::x509::Certificate;
 
 /// A certificate chain and its private key. Cheap to clone.
 #[derive(Clone, Debug)]

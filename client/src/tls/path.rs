@@ -16,9 +16,9 @@ use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, TrustAnc
 use rustls::{CertificateError, Error, OtherError};
 use webpki::{EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeId, KeyPurposeIdIter, KeyUsage, VerifiedPath};
 
-use super::super::x509::Certificate;
 use super::relaxed::{OverOriginals, Relaxed};
 use super::signatures::ALGORITHMS;
+use crate::tls::x509::Certificate;
 
 /// `anyExtendedKeyUsage`, `serverAuth` and `clientAuth` (RFC 5280, 4.2.1.12).
 const ANY_PURPOSE: KeyPurposeId<'_> = KeyPurposeId::new(&[0x55, 0x1d, 0x25, 0]);

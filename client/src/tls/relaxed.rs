@@ -13,7 +13,7 @@ use std::ops::Range;
 
 use rustls::pki_types::{AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm};
 
-use super::super::x509::Certificate;
+use crate::tls::x509::Certificate;
 
 /// `certificatePolicies`, `policyMappings` and `inhibitAnyPolicy`.
 const POLICY_EXTENSIONS: [&str; 3] = ["2.5.29.32", "2.5.29.33", "2.5.29.54"];

@@ -11,9 +11,9 @@ use rustls::crypto::{self, WebPkiSupportedAlgorithms, aws_lc_rs};
 use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, TrustAnchor};
 use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 
-use super::super::x509::der::{Reader, SEQUENCE};
-use super::super::x509::{Certificate, SignedList};
 use super::relaxed::Relaxed;
+use crate::tls::x509::der::{Reader, SEQUENCE};
+use crate::tls::x509::{Certificate, SignedList};
 
 pub(super) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
     LazyLock::new(|| aws_lc_rs::default_provider().signature_verification_algorithms);

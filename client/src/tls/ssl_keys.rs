@@ -7,9 +7,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::super::key_store::Store;
-use super::super::pem;
 use super::{Identity, Offer, TlsConfig, TlsConfigError, TrustStore};
+use crate::tls::key_store::Store;
+use crate::tls::pem;
 
 /// The values of the `ssl.*` keys. It holds passwords, so it has no `Debug`.
 #[derive(Clone, PartialEq, Eq)]

@@ -14,11 +14,11 @@ use std::time::Duration;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 
-use super::super::key_store::{Store, StoreFault};
-use super::super::x509::{Certificate, Malformed, Revocations, SignedList};
 use super::TlsConfigError;
 use super::path::{self, Purpose};
 use super::signatures::{is_issued_by, is_list_of};
+use crate::tls::key_store::{Store, StoreFault};
+use crate::tls::x509::{Certificate, Malformed, Revocations, SignedList};
 
 /// The certificates that are trusted, and those that are revoked.
 #[derive(Debug)]

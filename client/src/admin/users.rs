@@ -1,0 +1,132 @@
+//! Users: their SCRAM credentials (KIP-554), and the questions that only Weir answers ([`weir_protocol::accounts`]).
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use weir_protocol::accounts::{AccountsRequest, AccountsResponse, VERSION};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::messages::alter_user_scram_credentials_request::{
+    ScramCredentialDeletion, ScramCredentialUpsertion,
+};
+use weir_protocol::messages::{
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, ApiKey, DescribeUserScramCredentialsRequest,
+};
+use weir_protocol::private_api::PrivateApi;
+use weir_protocol::sasl::{ScramMechanism, Secret, scram};
+
+use crate::admin::{code_of_change, retry_code, text};
+use crate::{Address, Admin, Client, ClientError, PrivateCallError};
+
+/// The mechanisms of each user, with their iterations.
+pub type ScramUsers = BTreeMap<String, BTreeMap<ScramMechanism, i32>>;
+
+/// Why a request of one of Weir's own APIs, such as an [`AccountsRequest`], has no answer.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum PrivateApiError {
+    /// The broker closed the connection, as Apache Kafka does.
+    #[error("the broker closed the connection")]
+    Closed,
+    /// No broker was reached, or it refused.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    /// The answer did not come, or cannot be read.
+    #[error("{0}")]
+    Unanswered(String),
+}
+
+impl From<PrivateCallError> for PrivateApiError {
+    fn from(error: PrivateCallError) -> Self {
+        match error {
+            PrivateCallError::Disconnected(_) => Self::Closed,
+            other => Self::Unanswered(other.to_string()),
+        }
+    }
+}
+
+impl Admin {
+    /// DescribeUserScramCredentials: all users.
+    pub async fn scram_users(&self) -> Result<ScramUsers, ClientError> {
+        let (api, request) = (ApiKey::DescribeUserScramCredentials, DescribeUserScramCredentialsRequest::default());
+        let request = request.with_users(None);
+        let response = self.client().retry(|_| self.client().ask_any(&request)).await?;
+        self.check_code(api, "the users", response.error_code, response.error_message.as_ref())?;
+        let mut users = ScramUsers::new();
+        for user in response.results {
+            self.check_code(api, &user.user, user.error_code, user.error_message.as_ref())?;
+            let credentials = user.credential_infos.iter();
+            let known = credentials.filter_map(|it| Some((ScramMechanism::from_code(it.mechanism)?, it.iterations)));
+            users.insert(user.user.to_string(), known.collect());
+        }
+        Ok(users)
+    }
+
+    /// Sets one credential. Only the salted password leaves this process.
+    pub async fn set_password(
+        &self,
+        user: &str,
+        mechanism: ScramMechanism,
+        password: &Secret,
+        iterations: i32,
+    ) -> Result<(), ClientError> {
+        let salt = scram::new_salt();
+        let salted = mechanism.salt_password(password.expose(), &salt, iterations);
+        let upsertion = ScramCredentialUpsertion::default()
+            .with_name(text(user))
+            .with_mechanism(mechanism.code())
+            .with_iterations(iterations)
+            .with_salt(salt.into())
+            .with_salted_password(Bytes::copy_from_slice(salted.expose()));
+        self.alter_credential(user, AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion])).await
+    }
+
+    /// Deletes one credential.
+    pub async fn delete_password(&self, user: &str, mechanism: ScramMechanism) -> Result<(), ClientError> {
+        let deletion = ScramCredentialDeletion::default().with_name(text(user));
+        let deletions = vec![deletion.with_mechanism(mechanism.code())];
+        self.alter_credential(user, AlterUserScramCredentialsRequest::default().with_deletions(deletions)).await
+    }
+
+    /// A request may change only one credential of a user.
+    async fn alter_credential(&self, user: &str, request: AlterUserScramCredentialsRequest) -> Result<(), ClientError> {
+        let api = ApiKey::AlterUserScramCredentials;
+        let code = |it: &AlterUserScramCredentialsResponse| retry_code(it.results.iter().map(|it| it.error_code));
+        let (response, is_repetition) = self.client().change(&request, code).await?;
+        let result = response.results.first().ok_or_else(|| self.missing(api, user))?;
+        let code = code_of_change(result.error_code, is_repetition, ErrorCode::ResourceNotFound);
+        self.check_code(api, user, code, result.error_message.as_ref())
+    }
+}
+
+impl Client {
+    /// Calls one of Weir's own APIs at any broker, once, on a connection of its own. Returns the broker and its answer.
+    pub async fn ask_private(
+        &self,
+        api: PrivateApi,
+        version: i16,
+        body: &[u8],
+    ) -> Result<(Address, Bytes), PrivateApiError> {
+        let (connection, _) = self.dedicated().any_connection::<DescribeUserScramCredentialsRequest>().await?;
+        let answer = connection.call_private(api, version, body, self.config().request_timeout).await?;
+        Ok((connection.address().clone(), answer))
+    }
+
+    /// Asks any broker once, on a connection of its own. A refusal names the API of Kafka that needs the same right.
+    pub async fn ask_accounts(&self, request: &AccountsRequest) -> Result<AccountsResponse, PrivateApiError> {
+        let unanswered = |error: &dyn std::fmt::Display| PrivateApiError::Unanswered(error.to_string());
+        let body = serde_json::to_vec(request).map_err(|error| unanswered(&error))?;
+        let (address, answer) = self.ask_private(PrivateApi::Accounts, VERSION, &body).await?;
+        // The parser's error could quote a secret.
+        match serde_json::from_slice(&answer).map_err(|_| unanswered(&"the broker's answer cannot be read"))? {
+            AccountsResponse::Refused(code, message) => {
+                let api = match request {
+                    AccountsRequest::ListAccessKeys => ApiKey::DescribeUserScramCredentials,
+                    _ => ApiKey::AlterUserScramCredentials,
+                };
+                let subject = "the access keys".to_owned();
+                let message = Some(message).filter(|message| !message.is_empty());
+                Err(ClientError::Refused { address, api, subject, code, message }.into())
+            }
+            response => Ok(response),
+        }
+    }
+}
