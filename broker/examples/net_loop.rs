@@ -147,13 +147,12 @@ impl Bench {
     }
 
     fn weir(self: &Arc<Bench>, role: &str, size: usize, count: u64, tls: bool) -> f64 {
-        let security = match tls {
-            false => ListenerSecurity::Plaintext,
-            true => {
-                let (certificate, key) = (self.certificate.as_bytes(), self.key.as_bytes());
-                let config = TlsServerConfig::from_pem(certificate, key, None, ClientAuth::None).unwrap();
-                ListenerSecurity::Tls(Arc::new(config))
-            }
+        let security = if !tls {
+            ListenerSecurity::Plaintext
+        } else {
+            let (certificate, key) = (self.certificate.as_bytes(), self.key.as_bytes());
+            let config = TlsServerConfig::from_pem(certificate, key, None, ClientAuth::None).unwrap();
+            ListenerSecurity::Tls(Arc::new(config))
         };
         let (name, host) = (Arc::from("BENCH"), "127.0.0.1".to_owned());
         let listener = ListenerConfig { name, host, port: 0, security, uses_sasl: false, is_protected: false };

@@ -60,9 +60,12 @@ fn clocks_an_hour_apart_fence_nobody_lose_nothing_and_do_not_hold_up_a_failover(
         // The next node is killed only after the others have gone on without this one.
         let gone = i32::try_from(index + 1).expect("a node id");
         watch
-            .wait_for(PATIENCE, || match watch.partitions("apart")?.iter().all(|one| !one.in_sync.contains(&gone)) {
-                true => Ok(()),
-                false => Err(std::io::Error::other(format!("node {gone} is in sync"))),
+            .wait_for(PATIENCE, || {
+                if watch.partitions("apart")?.iter().all(|one| !one.in_sync.contains(&gone)) {
+                    Ok(())
+                } else {
+                    Err(std::io::Error::other(format!("node {gone} is in sync")))
+                }
             })
             .expect("the others go on");
         cluster.node(index).start(PATIENCE).expect("it comes back");

@@ -86,9 +86,12 @@ fn a_node_whose_certificate_nobody_trusts_is_kept_out() {
     let cluster = Cluster::of(nodes).unwrap();
     stranger.spawn().unwrap();
     // The node goes on trying, and logs why the others refuse it.
-    let said = cluster.watch().wait_for(PATIENCE, || match stranger.log_tail(500).contains("received fatal alert") {
-        true => Ok(()),
-        false => Err(std::io::Error::other(stranger.log_tail(500))),
+    let said = cluster.watch().wait_for(PATIENCE, || {
+        if stranger.log_tail(500).contains("received fatal alert") {
+            Ok(())
+        } else {
+            Err(std::io::Error::other(stranger.log_tail(500)))
+        }
     });
     said.unwrap();
 }

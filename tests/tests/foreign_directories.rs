@@ -21,9 +21,10 @@ fn contents(directory: &Path) -> Contents {
         found.insert(folder.clone(), (changed(&folder), None));
         for entry in fs::read_dir(&folder).expect("a folder") {
             let path = entry.expect("an entry").path();
-            match path.is_dir() {
-                true => folders.push(path),
-                false => drop(found.insert(path.clone(), (changed(&path), Some(fs::read(&path).expect("a file"))))),
+            if path.is_dir() {
+                folders.push(path)
+            } else {
+                drop(found.insert(path.clone(), (changed(&path), Some(fs::read(&path).expect("a file")))))
             }
         }
     }

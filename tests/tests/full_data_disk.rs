@@ -104,18 +104,22 @@ fn until_writes(watch: &Watch, loads: &[VerifiedLoad], go_on: bool) {
         // Leaves the time since the last write to each partition.
         loads.iter().for_each(|load| load.gaps().begin());
         let mut since = loads.iter().flat_map(|load| load.gaps().longest());
-        match since.all(|gap| (gap < SHORT) == go_on) {
-            true => Ok(()),
-            false => Err(io::Error::other(if go_on { "writes still wait" } else { "writes still go on" })),
+        if since.all(|gap| (gap < SHORT) == go_on) {
+            Ok(())
+        } else {
+            Err(io::Error::other(if go_on { "writes still wait" } else { "writes still go on" }))
         }
     };
     watch.wait_for(PATIENCE, look).expect("writes go on or wait");
 }
 
 fn until_full(watch: &Watch, node: &Node, is_full: bool) {
-    let look = || match node.metric(METRIC)? == f64::from(u8::from(is_full)) {
-        true => Ok(()),
-        false => Err(io::Error::other(format!("{METRIC} has another value"))),
+    let look = || {
+        if node.metric(METRIC)? == f64::from(u8::from(is_full)) {
+            Ok(())
+        } else {
+            Err(io::Error::other(format!("{METRIC} has another value")))
+        }
     };
     watch.wait_for(PATIENCE, look).expect("it notices");
 }
@@ -128,11 +132,13 @@ fn until_others_go_on(watch: &Watch, node: &Node, disk: &SmallDisk) {
     assert!(ready.starts_with("HTTP/1.1 200") && ready.contains(&remark), "{ready}");
     let id = node.options().id;
     for (topic, _) in LOADED {
-        let elsewhere =
-            || match watch.partitions(topic)?.iter().all(|one| one.leader >= 0 && !one.in_sync.contains(&id)) {
-                true => Ok(()),
-                false => Err(io::Error::other(format!("node {id} leads or is in sync"))),
-            };
+        let elsewhere = || {
+            if watch.partitions(topic)?.iter().all(|one| one.leader >= 0 && !one.in_sync.contains(&id)) {
+                Ok(())
+            } else {
+                Err(io::Error::other(format!("node {id} leads or is in sync")))
+            }
+        };
         watch.wait_for(PATIENCE, elsewhere).expect("the others go on without it");
     }
 }

@@ -79,9 +79,12 @@ fn create(watch: &Watch, broker: &str, name: &str) -> (String, Duration) {
 }
 
 fn until_it_says(watch: &Watch, node: &Node) {
-    let says = || match node.complaints(&[SAYS])?.is_empty() || node.metric(METRIC)? < 1.0 {
-        false => Ok(()),
-        true => Err(io::Error::other("it does not say that its disk is full")),
+    let says = || {
+        if !(node.complaints(&[SAYS])?.is_empty() || node.metric(METRIC)? < 1.0) {
+            Ok(())
+        } else {
+            Err(io::Error::other("it does not say that its disk is full"))
+        }
     };
     watch.wait_for(PATIENCE, says).expect("it says what is wrong");
     let line = node.complaints(&[SAYS]).expect("a log").remove(0);
@@ -121,10 +124,12 @@ fn filled(leads: bool) {
     assert!(took < STANDSTILL_MAX, "the first change took {took:?}");
     until_it_says(&others, cluster.node(full));
     let id = cluster.node(full).options().id;
-    let elsewhere = || match others.partitions(LOADED)?.iter().all(|one| one.leader >= 0 && !one.in_sync.contains(&id))
-    {
-        true => Ok(()),
-        false => Err(io::Error::other(format!("node {id} leads or is in sync"))),
+    let elsewhere = || {
+        if others.partitions(LOADED)?.iter().all(|one| one.leader >= 0 && !one.in_sync.contains(&id)) {
+            Ok(())
+        } else {
+            Err(io::Error::other(format!("node {id} leads or is in sync")))
+        }
     };
     others.wait_for(PATIENCE, elsewhere).expect("its broker is out of service");
     let (more, _) = create(&others, &other, "more");

@@ -74,9 +74,10 @@ fn copy_dir(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("an entry");
         let to = to.join(entry.file_name());
-        match entry.file_type().expect("a type").is_dir() {
-            true => copy_dir(&entry.path(), &to),
-            false => drop(fs::copy(entry.path(), to).expect("a copy")),
+        if entry.file_type().expect("a type").is_dir() {
+            copy_dir(&entry.path(), &to)
+        } else {
+            fs::copy(entry.path(), to).expect("a copy");
         }
     }
 }

@@ -88,9 +88,10 @@ impl Harness {
         let moves = partitions.iter().zip(0..).map(|(ids, index)| (partition(name, index), Some(ids_of(ids))));
         self.move_partitions(&moves.collect::<Vec<_>>());
         self.wait_for(|| {
-            match self.moves().is_empty() && self.cluster.watch().wait_until_whole(name, PATIENCE).is_ok() {
-                true => Ok(()),
-                false => Err(io::Error::other("it moves")),
+            if self.moves().is_empty() && self.cluster.watch().wait_until_whole(name, PATIENCE).is_ok() {
+                Ok(())
+            } else {
+                Err(io::Error::other("it moves"))
             }
         });
         let leaders = self.admin.elect_leaders(weir_client::Election::Preferred, None);
@@ -205,9 +206,10 @@ fn a_drained_broker_is_emptied_at_the_rate_that_was_asked_for_and_gets_nothing_n
     assert!(replicas_of(&harness.partitions("new")).iter().all(|replicas| !replicas.contains(&2)));
     assert!(harness.weir(&["cluster", "undrain", "2"]).status.success());
     harness.wait_for(|| {
-        match harness.weir(&["topic", "create", "wide", "--replication-factor", "3"]).status.success() {
-            true => Ok(()),
-            false => Err(io::Error::other("still cordoned")),
+        if harness.weir(&["topic", "create", "wide", "--replication-factor", "3"]).status.success() {
+            Ok(())
+        } else {
+            Err(io::Error::other("still cordoned"))
         }
     });
 }
@@ -235,9 +237,12 @@ fn a_move_goes_on_after_the_broker_that_it_goes_to_was_killed() {
     harness.topic("orders", &[&[1, 2]], 4 * MIB as usize);
     harness.throttle("orders", Some(MIB / 2));
     harness.move_partitions(&[(partition("orders", 0), Some(ids_of(&[1, 3])))]);
-    harness.wait_for(|| match harness.size_on(3, &partition("orders", 0)).is_some_and(|size| size > 0) {
-        true => Ok(()),
-        false => Err(io::Error::other("nothing is copied yet")),
+    harness.wait_for(|| {
+        if harness.size_on(3, &partition("orders", 0)).is_some_and(|size| size > 0) {
+            Ok(())
+        } else {
+            Err(io::Error::other("nothing is copied yet"))
+        }
     });
     assert_eq!(harness.moves()[0].adding, ids_of(&[3]));
     harness.cluster.node(2).kill().expect("killed");
@@ -259,9 +264,12 @@ fn a_move_that_is_called_off_leaves_everything_as_it_was() {
     harness.topic("orders", &[&[1, 2]], 4 * MIB as usize);
     harness.throttle("orders", Some(MIB / 4));
     harness.move_partitions(&[(partition("orders", 0), Some(ids_of(&[3, 2])))]);
-    harness.wait_for(|| match harness.size_on(3, &partition("orders", 0)).is_some_and(|size| size > 0) {
-        true => Ok(()),
-        false => Err(io::Error::other("nothing is copied yet")),
+    harness.wait_for(|| {
+        if harness.size_on(3, &partition("orders", 0)).is_some_and(|size| size > 0) {
+            Ok(())
+        } else {
+            Err(io::Error::other("nothing is copied yet"))
+        }
     });
     assert!(harness.weir(&["partition", "cancel", "orders-0"]).status.success());
     assert!(harness.moves().is_empty());
@@ -338,10 +346,10 @@ fn a_replica_that_is_away_with_everything_committed_is_told_as_an_eligible_leade
     harness.wait_for(|| {
         let described = harness.weir_json(&["topic", "describe", "wide"]);
         let partition = &described[0]["partitions"][0];
-        match partition["eligible_leader_replicas"] == serde_json::json!([3]) && partition["last_known_elr"].is_array()
-        {
-            true => Ok(()),
-            false => Err(io::Error::other(format!("{partition}"))),
+        if partition["eligible_leader_replicas"] == serde_json::json!([3]) && partition["last_known_elr"].is_array() {
+            Ok(())
+        } else {
+            Err(io::Error::other(format!("{partition}")))
         }
     });
     let table = harness.weir(&["topic", "describe", "wide"]);
@@ -391,9 +399,10 @@ fn the_offsets_topic_gets_a_replica_on_each_node_that_joins_until_there_are_thre
     harness.wait_for(|| {
         let partitions = harness.partitions(offsets);
         let is_safe = |it: &PartitionState| it.replicas.len() == 3 && it.in_sync.len() == 3;
-        match partitions.len() == 4 && partitions.iter().all(is_safe) {
-            true => Ok(()),
-            false => Err(io::Error::other(format!("{partitions:?}"))),
+        if partitions.len() == 4 && partitions.iter().all(is_safe) {
+            Ok(())
+        } else {
+            Err(io::Error::other(format!("{partitions:?}")))
         }
     });
 }

@@ -18,17 +18,12 @@ const FIRST_VERSION_WITH_IDS: i16 = 6;
 const FIRST_STRICT_VERSION: i16 = 5;
 
 pub(super) fn handle(call: Call<Administration>, request: DeleteTopicsRequest) -> Dispatch {
-    let mut topics: Vec<TopicRef> = match call.version() >= FIRST_VERSION_WITH_IDS {
-        true => {
-            let topics = request.topics.iter();
-            topics
-                .map(|t| TopicRef { name: t.name.as_ref().map(|name| owned(&name.0)), topic_id: t.topic_id })
-                .collect()
-        }
-        false => {
-            let names = request.topic_names.iter();
-            names.map(|name| TopicRef { name: Some(owned(&name.0)), topic_id: uuid::Uuid::nil() }).collect()
-        }
+    let mut topics: Vec<TopicRef> = if call.version() >= FIRST_VERSION_WITH_IDS {
+        let topics = request.topics.iter();
+        topics.map(|t| TopicRef { name: t.name.as_ref().map(|name| owned(&name.0)), topic_id: t.topic_id }).collect()
+    } else {
+        let names = request.topic_names.iter();
+        names.map(|name| TopicRef { name: Some(owned(&name.0)), topic_id: uuid::Uuid::nil() }).collect()
     };
     let mut denied = Vec::new();
     let (may_delete_all, image) = (call.may(Operation::Delete, Resource::Cluster), call.image());

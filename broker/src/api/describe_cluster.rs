@@ -45,9 +45,10 @@ pub(super) fn handle(call: Call<Administration>, request: DescribeClusterRequest
         }
         ListenerKind::Controller => controllers(&call),
     };
-    let operations = match request.include_cluster_authorized_operations {
-        true => call.authorised_cluster_operations(),
-        false => NO_OPERATIONS,
+    let operations = if request.include_cluster_authorized_operations {
+        call.authorised_cluster_operations()
+    } else {
+        NO_OPERATIONS
     };
     let response = DescribeClusterResponse::default()
         .with_endpoint_type(told)

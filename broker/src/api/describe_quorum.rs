@@ -41,9 +41,10 @@ pub(super) fn handle(call: Call<Administration>, request: DescribeQuorumRequest)
         let controller = &call.node.controller;
         let is_lost = || controller.without_quorum_for().is_some();
         let deadline = Instant::now() + DESCRIBE_TIMEOUT;
-        let described = match is_lost() {
-            true => Err(SubmitError::NotController { leader: None }),
-            false => call.node.controller_client.ask(QuorumRequest::Describe, deadline).await,
+        let described = if is_lost() {
+            Err(SubmitError::NotController { leader: None })
+        } else {
+            call.node.controller_client.ask(QuorumRequest::Describe, deadline).await
         };
         let response = match described {
             Ok(QuorumResponse::Described(quorum)) => answer(&quorum, now_ms()),

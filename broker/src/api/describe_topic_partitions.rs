@@ -17,9 +17,10 @@ use crate::security::{Operation, Resource};
 
 pub(super) fn handle(call: Call, request: DescribeTopicPartitionsRequest) -> Dispatch {
     let image = call.image();
-    let mut names: Vec<String> = match request.topics.is_empty() {
-        false => request.topics.iter().map(|topic| topic.name.to_string()).collect(),
-        true => image.topics().map(|topic| topic.name.to_string()).collect(),
+    let mut names: Vec<String> = if !request.topics.is_empty() {
+        request.topics.iter().map(|topic| topic.name.to_string()).collect()
+    } else {
+        image.topics().map(|topic| topic.name.to_string()).collect()
     };
     names.sort_unstable();
     names.dedup();
@@ -29,9 +30,12 @@ pub(super) fn handle(call: Call, request: DescribeTopicPartitionsRequest) -> Dis
         None => (String::new(), 0),
     };
     names.retain(|name| *name >= first_name);
-    let denied = names.extract_if(.., |name| match request.topics.is_empty() {
-        true => !call.may(Operation::Describe, Resource::Topic(name)),
-        false => call.authorise(Operation::Describe, Resource::Topic(name)).is_err(),
+    let denied = names.extract_if(.., |name| {
+        if request.topics.is_empty() {
+            !call.may(Operation::Describe, Resource::Topic(name))
+        } else {
+            call.authorise(Operation::Describe, Resource::Topic(name)).is_err()
+        }
     });
     // A client that asks for all topics does not learn of those that it may not describe.
     let denied: Vec<_> = denied.filter(|_| !request.topics.is_empty()).collect();
@@ -75,9 +79,10 @@ impl Page<'_> {
         let wire_name = topic_name(name);
         let operations = self.call.authorised_operations(Resource::Topic(name));
         let Some(topic) = self.image.topic_by_name(name) else {
-            let code = match is_valid_topic_name(name) {
-                true => ErrorCode::UnknownTopicOrPartition,
-                false => ErrorCode::InvalidTopicException,
+            let code = if is_valid_topic_name(name) {
+                ErrorCode::UnknownTopicOrPartition
+            } else {
+                ErrorCode::InvalidTopicException
             };
             self.response.topics.push(failed(name, code).with_topic_authorized_operations(operations));
             return true;

@@ -61,9 +61,10 @@ struct FetchParams {
 impl FetchParams {
     fn new(call: &Call, request: &FetchRequest) -> Self {
         let version = call.version();
-        let (replica, broker_epoch) = match version >= FIRST_VERSION_WITH_REPLICA_STATE {
-            true => (request.replica_state.replica_id.0, request.replica_state.replica_epoch),
-            false => (request.replica_id.0, -1),
+        let (replica, broker_epoch) = if version >= FIRST_VERSION_WITH_REPLICA_STATE {
+            (request.replica_state.replica_id.0, request.replica_state.replica_epoch)
+        } else {
+            (request.replica_id.0, -1)
         };
         // Ids below 0 are consumers, including debugging ones.
         let (requester, reader) = match replica {

@@ -19,9 +19,10 @@ const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 
 pub(super) fn handle(call: Call, request: FindCoordinatorRequest) -> Dispatch {
-    let keys: Vec<String> = match call.version() >= FIRST_VERSION_WITH_BATCHES {
-        true => request.coordinator_keys.iter().map(|key| key.to_string()).collect(),
-        false => vec![request.key.to_string()],
+    let keys: Vec<String> = if call.version() >= FIRST_VERSION_WITH_BATCHES {
+        request.coordinator_keys.iter().map(|key| key.to_string()).collect()
+    } else {
+        vec![request.key.to_string()]
     };
     let key_type = request.key_type;
     let topic = offered(&call, key_type).map(|coordinator| coordinator.topic().name);

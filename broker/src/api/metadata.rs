@@ -202,9 +202,10 @@ fn answer(
         }
         Some(asked) => asked.into_iter().map(|asked| one_topic(call, image, asked, with_operations)).collect(),
     };
-    let cluster_operations = match request.include_cluster_authorized_operations {
-        true => call.authorised_cluster_operations(),
-        false => NO_OPERATIONS,
+    let cluster_operations = if request.include_cluster_authorized_operations {
+        call.authorised_cluster_operations()
+    } else {
+        NO_OPERATIONS
     };
     MetadataResponse::default()
         .with_brokers(brokers(call, image))

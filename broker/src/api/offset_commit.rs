@@ -60,9 +60,10 @@ fn find<'a>(
     by_id: bool,
     topic: &OffsetCommitRequestTopic,
 ) -> Result<&'a Topic, ErrorCode> {
-    let found = match by_id {
-        true => Some(image.topic(TopicId::from(topic.topic_id)).ok_or(ErrorCode::UnknownTopicId)?),
-        false => image.topic_by_name(&topic.name),
+    let found = if by_id {
+        Some(image.topic(TopicId::from(topic.topic_id)).ok_or(ErrorCode::UnknownTopicId)?)
+    } else {
+        image.topic_by_name(&topic.name)
     };
     call.authorise(Operation::Read, Resource::Topic(found.map_or(&topic.name, |found| &found.name)))?;
     found.map(|found| &**found).ok_or(ErrorCode::UnknownTopicOrPartition)

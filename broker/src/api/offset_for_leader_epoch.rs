@@ -17,10 +17,8 @@ pub(super) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -> Dispat
     // Followers ask, and consumers that check whether the log was truncated (KIP-320).
     let is_broker = call.may(Operation::ClusterAction, Resource::Cluster);
     let topics = request.topics.into_iter().map(|topic| {
-        let authorised = match is_broker {
-            true => Ok(()),
-            false => call.authorise(Operation::Describe, Resource::Topic(&topic.topic)),
-        };
+        let authorised =
+            if is_broker { Ok(()) } else { call.authorise(Operation::Describe, Resource::Topic(&topic.topic)) };
         let partitions = topic.partitions.iter().map(|asked| {
             let placement = call.node.partitions.find(&image, &topic.topic, PartitionIndex(asked.partition));
             let authorised = authorised.map_err(PartitionError::from);

@@ -17,9 +17,6 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// The operations that the client may perform on the cluster; none if it may not describe the cluster.
     pub(super) fn authorised_cluster_operations(&self) -> i32 {
-        match self.may(Operation::Describe, Resource::Cluster) {
-            true => self.authorised_operations(Resource::Cluster),
-            false => 0,
-        }
+        if self.may(Operation::Describe, Resource::Cluster) { self.authorised_operations(Resource::Cluster) } else { 0 }
     }
 }

@@ -158,17 +158,16 @@ fn locate(call: &Call, request: ProduceRequest, frame: &Frame) -> Vec<Topic> {
     let by_id = call.version() >= FIRST_VERSION_WITH_TOPIC_IDS;
     let image = call.image();
     let locate_topic = |topic: TopicProduceData| {
-        let name = match by_id {
-            true => image.topic(topic.topic_id).map_or("", |topic| &*topic.name),
-            false => topic.name.as_str(),
-        };
+        let name =
+            if by_id { image.topic(topic.topic_id).map_or("", |topic| &*topic.name) } else { topic.name.as_str() };
         let is_internal = is_internal(name) && !call.writes_usage(name, &request.unknown_tagged_fields);
         let authorised = call.authorise(Operation::Write, Resource::Topic(name));
         let parts = topic.partition_data.into_iter().map(|data| {
             let index = PartitionIndex(data.index);
-            let placement = match by_id {
-                true => call.node.partitions.find_by_id(&image, topic.topic_id, index),
-                false => call.node.partitions.find(&image, &topic.name, index),
+            let placement = if by_id {
+                call.node.partitions.find_by_id(&image, topic.topic_id, index)
+            } else {
+                call.node.partitions.find(&image, &topic.name, index)
             };
             let partition = match placement {
                 Placement::Unknown if by_id && image.topic(topic.topic_id).is_none() => {
@@ -292,9 +291,10 @@ fn name_leaders(call: &Call, response: &mut ProduceResponse) {
                 continue;
             }
             let index = PartitionIndex(part.index);
-            let registration = match topic.topic_id.is_nil() {
-                true => image.partition_by_name(&topic.name, index),
-                false => image.partition(topic.topic_id, index),
+            let registration = if topic.topic_id.is_nil() {
+                image.partition_by_name(&topic.name, index)
+            } else {
+                image.partition(topic.topic_id, index)
             };
             // A broker that refuses does not name itself.
             let Some(registration) = registration.filter(|known| known.leader != call.node.id()) else { continue };
@@ -335,9 +335,10 @@ async fn acknowledged(
     deadline: Instant,
 ) -> ProduceResponse {
     for wait in pending {
-        let reached = match wait.held {
-            true => call.node.still_led(&wait.partition, wait.required.1, wait.flushed, deadline).await,
-            false => wait.partition.replicated(wait.required, wait.flushed, deadline).await,
+        let reached = if wait.held {
+            call.node.still_led(&wait.partition, wait.required.1, wait.flushed, deadline).await
+        } else {
+            wait.partition.replicated(wait.required, wait.flushed, deadline).await
         };
         if let Err(error) = reached {
             let (topic, part) = wait.place;

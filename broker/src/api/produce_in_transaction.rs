@@ -25,12 +25,13 @@ pub(super) fn admit(call: &Call, id: &StrBytes, topics: &mut [Topic], frame: &Fr
     for part in topics.iter_mut().flat_map(|topic| &mut topic.parts) {
         let (Ok(partition), Some(producer)) = (&part.partition, transactional_producer(part, frame)) else { continue };
         let enlistment = enlistment.get_or_insert_with(|| Enlistment::new(id.clone(), producer, version));
-        let admission = match enlistment.producer() == producer {
-            true => enlistment.admit(partition),
-            false => Err(PartitionError::new(
+        let admission = if enlistment.producer() == producer {
+            enlistment.admit(partition)
+        } else {
+            Err(PartitionError::new(
                 ErrorCode::InvalidProducerIdMapping,
                 "Transactional records contained more than one producer ID",
-            )),
+            ))
         };
         match admission {
             Ok(admission) => part.admission = Some(admission),

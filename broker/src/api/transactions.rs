@@ -75,14 +75,15 @@ async fn add(call: &Call, request: &AddPartitionsToTxnTransaction) -> Vec<AddPar
     }
     let (broker, partitions) = (&call.node, named.collect());
     let holder = (request.transactional_id.as_str(), Producer::new(request.producer_id.0, request.producer_epoch));
-    let missing = match request.verify_only {
-        true => broker.transactions.coordinator.verify(&broker.transactions.producer_ids, holder, &partitions).await,
-        false => broker
+    let missing = if request.verify_only {
+        broker.transactions.coordinator.verify(&broker.transactions.producer_ids, holder, &partitions).await
+    } else {
+        broker
             .transactions
             .coordinator
             .add(&broker.transactions.producer_ids, holder, &partitions, version)
             .await
-            .map(|()| Partitions::default()),
+            .map(|()| Partitions::default())
     };
     results(topics, |topic, index| match &missing {
         Ok(missing) if missing.contains(topic, index) => ErrorCode::TransactionAbortable,

@@ -22,9 +22,10 @@ pub(super) fn handle(call: Call, mut request: WriteTxnMarkersRequest) -> Dispatc
         topic.partition_indexes.sort_unstable();
         topic.partition_indexes.dedup();
     }
-    let authorised = match call.may(Operation::ClusterAction, Resource::Cluster) {
-        true => Ok(()),
-        false => call.authorise(Operation::Alter, Resource::Cluster),
+    let authorised = if call.may(Operation::ClusterAction, Resource::Cluster) {
+        Ok(())
+    } else {
+        call.authorise(Operation::Alter, Resource::Cluster)
     };
     let mut replies = Vec::new();
     for written in &request.markers {

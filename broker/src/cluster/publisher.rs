@@ -59,17 +59,13 @@ impl MetadataPublisher for Publisher {
 impl Publisher {
     fn apply_configs(&self, delta: &MetadataDelta, image: &Arc<MetadataImage>) {
         let is_for_brokers = |resource: &ConfigResource| resource.resource_type == ConfigResourceType::Broker;
-        let topics: Vec<_> = match delta.configs.iter().any(is_for_brokers) {
+        let topics: Vec<_> = if delta.configs.iter().any(is_for_brokers) {
             // Any topic's settings may fall back to a broker setting.
-            true => {
-                self.apply_to_broker(image);
-                image.topics().map(|topic| topic.name.clone()).collect()
-            }
-            false => {
-                let topics =
-                    delta.configs.iter().filter(|resource| resource.resource_type == ConfigResourceType::Topic);
-                topics.map(|resource| resource.name.clone()).chain(resized_topics(delta, image)).collect()
-            }
+            self.apply_to_broker(image);
+            image.topics().map(|topic| topic.name.clone()).collect()
+        } else {
+            let topics = delta.configs.iter().filter(|resource| resource.resource_type == ConfigResourceType::Topic);
+            topics.map(|resource| resource.name.clone()).chain(resized_topics(delta, image)).collect()
         };
         for name in topics {
             if let Some(id) = image.topic_id(&name) {

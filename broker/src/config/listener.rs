@@ -141,16 +141,15 @@ fn inter_broker(settings: &Settings, broker: &[ListenerConfig], controllers: &[S
                       process.roles contains the broker role";
         return Err(wrong(settings, key, reason.into()));
     }
-    match broker.iter().any(|listener| listener.name == asked) {
-        true => Ok(asked),
-        false => {
-            let names = broker.iter().map(|listener| listener.name.as_str()).collect::<Vec<_>>().join(",");
-            let reason = format!(
-                "It must be a listener name defined in advertised.listeners. The valid options based on currently \
-                 configured listeners are {names}"
-            );
-            Err(wrong(settings, key, reason))
-        }
+    if broker.iter().any(|listener| listener.name == asked) {
+        Ok(asked)
+    } else {
+        let names = broker.iter().map(|listener| listener.name.as_str()).collect::<Vec<_>>().join(",");
+        let reason = format!(
+            "It must be a listener name defined in advertised.listeners. The valid options based on currently \
+             configured listeners are {names}"
+        );
+        Err(wrong(settings, key, reason))
     }
 }
 

@@ -53,12 +53,11 @@ impl QuorumConfig {
             return Err(wrong(settings, "process.roles", reason));
         };
         let Some(listener_name) = names.first().cloned() else {
-            let reason = match roles.controller {
-                true => {
-                    "It must contain at least one value appearing in the 'listeners' configuration when running the \
-                     KRaft controller role"
-                }
-                false => "It must contain at least one value when running KRaft with just the broker role",
+            let reason = if roles.controller {
+                "It must contain at least one value appearing in the 'listeners' configuration when running the \
+                 KRaft controller role"
+            } else {
+                "It must contain at least one value when running KRaft with just the broker role"
             };
             return Err(wrong(settings, "controller.listener.names", reason));
         };

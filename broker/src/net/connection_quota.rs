@@ -126,9 +126,8 @@ pub(super) struct TooManyFromAddress {
 
 impl Open {
     fn room(&self, listener: &str, is_protected: bool, now: Instant) -> Next {
-        let next = |count: &Count, max, rate| match count.open < max {
-            true => count.created.next(rate, self.limits.creation_burst, now),
-            false => Next::Never,
+        let next = |count: &Count, max, rate| {
+            if count.open < max { count.created.next(rate, self.limits.creation_burst, now) } else { Next::Never }
         };
         let own = self.limits.of_listener(listener);
         let by_own = next(self.by_listener.get(listener).unwrap_or(&Count::default()), own.max, own.creation_rate);

@@ -116,9 +116,10 @@ impl FrameReader {
     /// The place to receive next; `None` while the shared memory for requests is used up (see [`FrameReader::memory`]).
     pub(super) fn want(&mut self) -> Option<Want<'_>> {
         if self.prefix_bytes < FRAME_LENGTH_BYTES {
-            return Some(match self.last_was_big {
-                true => Want::Prefix(FRAME_LENGTH_BYTES - self.prefix_bytes),
-                false => Want::Scratch,
+            return Some(if self.last_was_big {
+                Want::Prefix(FRAME_LENGTH_BYTES - self.prefix_bytes)
+            } else {
+                Want::Scratch
             });
         }
         if self.length < DIRECT_BYTES {

@@ -86,10 +86,7 @@ impl Partition {
 }
 
 fn refuse_if(is_cut_off: bool) -> Result<(), PartitionError> {
-    match is_cut_off {
-        true => Err(PartitionError::new(ErrorCode::NotLeaderOrFollower, CUT_OFF)),
-        false => Ok(()),
-    }
+    if is_cut_off { Err(PartitionError::new(ErrorCode::NotLeaderOrFollower, CUT_OFF)) } else { Ok(()) }
 }
 
 /// Whether this broker leads, and no follower that may be elected has fetched since `since_ms`.

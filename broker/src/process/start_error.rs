@@ -95,16 +95,18 @@ pub enum StartError {
 /// made first, because the folder around it may hold the data of others.
 fn explain_owner(path: &Path, folder: &Path, owner: u32, user: u32, is_in_kubernetes: bool) -> String {
     let (path, is_there) = (path.display(), path == folder);
-    let (cannot, command) = match is_there {
-        true => ("use", format!("chown -R {user} {path}")),
-        false => ("create", format!("mkdir -p {path} && chown {user} {path}")),
+    let (cannot, command) = if is_there {
+        ("use", format!("chown -R {user} {path}"))
+    } else {
+        ("create", format!("mkdir -p {path} && chown {user} {path}"))
     };
-    let remedy = match is_in_kubernetes {
-        true => format!("set fsGroup: {user} or runAsUser: {owner} in the pod's securityContext"),
-        false => format!(
+    let remedy = if is_in_kubernetes {
+        format!("set fsGroup: {user} or runAsUser: {owner} in the pod's securityContext")
+    } else {
+        format!(
             "run `{command}` (for a container on the host, with the directory that is mounted there), or run Weir as user \
-             {owner} (a container with `--user {owner}`)"
-        ),
+         {owner} (a container with `--user {owner}`)"
+        )
     };
     let folder = folder.display();
     format!(

@@ -61,9 +61,10 @@ fn check_access(dir: &Path) -> Result<(), StartError> {
         return Err(StartError::OtherUsers { path, folder: folder.to_owned(), owner, user });
     }
     let source = refused.into();
-    Err(StartError::Identity(match folder == dir {
-        true => IdentityError::Unusable { path, doing: "writing to it", source },
-        false => IdentityError::Create { path, source },
+    Err(StartError::Identity(if folder == dir {
+        IdentityError::Unusable { path, doing: "writing to it", source }
+    } else {
+        IdentityError::Create { path, source }
     }))
 }
 

@@ -87,10 +87,11 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         let (produced, consumed) = (partition.traffic().produced.bytes(), partition.traffic().consumed.bytes());
         counters.partitions.insert(partition.key(), (produced, consumed));
         let (produced_before, consumed_before) = before.partitions.get(&partition.key()).copied().unwrap_or_default();
-        let (in_bytes_per_s, out_bytes_per_s) = match partition.topic().config.load().log.internal {
+        let (in_bytes_per_s, out_bytes_per_s) = if partition.topic().config.load().log.internal {
             // Offsets and markers are not traffic: consumers commit them in an idle cluster too.
-            true => (0, 0),
-            false => (rate(produced, produced_before), rate(consumed, consumed_before)),
+            (0, 0)
+        } else {
+            (rate(produced, produced_before), rate(consumed, consumed_before))
         };
         load.written_bytes_per_s += in_bytes_per_s * registration.target_replication_factor() as u64;
         load.consumed_bytes_per_s += out_bytes_per_s;

@@ -147,9 +147,10 @@ impl Scram {
         let answer = talk.say(format!("{last},p={proof}")).await?;
         let credential = self.mechanism.credential(&salted, &salt, iterations);
         let expected = Secret::new(self.mechanism.server_final_message(&credential, &message));
-        match answer.split(|byte| *byte == b',').next().map(Secret::new) == Some(expected) {
-            true => Ok(()),
-            false => Err(talk.failed("the broker did not prove that it knows this user's credential")),
+        if answer.split(|byte| *byte == b',').next().map(Secret::new) == Some(expected) {
+            Ok(())
+        } else {
+            Err(talk.failed("the broker did not prove that it knows this user's credential"))
         }
     }
 

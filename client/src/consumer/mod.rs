@@ -385,9 +385,10 @@ pub(super) async fn fetch(
             .with_partition_max_bytes(config.max_partition_bytes);
         topics.entry(partition.topic.clone()).or_default().push(asked);
     }
-    let names: HashMap<_, _> = match by_id {
-        true => topics.keys().filter_map(|name| Some((id_of(name)?, name.clone()))).collect(),
-        false => HashMap::new(),
+    let names: HashMap<_, _> = if by_id {
+        topics.keys().filter_map(|name| Some((id_of(name)?, name.clone()))).collect()
+    } else {
+        HashMap::new()
     };
     let topics = topics.into_iter().map(|(name, partitions)| {
         let topic = FetchTopic::default().with_partitions(partitions);

@@ -23,11 +23,10 @@ struct OnlyInCommonName(String);
 /// Checks that `host` is among the certificate's alternative names.
 pub(super) fn verify(der: &CertificateDer<'_>, host: &ServerName<'_>) -> Result<(), Error> {
     let certificate = Certificate::parse(der).map_err(|_| CertificateError::BadEncoding)?;
-    let verdict = match certificate.is_version_1 {
-        true => {
-            Err(CertificateError::NotValidForNameContext { expected: host.to_owned(), presented: Vec::new() }.into())
-        }
-        false => verify_server_name(&ParsedCertificate::try_from(&Relaxed::own(der).der())?, host),
+    let verdict = if certificate.is_version_1 {
+        Err(CertificateError::NotValidForNameContext { expected: host.to_owned(), presented: Vec::new() }.into())
+    } else {
+        verify_server_name(&ParsedCertificate::try_from(&Relaxed::own(der).der())?, host)
     };
     match verdict {
         Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))

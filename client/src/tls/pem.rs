@@ -132,10 +132,7 @@ fn blocks(text: &str) -> impl Iterator<Item = Result<Block, PemError>> {
 /// environment variables of containers hold them in place of line ends.
 fn decoded(text: &[u8]) -> String {
     let text = utf16::decode(text).unwrap_or_else(|| String::from_utf8_lossy(text).into_owned());
-    match text.contains('\\') {
-        true => text.replace("\\n", "\n").replace("\\r", "\r").replace('\\', " "),
-        false => text,
-    }
+    if text.contains('\\') { text.replace("\\n", "\n").replace("\\r", "\r").replace('\\', " ") } else { text }
 }
 
 #[cfg(test)]

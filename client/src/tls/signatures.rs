@@ -34,9 +34,10 @@ pub fn verify_tls12(
     };
     let of_scheme = ALGORITHMS.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
     let algorithms = of_scheme.flat_map(|(_, algorithms)| algorithms.iter().copied());
-    match is_signed(algorithms, old.public_key.content, message, signed.signature()) {
-        true => Ok(HandshakeSignatureValid::assertion()),
-        false => Err(CertificateError::BadSignature.into()),
+    if is_signed(algorithms, old.public_key.content, message, signed.signature()) {
+        Ok(HandshakeSignatureValid::assertion())
+    } else {
+        Err(CertificateError::BadSignature.into())
     }
 }
 

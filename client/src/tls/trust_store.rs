@@ -135,9 +135,10 @@ impl TrustStore {
             return Err(CertificateError::ExpiredContext { time: now, not_after });
         }
         let mut unconstrained = self.roots.roots.iter().filter(|root| root.name_constraints.is_none());
-        match unconstrained.any(|root| is_issued_by(certificate, root)) {
-            true => Ok(()),
-            false => Err(CertificateError::UnknownIssuer),
+        if unconstrained.any(|root| is_issued_by(certificate, root)) {
+            Ok(())
+        } else {
+            Err(CertificateError::UnknownIssuer)
         }
     }
 }
@@ -150,9 +151,10 @@ fn check_signature<'a>(
 ) -> Result<(), TlsConfigError> {
     let readable = store.filter_map(|der| Certificate::parse(der).ok());
     let issuers: Vec<_> = readable.filter(|it| it.subject_name().is_ok_and(|name| name == list.issuer)).collect();
-    match issuers.is_empty() || issuers.iter().any(|issuer| is_list_of(&list, issuer)) {
-        true => Ok(()),
-        false => Err(TlsConfigError::ListSignature(list.issuer)),
+    if issuers.is_empty() || issuers.iter().any(|issuer| is_list_of(&list, issuer)) {
+        Ok(())
+    } else {
+        Err(TlsConfigError::ListSignature(list.issuer))
     }
 }
 

@@ -217,10 +217,8 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         let mut outcome = Outcome::default();
         let mut effects = Effects::for_log(max_batch_bytes);
         let value = operation(&mut shard.core, now, &mut effects);
-        let asked = match effects.is_empty() {
-            true => Ok(()),
-            false => shard.perform(&*self.log, partition, now, effects, &mut outcome),
-        };
+        let asked =
+            if effects.is_empty() { Ok(()) } else { shard.perform(&*self.log, partition, now, effects, &mut outcome) };
         let mut due = Ok(());
         // Runs separately, so that no request is refused for another's failed write.
         for _ in 0..MAX_TIMEOUT_ROUNDS {

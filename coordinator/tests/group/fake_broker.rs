@@ -125,10 +125,7 @@ impl CoordinatorLog for FakeLog {
 
     fn max_batch_bytes(&self, _partition: PartitionIndex) -> Result<usize, ErrorCode> {
         let state = self.state.lock().expect("unpoisoned");
-        match state.is_gone {
-            true => Err(ErrorCode::NotLeaderOrFollower),
-            false => Ok(state.max_batch_bytes.unwrap_or(1_048_588)),
-        }
+        if state.is_gone { Err(ErrorCode::NotLeaderOrFollower) } else { Ok(state.max_batch_bytes.unwrap_or(1_048_588)) }
     }
 
     fn is_replicated(&self, _partition: PartitionIndex, leader_epoch: LeaderEpoch, _end: Offset) -> bool {

@@ -69,9 +69,10 @@ impl Program {
     pub(super) fn is_among_brokers(options: &NodeOptions) -> io::Result<()> {
         let mut wire = Wire::connect(&options.bootstrap())?;
         wire.stream().set_read_timeout(Some(ANSWER_PATIENCE))?;
-        match wire.metadata()?.brokers.iter().any(|broker| broker.node_id.0 == options.id) {
-            true => Ok(()),
-            false => Err(io::Error::other("it is not among the brokers")),
+        if wire.metadata()?.brokers.iter().any(|broker| broker.node_id.0 == options.id) {
+            Ok(())
+        } else {
+            Err(io::Error::other("it is not among the brokers"))
         }
     }
 }

@@ -165,10 +165,7 @@ impl Watch {
 
 fn all_whole(partitions: &[PartitionState]) -> io::Result<()> {
     let missing: Vec<_> = partitions.iter().filter(|partition| !partition.is_whole()).collect();
-    match missing.is_empty() {
-        true => Ok(()),
-        false => Err(io::Error::other(format!("not whole: {missing:?}"))),
-    }
+    if missing.is_empty() { Ok(()) } else { Err(io::Error::other(format!("not whole: {missing:?}"))) }
 }
 
 fn partitions_of(metadata: &MetadataResponse, is_meant: impl Fn(&str) -> bool) -> Vec<PartitionState> {

@@ -135,9 +135,10 @@ impl Group {
         config.set("socket.timeout.ms", PATIENCE.as_millis().to_string());
         config.set("fetch.wait.max.ms", "50").set("fetch.error.backoff.ms", "10");
         config.set("retry.backoff.ms", REPEATS_AFTER.as_millis().to_string());
-        match self.is_of_consumer_protocol {
-            true => config.set("group.protocol", "consumer"),
-            false => config.set("session.timeout.ms", "10000").set("heartbeat.interval.ms", "500"),
+        if self.is_of_consumer_protocol {
+            config.set("group.protocol", "consumer")
+        } else {
+            config.set("session.timeout.ms", "10000").set("heartbeat.interval.ms", "500")
         };
         config
     }

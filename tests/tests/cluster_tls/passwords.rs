@@ -46,9 +46,12 @@ fn set_key(node: &NodeOptions, own: &Issued, is_incremental: bool) {
 /// Whether a file below `dir` has the private key of `own`.
 fn is_readable(dir: &Path, own: &Issued) -> bool {
     let line = own.pem.lines().nth(2).unwrap();
-    fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).any(|path| match path.is_dir() {
-        true => is_readable(&path, own),
-        false => String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).contains(line),
+    fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).any(|path| {
+        if path.is_dir() {
+            is_readable(&path, own)
+        } else {
+            String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).contains(line)
+        }
     })
 }
 

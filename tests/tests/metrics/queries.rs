@@ -100,8 +100,5 @@ fn all(labels: &BTreeSet<String>, wanted: &Labels, of: &str) -> Result<(), Strin
 }
 
 fn has(labels: &BTreeSet<String>, wanted: &str, of: &str) -> Result<(), String> {
-    match labels.contains(wanted) {
-        true => Ok(()),
-        false => Err(format!("no label {wanted:?} for {of:?}, only {labels:?}")),
-    }
+    if labels.contains(wanted) { Ok(()) } else { Err(format!("no label {wanted:?} for {of:?}, only {labels:?}")) }
 }

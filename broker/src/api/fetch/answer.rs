@@ -28,14 +28,13 @@ pub(super) fn refuse(call: &Call, code: ErrorCode) -> Response {
 pub(super) fn answer(call: &Call, plan: &FetchPlan, params: &FetchParams, results: FetchResults) -> Response {
     let limited = results.limited;
     let with_results = |throttle_time_ms| with_results(call, plan, params, results, throttle_time_ms);
-    match params.is_follower() {
-        true => {
-            call.connection.state.roll_call.set(call.node.partitions.local().last_roll_call().0);
-            with_results(0)
-        }
-        false => call.throttled_fetch(params.accounts.as_deref(), limited, with_results, |throttle_time_ms| {
+    if params.is_follower() {
+        call.connection.state.roll_call.set(call.node.partitions.local().last_roll_call().0);
+        with_results(0)
+    } else {
+        call.throttled_fetch(params.accounts.as_deref(), limited, with_results, |throttle_time_ms| {
             empty(call, plan, throttle_time_ms)
-        }),
+        })
     }
 }
 
@@ -77,9 +76,8 @@ fn with_results(
             continue;
         }
         let (data, slice) = partition_data(call, wanted, result, params, &mut leaders);
-        let is_same_topic = |topic: &&mut FetchableTopicResponse| match params.by_id {
-            true => topic.topic_id == wanted.topic_id,
-            false => *topic.topic.0 == *wanted.topic,
+        let is_same_topic = |topic: &&mut FetchableTopicResponse| {
+            if params.by_id { topic.topic_id == wanted.topic_id } else { *topic.topic.0 == *wanted.topic }
         };
         match response.responses.last_mut().filter(is_same_topic) {
             Some(topic) => topic.partitions.push(data),
@@ -209,9 +207,10 @@ fn leader_of(call: &Call, wanted: &FetchPartition, code: ErrorCode) -> Option<Le
         return None;
     }
     let image = call.image();
-    let registration = match wanted.topic_id.is_nil() {
-        true => image.partition_by_name(&wanted.topic, wanted.partition),
-        false => image.partition(wanted.topic_id, wanted.partition),
+    let registration = if wanted.topic_id.is_nil() {
+        image.partition_by_name(&wanted.topic, wanted.partition)
+    } else {
+        image.partition(wanted.topic_id, wanted.partition)
     };
     // A broker that refuses does not name itself as the leader, except to tell a client a newer epoch.
     let names = |leader| code == ErrorCode::FencedLeaderEpoch || leader != call.node.id();

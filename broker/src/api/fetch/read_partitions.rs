@@ -201,9 +201,10 @@ fn find(
     wanted: &FetchPartition,
     params: &FetchParams,
 ) -> Result<Arc<Partition>, ReadFailure> {
-    let placement = match params.by_id {
-        true => call.node.partitions.find_by_id(image, wanted.topic_id, wanted.partition),
-        false => call.node.partitions.find(image, &wanted.topic, wanted.partition),
+    let placement = if params.by_id {
+        call.node.partitions.find_by_id(image, wanted.topic_id, wanted.partition)
+    } else {
+        call.node.partitions.find(image, &wanted.topic, wanted.partition)
     };
     let topic = match &placement {
         Placement::Local(partition) => &*partition.topic().name,
@@ -226,12 +227,11 @@ fn find(
 }
 
 fn authorise(call: &Call, topic: &str, params: &FetchParams) -> Result<(), ErrorCode> {
-    match params.is_follower() {
+    if params.is_follower() {
         // Kafka answers followers with the error of the topic, too.
-        true => {
-            call.authorise(Operation::ClusterAction, Resource::Cluster).map_err(|_| ErrorCode::TopicAuthorizationFailed)
-        }
-        false => call.authorise(Operation::Read, Resource::Topic(topic)),
+        call.authorise(Operation::ClusterAction, Resource::Cluster).map_err(|_| ErrorCode::TopicAuthorizationFailed)
+    } else {
+        call.authorise(Operation::Read, Resource::Topic(topic))
     }
 }
 

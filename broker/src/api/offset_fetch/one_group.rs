@@ -18,9 +18,10 @@ const FIRST_WITH_ERROR_CODE: i16 = 2;
 pub(super) fn handle(call: Call, mut request: OffsetFetchRequest) -> Dispatch {
     if let Err(code) = call.authorise(Operation::Describe, Resource::Group(&request.group_id)) {
         let refused = OffsetFetchResponse::default();
-        return call.ready(&match call.version() >= FIRST_WITH_ERROR_CODE {
-            true => refused.with_error_code(code.code()),
-            false => refused.with_topics(request.topics.iter().flatten().map(|topic| refusal(topic, code)).collect()),
+        return call.ready(&if call.version() >= FIRST_WITH_ERROR_CODE {
+            refused.with_error_code(code.code())
+        } else {
+            refused.with_topics(request.topics.iter().flatten().map(|topic| refusal(topic, code)).collect())
         });
     }
     let denied: Vec<_> = match &mut request.topics {

@@ -75,8 +75,5 @@ fn endpoint(listener: &ListenerConfig, bound: SocketAddr) -> BrokerEndpoint {
 /// The host of a listener for which none is advertised: its own. On all addresses it has none, and this host's name is
 /// used, as in Kafka.
 fn own_host(listener: &ListenerConfig, bound: SocketAddr) -> String {
-    match listener.is_wildcard() {
-        true => host_name().unwrap_or_else(|| bound.ip().to_string()),
-        false => listener.host.clone(),
-    }
+    if listener.is_wildcard() { host_name().unwrap_or_else(|| bound.ip().to_string()) } else { listener.host.clone() }
 }

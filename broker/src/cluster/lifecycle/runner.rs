@@ -250,9 +250,10 @@ impl Runner {
             Ok(state) => {
                 let serves = !state.is_fenced;
                 if self.serves.replace(serves) != Some(serves) {
-                    match serves {
-                        true => tracing::info!("this broker is in service"),
-                        false => tracing::info!(caught_up = state.is_caught_up, "this broker is not in service"),
+                    if serves {
+                        tracing::info!("this broker is in service")
+                    } else {
+                        tracing::info!(caught_up = state.is_caught_up, "this broker is not in service")
                     }
                 }
             }

@@ -304,9 +304,10 @@ impl LeaderState {
         follower.on_fetch(now_ms, fetch, log_end)?;
         follower.set_eligible(candidate.is_some_and(|candidate| candidate.admits(fetch.broker_epoch)));
         let high_watermark = self.advance_high_watermark(now_ms);
-        let proposal = match fetch.takes_records || fetch.fetch_offset >= self.log_end {
-            true => self.maybe_expand(fetch),
-            false => self.on_lag_check(now_ms),
+        let proposal = if fetch.takes_records || fetch.fetch_offset >= self.log_end {
+            self.maybe_expand(fetch)
+        } else {
+            self.on_lag_check(now_ms)
         };
         Ok(FetchEffects { diverging: None, high_watermark, proposal })
     }

@@ -39,9 +39,10 @@ impl<W: Write> CappedWriter<W> {
 
 impl<W: Write> Write for CappedWriter<W> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        match line.len() <= MAX_LINE_BYTES {
-            true => self.inner.write_all(line)?,
-            false => self.write_cut(line)?,
+        if line.len() <= MAX_LINE_BYTES {
+            self.inner.write_all(line)?
+        } else {
+            self.write_cut(line)?
         }
         Ok(line.len())
     }

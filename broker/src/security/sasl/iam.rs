@@ -65,9 +65,10 @@ pub(super) fn check_token(attempt: &Attempt<'_>, token: &str) -> Result<Identity
     let fields = url.as_deref().and_then(url_fields).ok_or_else(|| Refusal::new("the token is no signed URL"))?;
     let host = field(&fields, "host");
     // Otherwise a signature for one broker would open all others.
-    match host.starts_with("kafka.") && (host.ends_with(".amazonaws.com") || host.ends_with(".amazonaws.com.cn")) {
-        true => check(attempt, &fields),
-        false => Err(Refusal::new("the token is not signed for kafka.REGION.amazonaws.com")),
+    if host.starts_with("kafka.") && (host.ends_with(".amazonaws.com") || host.ends_with(".amazonaws.com.cn")) {
+        check(attempt, &fields)
+    } else {
+        Err(Refusal::new("the token is not signed for kafka.REGION.amazonaws.com"))
     }
 }
 
@@ -93,9 +94,10 @@ fn check(attempt: &Attempt<'_>, fields: &Fields) -> Result<Identity, Refusal> {
         return Err(refused("the signature is wrong"));
     }
     let valid_s = signed_s - MAX_CLOCK_SKEW_S..=signed_s + lifetime_s.clamp(0, MAX_LIFETIME_S);
-    match valid_s.contains(&(attempt.now_ms / 1000)) {
-        true => Ok(Identity::of(&*key.user)),
-        false => Err(refused("the signature has expired, or a clock is wrong")),
+    if valid_s.contains(&(attempt.now_ms / 1000)) {
+        Ok(Identity::of(&*key.user))
+    } else {
+        Err(refused("the signature has expired, or a clock is wrong"))
     }
 }
 

@@ -41,8 +41,9 @@ pub(super) async fn check(attempt: &Attempt<'_>, message: &str) -> Result<Identi
             return Err(refusal.telling("Authentication failed: Invalid username or password"));
         }
     }
-    match acts_as.is_empty() || acts_as == user {
-        true => Ok(Identity::of(user)),
-        false => Err(Refusal::other_identity().of_user(user)),
+    if acts_as.is_empty() || acts_as == user {
+        Ok(Identity::of(user))
+    } else {
+        Err(Refusal::other_identity().of_user(user))
     }
 }

@@ -71,10 +71,11 @@ impl Challenge {
         if first.acts_as.is_some_and(|other| other != first.user) {
             return Err(Refusal::other_identity());
         }
-        let found = match first.is_token {
-            true => token(attempt, mechanism, &first.user).await,
-            false => (attempt.credential(&first.user, mechanism).map(|it| (it, Identity::of(&*first.user))))
-                .ok_or_else(|| Refusal::new("no such user, or it has no credential of this mechanism")),
+        let found = if first.is_token {
+            token(attempt, mechanism, &first.user).await
+        } else {
+            (attempt.credential(&first.user, mechanism).map(|it| (it, Identity::of(&*first.user))))
+                .ok_or_else(|| Refusal::new("no such user, or it has no credential of this mechanism"))
         };
         let (credential, outcome) = match found {
             Ok((credential, identity)) => (credential, Ok(identity)),
@@ -112,9 +113,10 @@ impl Challenge {
         let signed = format!("{},{},{without_proof}", self.client_first, self.server_first);
         let is_right = self.mechanism.is_proof(&proof, &self.credential, &signed);
         let identity = self.outcome?;
-        match is_right {
-            true => Ok(Step::Done(self.mechanism.server_final_message(&self.credential, &signed).into(), identity)),
-            false => Err(Refusal::new("wrong password").of_user(&identity.user)),
+        if is_right {
+            Ok(Step::Done(self.mechanism.server_final_message(&self.credential, &signed).into(), identity))
+        } else {
+            Err(Refusal::new("wrong password").of_user(&identity.user))
         }
     }
 }

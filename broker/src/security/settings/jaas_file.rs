@@ -18,9 +18,10 @@ pub(super) fn module(text: &str, listener: &str, mechanism: Mechanism) -> Result
     let modules = section.into_iter().rev().filter(|module| is_of(module, mechanism));
     let merged = LoginModule { options: modules.flat_map(|module| module.options).collect(), ..Default::default() };
     // The name of the property would be the password.
-    match merged.options.values().any(|value| value.contains("${")) {
-        true => Err("Java replaces ${…} in a JAAS file with a property, and Weir does not: write the value".to_owned()),
-        false => Ok(merged),
+    if merged.options.values().any(|value| value.contains("${")) {
+        Err("Java replaces ${…} in a JAAS file with a property, and Weir does not: write the value".to_owned())
+    } else {
+        Ok(merged)
     }
 }
 

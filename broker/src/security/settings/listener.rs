@@ -143,9 +143,10 @@ fn enabled(settings: &Settings, listener: &str) -> Result<Vec<Mechanism>, Config
         let mechanism = mechanism(name).map_err(|reason| keys.wrong(&MECHANISMS, reason))?;
         mechanisms.extend((!mechanisms.contains(&mechanism)).then_some(mechanism));
     }
-    match mechanisms.is_empty() {
-        true => Err(keys.wrong(&MECHANISMS, format!("The listener {listener} needs at least one of {ALTERNATIVES}"))),
-        false => Ok(mechanisms),
+    if mechanisms.is_empty() {
+        Err(keys.wrong(&MECHANISMS, format!("The listener {listener} needs at least one of {ALTERNATIVES}")))
+    } else {
+        Ok(mechanisms)
     }
 }
 

@@ -189,7 +189,7 @@ fn acls_quotas_and_the_audit_log_apply_to_a_services_user_on_its_own_broker_and_
 fn only_a_client_with_cluster_action_that_knows_the_incarnation_passes_a_user_on_and_only_once() {
     let cluster = Cluster::start(1, &[]);
     let connect = async |user: &str| {
-        let login = Some(Login::plain(user, Secret::new("p".to_owned())));
+        let login = Some(Login::plain(user, Secret::new("p")));
         let config = ClientConfig { login, ..ClientConfig::new(Vec::new()) };
         Connection::connect_with(address(&cluster.nodes[0], "BROKERS").into(), &config).await.unwrap()
     };

@@ -194,9 +194,10 @@ pub(super) fn read_word(path: &Path) -> Result<String, String> {
     let read = std::fs::File::open(path).and_then(|file| file.take(MAX_WORD_BYTES as u64 + 1).read_to_end(&mut bytes));
     read.map_err(|error| format!("The file cannot be read: {error}"))?;
     let word = bytes.trim_ascii();
-    match bytes.len() <= MAX_WORD_BYTES && !word.is_empty() && word.iter().all(u8::is_ascii_graphic) {
-        true => Ok(String::from_utf8_lossy(word).into_owned()),
-        false => Err(format!("The file must hold one word of at most {MAX_WORD_BYTES} ASCII letters")),
+    if bytes.len() <= MAX_WORD_BYTES && !word.is_empty() && word.iter().all(u8::is_ascii_graphic) {
+        Ok(String::from_utf8_lossy(word).into_owned())
+    } else {
+        Err(format!("The file must hold one word of at most {MAX_WORD_BYTES} ASCII letters"))
     }
 }
 

@@ -329,8 +329,9 @@ fn url_in_cluster() -> Option<String> {
 /// `name`, if it can be that of an object (RFC 1123), and so a part of a path.
 fn object_name(name: String) -> Result<String, String> {
     let is_allowed = |letter: char| matches!(letter, 'a'..='z' | '0'..='9' | '-' | '.');
-    match name.starts_with(|letter: char| letter.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
-        true => Ok(name),
-        false => Err("A name in Kubernetes has small letters, digits, hyphens and dots".to_owned()),
+    if name.starts_with(|letter: char| letter.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
+        Ok(name)
+    } else {
+        Err("A name in Kubernetes has small letters, digits, hyphens and dots".to_owned())
     }
 }

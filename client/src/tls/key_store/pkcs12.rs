@@ -68,9 +68,10 @@ pub(super) fn read(store: &[u8], password: Option<&str>) -> Result<Option<Entrie
             None => return Ok(None),
         }
     }
-    match parts.is_empty() {
-        true => Ok(Some(bags.into_entries())),
-        false => Err(StoreFault::Unsupported(format!("more than {MAX_PARTS} parts"))),
+    if parts.is_empty() {
+        Ok(Some(bags.into_entries()))
+    } else {
+        Err(StoreFault::Unsupported(format!("more than {MAX_PARTS} parts")))
     }
 }
 

@@ -198,9 +198,10 @@ fn translate_class_character<'a>(text: &'a str, out: &mut String) -> Result<&'a 
 }
 
 fn push_literal(character: char, out: &mut String) {
-    match character.is_ascii() {
-        true => out.push_str(&regex::escape(character.encode_utf8(&mut [0; 4]))),
-        false => out.push_str(FOREIGN),
+    if character.is_ascii() {
+        out.push_str(&regex::escape(character.encode_utf8(&mut [0; 4])))
+    } else {
+        out.push_str(FOREIGN)
     }
 }
 

@@ -59,9 +59,10 @@ impl Reconciliation<'_> {
             return None;
         }
         left.extend(&current.revoking);
-        Some(match self.may_own_any(&left) {
-            true => self.revoking(assigned, left),
-            false => CurrentAssignment { previous_epoch: current.epoch, assigned, ..current.clone() },
+        Some(if self.may_own_any(&left) {
+            self.revoking(assigned, left)
+        } else {
+            CurrentAssignment { previous_epoch: current.epoch, assigned, ..current.clone() }
         })
     }
 

@@ -71,9 +71,10 @@ impl GroupCoordinator {
     /// One group of a ConsumerGroupDescribe v0–v1. The caller adds the authorized operations.
     pub fn describe_consumer_group(&self, group_id: &GroupId) -> DescribedGroup {
         let partition = self.runtime.partition_of(group_id);
-        let described = match group_id.is_empty() {
-            true => Err(ErrorCode::InvalidGroupId),
-            false => self.runtime.read(partition, |shard| shard.describe_consumer_group(group_id)),
+        let described = if group_id.is_empty() {
+            Err(ErrorCode::InvalidGroupId)
+        } else {
+            self.runtime.read(partition, |shard| shard.describe_consumer_group(group_id))
         };
         described.unwrap_or_else(|code| undescribed_consumer_group(group_id.clone(), code))
     }

@@ -109,9 +109,10 @@ impl TransactionShard {
 /// Whether `producer` has the epoch with which the last transaction was ended.
 fn is_repetition(transaction: &Transaction, producer: Producer) -> bool {
     let (current, epoch) = (transaction.producer, producer.epoch.get());
-    let is_before = match current.id == producer.id {
-        true => epoch.checked_add(1) == Some(current.epoch.get()),
-        false => transaction.previous_id == Some(producer.id) && epoch == LAST_EPOCH && current.epoch.get() == 0,
+    let is_before = if current.id == producer.id {
+        epoch.checked_add(1) == Some(current.epoch.get())
+    } else {
+        transaction.previous_id == Some(producer.id) && epoch == LAST_EPOCH && current.epoch.get() == 0
     };
     // The epoch of a producer that a successor has fenced is not remembered.
     is_before

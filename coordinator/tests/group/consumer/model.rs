@@ -123,10 +123,7 @@ impl World {
             }
             Member::Classic(..) if bench.described().members.is_empty() => {}
             Member::Classic(member, joins) => {
-                let told = match *joins {
-                    true => join_and_sync(bench, member, arrives),
-                    false => bench.classic_beat(member),
-                };
+                let told = if *joins { join_and_sync(bench, member, arrives) } else { bench.classic_beat(member) };
                 *joins = told != ErrorCode::None;
                 match told {
                     ErrorCode::UnknownMemberId => {

@@ -118,9 +118,10 @@ impl Replacement {
             replaced.push_str(&name[copied..found.start()]);
             self.expand(&groups, &mut replaced);
             copied = found.end();
-            next = match found.range().is_empty() {
-                true => name[copied..].chars().next().map(|letter| copied + letter.len_utf8()),
-                false => Some(copied),
+            next = if found.range().is_empty() {
+                name[copied..].chars().next().map(|letter| copied + letter.len_utf8())
+            } else {
+                Some(copied)
             };
         }
         replaced.push_str(&name[copied..]);

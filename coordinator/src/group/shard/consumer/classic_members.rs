@@ -192,10 +192,7 @@ impl Draft {
         if self.group.members().any(|(_, member)| drives(member)) {
             return false;
         }
-        match self.group.needs_target() {
-            true => self.may_assign(),
-            false => self.find_outdated_targets().is_some(),
-        }
+        if self.group.needs_target() { self.may_assign() } else { self.find_outdated_targets().is_some() }
     }
 
     /// The member's assigned partitions, in the version of its subscription under `protocol`.

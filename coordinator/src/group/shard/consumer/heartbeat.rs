@@ -81,16 +81,15 @@ impl GroupCoordinatorShard {
                 .map(|response| HeartbeatAnswer { response, search: None });
         }
         let joins = request.member_epoch == 0;
-        let ((mut draft, member_id, predecessor), owned) = match joins {
-            true => (self.admit(now, context, request, effects)?, owned(request)),
-            false => {
-                let (id, group) = self.consumer_group(&request.group_id)?;
-                let (member_id, member) =
-                    membership::known((id, group), &request.member_id, request.instance_id.as_deref())?;
-                let owned = owned(request);
-                membership::check_epoch(member, request.member_epoch, owned.as_ref())?;
-                ((self.draft(now, id.clone(), group.clone()), member_id.clone(), None), owned)
-            }
+        let ((mut draft, member_id, predecessor), owned) = if joins {
+            (self.admit(now, context, request, effects)?, owned(request))
+        } else {
+            let (id, group) = self.consumer_group(&request.group_id)?;
+            let (member_id, member) =
+                membership::known((id, group), &request.member_id, request.instance_id.as_deref())?;
+            let owned = owned(request);
+            membership::check_epoch(member, request.member_epoch, owned.as_ref())?;
+            ((self.draft(now, id.clone(), group.clone()), member_id.clone(), None), owned)
         };
         let updated = updated_subscription(&draft.member(&member_id).subscription, context, request);
         let has_resubscribed = draft.subscribe(&member_id, updated);

@@ -29,9 +29,12 @@ impl GroupCoordinatorShard {
             draft.records.push(CoordinatorRecord::GroupMetadata { group: draft.id.clone(), value: None });
         }
         if let Some(classic) = self.soft.classic.get(group_id).filter(|group| group.state() != ClassicState::Empty) {
-            let converted = draft.convert(classic).and_then(|()| match effects.fit_one_batch(&draft.records) {
-                true => Ok(()),
-                false => Err("its records exceed max.message.bytes of __consumer_offsets."),
+            let converted = draft.convert(classic).and_then(|()| {
+                if effects.fit_one_batch(&draft.records) {
+                    Ok(())
+                } else {
+                    Err("its records exceed max.message.bytes of __consumer_offsets.")
+                }
             });
             converted.map_err(|reason| {
                 tracing::warn!(group = group_id, reason, "a classic group cannot become a consumer group");

@@ -134,9 +134,10 @@ fn fence(runtime: &Runtime, controller: &Controller) -> Result<f64, Box<dyn Erro
     let ControllerResponse::FenceBroker(Ok(())) = answer else { return Err(format!("not fenced: {answer:?}").into()) };
     let image = controller.image();
     let mut partitions = image.topics().flat_map(|topic| topic.partitions());
-    match partitions.any(|(_, partition)| partition.leader == id || partition.isr.contains(&id)) {
-        true => Err("a partition still waits for the broker that is out of service".into()),
-        false => Ok(seconds),
+    if partitions.any(|(_, partition)| partition.leader == id || partition.isr.contains(&id)) {
+        Err("a partition still waits for the broker that is out of service".into())
+    } else {
+        Ok(seconds)
     }
 }
 

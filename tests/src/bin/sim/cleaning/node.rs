@@ -117,9 +117,12 @@ impl Node {
         let (registration, config) = (registration(&self.image), &self.log_config);
         let is_mine = registration.replicas.contains(&self.id) && !is_outdated(self.id, registration);
         let summary = manager.load(
-            &|_, _| match is_mine {
-                true => Assignment::Ours { topic_id: TOPIC, config: Arc::clone(config) },
-                false => Assignment::Stray,
+            &|_, _| {
+                if is_mine {
+                    Assignment::Ours { topic_id: TOPIC, config: Arc::clone(config) }
+                } else {
+                    Assignment::Stray
+                }
             },
             &|_| {},
         );

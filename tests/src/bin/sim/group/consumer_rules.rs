@@ -57,9 +57,10 @@ impl ConsumerRules {
         let (member, epoch) = (response.member_id.as_deref().unwrap_or_default(), response.member_epoch);
         let told = response.assignment.as_ref().map(indexes);
         let kept = self.assignments.get(&(member.to_owned(), epoch));
-        match epoch < 0 || kept.is_some_and(|kept| told.as_ref().is_none_or(|told| kept.contains(told))) {
-            true => Ok(()),
-            false => Err((Rule::AssignmentsAreCommitted, format!("{member} is told {told:?} in epoch {epoch}"))),
+        if epoch < 0 || kept.is_some_and(|kept| told.as_ref().is_none_or(|told| kept.contains(told))) {
+            Ok(())
+        } else {
+            Err((Rule::AssignmentsAreCommitted, format!("{member} is told {told:?} in epoch {epoch}")))
         }
     }
 }

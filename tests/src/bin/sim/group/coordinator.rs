@@ -168,9 +168,10 @@ impl Groups {
 
     /// The whole log, as batches.
     fn read(&self, replica: &Replica) -> Bytes {
-        let end = match self.plants(Bug::LoadToHighWatermark) {
-            true => replica.log.high_watermark(),
-            false => replica.log.log_end_offset(),
+        let end = if self.plants(Bug::LoadToHighWatermark) {
+            replica.log.high_watermark()
+        } else {
+            replica.log.log_end_offset()
         };
         let mut chunk = BytesMut::new();
         for (offset, entry) in (0..end.get()).zip(replica.log.entries()) {

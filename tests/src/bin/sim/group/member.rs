@@ -142,9 +142,10 @@ impl Member {
                 self.last_heartbeat_ms = now_ms;
                 self.heartbeats += 1;
                 let is_brief = std::mem::take(&mut self.has_no_news) && !self.heartbeats.is_multiple_of(FULL_EVERY);
-                GroupRequest::ConsumerHeartbeat(match is_brief {
-                    true => self.brief_heartbeat(self.generation),
-                    false => self.heartbeat(self.generation),
+                GroupRequest::ConsumerHeartbeat(if is_brief {
+                    self.brief_heartbeat(self.generation)
+                } else {
+                    self.heartbeat(self.generation)
                 })
             }
             Phase::Joining => GroupRequest::Join(self.join()),

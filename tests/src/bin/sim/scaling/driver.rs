@@ -95,9 +95,10 @@ impl World {
         let Some(mut deposed) = self.deposed.take_if(|it| it.wakes_ms <= self.now_ms) else { return Ok(()) };
         let steps = deposed.driver.next(self.now_ms, &self.policy, &deposed.image, &Reports::new());
         if let Some(Steps { call: Some(call), permit, .. }) = steps {
-            deposed.driver.outcome = Some(match permit.is_none() || self.bug == Some(Bug::RemoveWithoutPermit) {
-                true => self.call(call)?,
-                false => (self.now_ms, Err("not permitted".to_owned())),
+            deposed.driver.outcome = Some(if permit.is_none() || self.bug == Some(Bug::RemoveWithoutPermit) {
+                self.call(call)?
+            } else {
+                (self.now_ms, Err("not permitted".to_owned()))
             });
         }
         self.deposed = (self.now_ms < deposed.wakes_ms + IGNORANCE_MS).then_some(deposed);

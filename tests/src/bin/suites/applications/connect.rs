@@ -91,9 +91,12 @@ impl Connect {
     pub(crate) fn check(&self, lines: u64, restarts: u64, verdict: &mut Verdict) -> Result<(), AnyError> {
         let last = lines.saturating_sub(1);
         // A missing end is a violation in the verdict.
-        let _ = self.worker.until(|| match numbers_in(&self.dir.join(RECEIVED))?.contains(&last) {
-            true => Ok(()),
-            false => Err(io::Error::other("the last line has not arrived")),
+        let _ = self.worker.until(|| {
+            if numbers_in(&self.dir.join(RECEIVED))?.contains(&last) {
+                Ok(())
+            } else {
+                Err(io::Error::other("the last line has not arrived"))
+            }
         });
         let received = numbers_in(&self.dir.join(RECEIVED))?;
         let distinct: BTreeSet<u64> = received.iter().copied().collect();

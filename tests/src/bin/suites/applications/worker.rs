@@ -72,9 +72,10 @@ impl Worker {
                 let runs = is_running(&status["connector"]) && tasks.is_some_and(|tasks| tasks.iter().all(is_running));
                 (name, runs)
             });
-            match found.collect::<BTreeSet<(String, bool)>>() == expected {
-                true => Ok(()),
-                false => Err(io::Error::other(format!("not {expected:?}: {answer}"))),
+            if found.collect::<BTreeSet<(String, bool)>>() == expected {
+                Ok(())
+            } else {
+                Err(io::Error::other(format!("not {expected:?}: {answer}")))
             }
         })
     }

@@ -73,9 +73,10 @@ pub(crate) fn main(arguments: env::Args) -> Result<ExitCode, AnyError> {
     let mut passed = 0;
     let mut failed = 0;
     for (driver, reference_said, subject_said) in results {
-        let (reference_said, subject_said) = match subject == Subject::Cluster {
-            true => (reference_said.without_broker_numbers(), subject_said.without_broker_numbers()),
-            false => (reference_said, subject_said),
+        let (reference_said, subject_said) = if subject == Subject::Cluster {
+            (reference_said.without_broker_numbers(), subject_said.without_broker_numbers())
+        } else {
+            (reference_said, subject_said)
         };
         let (good, bad) = report(&driver, &reference_said, &subject_said, &known);
         passed += good;

@@ -169,10 +169,7 @@ impl Engine {
         let whole = partitions.iter().all(|partition| {
             count(partition, "replicas").is_some_and(|replicas| Some(replicas) == count(partition, "isr"))
         });
-        match whole && !partitions.is_empty() {
-            true => Ok(()),
-            false => Err(io::Error::other(described.to_string())),
-        }
+        if whole && !partitions.is_empty() { Ok(()) } else { Err(io::Error::other(described.to_string())) }
     }
 
     /// Tries until it succeeds or the patience is over.

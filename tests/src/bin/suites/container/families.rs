@@ -156,9 +156,10 @@ impl ComposeFile {
 }
 
 fn has_records(written: usize, read: String) -> io::Result<usize> {
-    match read.lines().count() == written {
-        true => Ok(written),
-        false => Err(io::Error::other(format!("{written} records were written, and these were read: {read:?}"))),
+    if read.lines().count() == written {
+        Ok(written)
+    } else {
+        Err(io::Error::other(format!("{written} records were written, and these were read: {read:?}")))
     }
 }
 

@@ -171,9 +171,10 @@ impl Writer<'_> {
             90..98 => (0..self.random.random_range(0..8)).map(|_| self.random.random_range('a'..'é')).collect(),
             _ => "x".repeat(300),
         };
-        match self.flexible {
-            true => self.length(Some(text.len())),
-            false => self.bytes.extend((text.len() as i16).to_be_bytes()),
+        if self.flexible {
+            self.length(Some(text.len()))
+        } else {
+            self.bytes.extend((text.len() as i16).to_be_bytes())
         }
         self.bytes.extend(text.as_bytes());
     }

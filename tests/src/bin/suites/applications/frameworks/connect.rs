@@ -66,9 +66,10 @@ fn check_sinks(worker: &Worker, bootstrap: &str, dir: &Path, sent: u64, verdict:
     for protocol in PROTOCOLS {
         let copied = worker.until(|| {
             let numbers: BTreeSet<u64> = numbers_in(&dir.join(protocol))?.into_iter().collect();
-            match numbers.iter().copied().eq(0..sent) {
-                true => Ok(()),
-                false => Err(io::Error::other(format!("sink {protocol} has {} of {sent} numbers", numbers.len()))),
+            if numbers.iter().copied().eq(0..sent) {
+                Ok(())
+            } else {
+                Err(io::Error::other(format!("sink {protocol} has {} of {sent} numbers", numbers.len())))
             }
         });
         verdict.check("a sink writes every number", copied.err().map(|error| error.to_string()).as_slice());

@@ -98,9 +98,10 @@ fn exactly_once(dir: &Path, protocol: &str, naming: &str, verdict: &mut Verdict)
 fn check_held(dir: &Path) -> io::Result<()> {
     let checkpoint = fs::read_to_string(dir.join(HOLD))?;
     let job = fs::read_dir(dir.join("checkpoints"))?.next().ok_or(io::ErrorKind::NotFound)??;
-    match job.path().join(format!("chk-{checkpoint}/_metadata")).exists() {
-        true => Ok(()),
-        false => Err(io::Error::other(format!("the checkpoint {checkpoint:?} is not complete"))),
+    if job.path().join(format!("chk-{checkpoint}/_metadata")).exists() {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!("the checkpoint {checkpoint:?} is not complete")))
     }
 }
 

@@ -68,9 +68,10 @@ impl Sender {
 
     /// How many numbers are sent so far; an error if the thread has failed.
     pub(super) fn sent(&mut self) -> Result<u64, AnyError> {
-        match self.thread.as_ref().is_some_and(JoinHandle::is_finished) {
-            true => self.finish(),
-            false => Ok(self.sent.load(Ordering::Relaxed)),
+        if self.thread.as_ref().is_some_and(JoinHandle::is_finished) {
+            self.finish()
+        } else {
+            Ok(self.sent.load(Ordering::Relaxed))
         }
     }
 
