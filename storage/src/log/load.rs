@@ -348,7 +348,7 @@ impl Loader<'_> {
         };
         state.producers.truncate_and_reload(&dir, state.log_start, snapshots_end)?;
         let mut producers_from = self.producers_from(state);
-        if clean && state.producers.latest_snapshot_offset().is_none() {
+        if clean && state.producers.needed_no_snapshot() {
             // A clean stop writes a snapshot if there is any producer.
             producers_from = unknown_end;
         }

@@ -139,13 +139,10 @@ pub(super) fn rebuild_transaction_indexes(
     Ok(())
 }
 
-/// The offset from which the producers must be replayed. A state without any snapshot means that there was no producer
-/// before the active segment.
+/// The offset from which the producers must be replayed. A log that needed no snapshot had no producer before its
+/// active segment. One that has lost its last snapshot is replayed from its start, as in Kafka.
 pub(super) fn replay_start(producers: &ProducerState, active_base: Offset) -> Offset {
-    match producers.latest_snapshot_offset() {
-        Some(_) => producers.end_offset(),
-        None => producers.end_offset().max(active_base),
-    }
+    if producers.needed_no_snapshot() { producers.end_offset().max(active_base) } else { producers.end_offset() }
 }
 
 impl State {

@@ -39,6 +39,8 @@ pub struct ProducerState {
     snapshots: Vec<Offset>,
     end_offset: Offset,
     last_snapshot_offset: Offset,
+    /// Whether a snapshot was deleted because it could not be read.
+    has_dropped_snapshot: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -69,7 +71,7 @@ impl ProducerState {
         snapshots.sort_unstable();
         snapshots.dedup();
         snapshots.shrink_to_fit();
-        Self { table: None, snapshots, end_offset: start, last_snapshot_offset: start }
+        Self { table: None, snapshots, end_offset: start, last_snapshot_offset: start, has_dropped_snapshot: false }
     }
 
     /// The offset below which every batch is reflected in this state.
@@ -80,6 +82,11 @@ impl ProducerState {
     /// Notes that the log was appended to or replayed up to `offset` (exclusive).
     pub fn set_end_offset(&mut self, offset: Offset) {
         self.end_offset = offset;
+    }
+
+    /// Whether there was no producer when the last snapshot was due: the log has no snapshot, and has lost none.
+    pub(crate) fn needed_no_snapshot(&self) -> bool {
+        self.snapshots.is_empty() && !self.has_dropped_snapshot
     }
 
     /// Number of known producer ids.
@@ -233,6 +240,7 @@ impl ProducerState {
                 Err(SnapshotError::Io(error)) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 Err(error) => {
                     tracing::warn!(dir = %dir.display(), %offset, %error, "dropping a producer snapshot that does not read");
+                    self.has_dropped_snapshot = true;
                     self.remove_snapshot(dir, offset)?;
                 }
             }

@@ -29,8 +29,7 @@ pub(super) fn way_out(problem: &Problem, is_metadata_log: bool) -> &'static str 
             "stop the broker, and delete this segment's .index, .timeindex and .txnindex together: a start rebuilds them"
         }
         Problem::InvalidProducerSnapshot(_) => {
-            "a start drops it, and may forget the producers and their open transactions; if another replica is intact, \
-             move the partition off this broker and back (`weir partition move`)"
+            "start the broker: it drops the snapshot, and finds the producers in the log again"
         }
         Problem::InvalidCheckpoint(_) => {
             "start the broker: Weir checks the logs without this file, and writes it again"

@@ -104,6 +104,32 @@ fn what_was_aborted_is_known_after_an_operator_has_deleted_the_indexes() {
 }
 
 #[test]
+fn an_open_transaction_outlasts_the_damage_of_every_snapshot() {
+    for shutdown in [Shutdown::Clean, Shutdown::SameBoot, Shutdown::Unclean] {
+        for is_sealed in [false, true] {
+            let mut log = new_log(keep_all());
+            log.append(sequenced(7, 0, 0, 1, true));
+            if is_sealed {
+                log.roll(NOW).unwrap();
+            }
+            log.append(batch_of(1, 10));
+            log.close().unwrap();
+            for name in log.names().iter().filter(|name| name.ends_with(".snapshot")) {
+                fs::write(log.dir().join(name), b"damaged").unwrap();
+            }
+            // The second start follows a kill, and has only the snapshots that the first one wrote.
+            for shutdown in [shutdown, Shutdown::SameBoot] {
+                log.reopen(shutdown);
+                log.set_high_watermark(log.log_end_offset());
+                assert_eq!(log.last_stable_offset(), Offset(0), "{shutdown:?}, sealed: {is_sealed}");
+            }
+            log.end_transaction(7, false);
+            assert_eq!(aborted(&log), [(7, 0)], "{shutdown:?}, sealed: {is_sealed}");
+        }
+    }
+}
+
+#[test]
 fn a_reader_that_misses_an_index_in_the_middle_of_its_deletion_is_refused() {
     let log = new_log(LogConfig { retention_bytes: 0, ..keep_all() });
     transaction(&log, 7, 0, false);
