@@ -152,7 +152,12 @@ impl<'a> Rewriter<'a> {
         // Unless the search has read beyond `log_end`, no later record can have replaced the last one.
         let has_last_record = ends_log && old.records_count > 0 && self.attempt.to <= self.log_end;
         let has_records = left.is_some_and(|left| left.records_count > 0);
-        assert!(has_records || !has_last_record, "compaction has removed the last record, in {:?}", offsets(old));
+        // After a truncation the batch may be another than the search saw. The pass then ends without a replacement.
+        assert!(
+            has_records || !has_last_record || self.attempt.is_outdated(),
+            "compaction has removed the last record, in {:?}",
+            offsets(old)
+        );
     }
 
     /// Adds what is left of a batch to `out`. Returns the number of records that are left.
