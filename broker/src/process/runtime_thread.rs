@@ -3,10 +3,10 @@
 //! Sleeps while its tasks wait. Dropping it ends the tasks and the thread, so a start that fails leaves none behind.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::Notify;
 
 /// The thread, as its owner sees it.
@@ -20,12 +20,17 @@ pub(crate) struct RuntimeThread {
 impl RuntimeThread {
     /// Starts a thread without tasks.
     pub(crate) fn spawn(name: &'static str) -> io::Result<Self> {
+        let stop = Arc::new(Notify::new());
+        let (stopped, (give, given)) = (stop.clone(), mpsc::channel::<Runtime>());
+        // The thread comes first. If it failed later, the runtime would be dropped here, which panics in an async task.
+        let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
+            if let Ok(runtime) = given.recv() {
+                runtime.block_on(stopped.notified());
+            }
+        })?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let handle = runtime.handle().clone();
-        let stop = Arc::new(Notify::new());
-        let stopped = stop.clone();
-        let thread = std::thread::Builder::new().name(name.to_owned());
-        let thread = thread.spawn(move || runtime.block_on(stopped.notified()))?;
+        give.send(runtime).expect("the thread waits for its runtime");
         Ok(Self { name, handle, stop, thread: Some(thread) })
     }
 

@@ -5,9 +5,11 @@
 
 use std::io;
 use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::runtime::Handle;
+use tokio::sync::Notify;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::MetadataPublisher;
@@ -119,20 +121,31 @@ fn on_thread_with_topic(
     task: impl Future<Output = ()> + Send + 'static,
 ) -> Started {
     let thread = LazyThread::with_task(name, task);
-    broker.controller().subscribe(Box::new(StartWithTopic { topics, thread: thread.handle().clone() }));
+    let failed = Arc::new(Notify::new());
+    broker.controller().runtime().spawn(start_again(thread.handle().clone(), failed.clone()));
+    broker.controller().subscribe(Box::new(StartWithTopic { topics, thread: thread.handle().clone(), failed }));
     Ok(Some(dropping(thread)))
+}
+
+/// Repeats a start that has `failed`, as for lack of file handles. The metadata of a quiet cluster may not change for long.
+async fn start_again(thread: LazyHandle, failed: Arc<Notify>) {
+    failed.notified().await;
+    while thread.start().is_none() {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
 }
 
 /// Starts a thread when the metadata has one of the topics. A cluster creates each at the first use of its feature.
 struct StartWithTopic {
     topics: Vec<&'static InternalTopic>,
     thread: LazyHandle,
+    failed: Arc<Notify>,
 }
 
 impl MetadataPublisher for StartWithTopic {
     fn on_delta(&self, _delta: &MetadataDelta, image: &Arc<MetadataImage>) {
-        if self.topics.iter().any(|topic| image.topic_by_name(topic.name).is_some()) {
-            self.thread.start();
+        if self.topics.iter().any(|topic| image.topic_by_name(topic.name).is_some()) && self.thread.start().is_none() {
+            self.failed.notify_one();
         }
     }
 }
