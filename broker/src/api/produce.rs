@@ -231,8 +231,10 @@ fn append(call: &Call, part: &Part, frame: &mut [u8], acks: i16) -> Result<Appen
         }
         None => &Admission::Unchecked,
     };
-    let appended =
-        partition.append_admitted(records, ProduceOrigin::Client, admission, acks == ACKS_ALL, call.now_ms());
+    // The node's audit events and usage are written also to a nearly full disk, and without a key to a compacted topic.
+    let origin =
+        if call.connection.state.session.is_node() { ProduceOrigin::Coordinator } else { ProduceOrigin::Client };
+    let appended = partition.append_admitted(records, origin, admission, acks == ACKS_ALL, call.now_ms());
     appended.map_err(|error| Refused::by(partition, error))
 }
 

@@ -23,7 +23,7 @@ use crate::partition::decide::{LeaderState, Role};
 pub enum ProduceOrigin {
     /// A client.
     Client,
-    /// A coordinator of this broker.
+    /// This broker itself: one of its coordinators, or the writer of audit events or of usage.
     Coordinator,
 }
 

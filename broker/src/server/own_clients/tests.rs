@@ -251,6 +251,22 @@ fn the_node_itself_needs_no_right_pays_no_quota_and_causes_no_audit_event() {
 }
 
 #[test]
+fn audit_events_have_no_key_and_still_reach_a_topic_that_is_compacted_by_default() {
+    let cluster = Cluster::start(1, &["audit.log.topic=audit", "log.cleanup.policy=compact,delete"]);
+    cluster.runtime.block_on(async {
+        produce(&cluster.client("alice", HOME), 1, "on-1").await;
+        let mut consumer = Consumer::new(&cluster.client("admin", HOME), ConsumerConfig::default());
+        consumer.assign_offsets([(TopicPartition::new(AUDIT, PartitionIndex(0)), 0)]);
+        until(async || {
+            let polled = consumer.poll(Duration::from_millis(200)).await.unwrap_or_default();
+            polled.iter().any(|it| !it.records.is_empty())
+        })
+        .await;
+    });
+    cluster.stop();
+}
+
+#[test]
 fn each_broker_writes_usage_wherever_it_is_led_and_no_user_does() {
     let cluster = Cluster::start(2, &["offsets.topic.replication.factor=1"]);
     let records = [NewRecord { value: Some("usage".into()), ..NewRecord::default() }];
