@@ -3,7 +3,6 @@
 //! A task whose feature is off returns `None`, and costs nothing. A task whose feature needs no setting gets its thread
 //! at the first use.
 
-use std::io;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -184,9 +183,9 @@ fn usage(inputs: &mut TaskInputs<'_>) -> Started {
 }
 
 fn files(inputs: &mut TaskInputs<'_>) -> Started {
-    let spawned: io::Result<()> =
-        inputs.file_tasks.take().map_or(Ok(()), |tasks| spawn_files_thread(inputs.broker.clone(), tasks));
-    spawned.map(|()| None).map_err(StartError::Thread)
+    let Some(tasks) = inputs.file_tasks.take() else { return Ok(None) };
+    spawn_files_thread(inputs.broker.clone(), tasks).map_err(StartError::Thread)?;
+    Ok(None)
 }
 
 fn sensor(inputs: &mut TaskInputs<'_>) -> Started {
