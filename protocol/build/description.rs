@@ -1,4 +1,4 @@
-//! What the files in `apis/` say, once they are parsed.
+//! The parsed form of the files in `apis/`.
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;

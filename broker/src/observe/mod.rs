@@ -1,4 +1,4 @@
-//! What a node tells its operators: metrics and probes over HTTP, the audit topic, and logs that are gone.
+//! Reports to operators: metrics and probes over HTTP, the audit topic, and warnings about lost logs.
 
 pub(crate) mod audit_topic;
 pub mod http;

@@ -1,4 +1,4 @@
-//! Who a client is, and what it may do: logins, principals, the authoriser, and the audit log.
+//! Authentication and authorisation: logins, principals, the authoriser, and the audit log.
 //!
 //! `settings` builds these parts from the configuration, and `gate` leads a connection through its login. Nothing here
 //! checks a request by itself: the handler of each API asks (`Call::authorise`), where Kafka does, and answers a refusal.

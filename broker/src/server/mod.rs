@@ -61,7 +61,7 @@ pub struct Server {
     network: Network<Gate<Apis>>,
     /// Serves the services of this node, until the last of them has stopped.
     own_clients: OwnClients,
-    /// Of both networks.
+    /// Watches the threads of `network` and of `own_clients`.
     supervisor: Arc<dyn SuperviseThreads>,
     /// Network of the controller listeners, on a node with other controllers.
     controller_network: Option<Network<Gate<ControllerListener<ControllerApis>>>>,

@@ -1,4 +1,4 @@
-//! What several commands ask of a cluster or do to it, over the Kafka protocol.
+//! Queries and changes of a cluster that several commands share, over the Kafka protocol.
 
 pub(crate) mod ends;
 pub(crate) mod moving;

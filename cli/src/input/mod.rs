@@ -1,4 +1,4 @@
-//! What users write: the options and values that several commands share, and the answers to prompts.
+//! User input: the options and values that several commands share, and the answers to prompts.
 
 pub(crate) mod confirm;
 pub(crate) mod delivery_options;

@@ -1,4 +1,4 @@
-//! What commands need that run on a node itself: its configuration, the owner of its data, and its ports.
+//! Support for commands that run on a node itself: its configuration, the owner of its data, and its ports.
 
 pub(crate) mod data_owner;
 mod options;

@@ -1,6 +1,6 @@
 //! The macros that make structs and codec for an API that is marked `codec=own`. The build script writes their calls.
 //!
-//! What they make has the form of the codec crate's messages, so no caller can tell the two apart.
+//! The generated structs have the form of the codec crate's messages, so no caller can tell the two apart.
 
 /// A struct. A field is given as `name builder: type = default, versions`, then whether it is ignorable, or its tag.
 macro_rules! own_struct {
