@@ -120,6 +120,8 @@ impl Autoscaler {
         let target = self.history.target(now, policy, &bounds);
         let after = staffing::next_fleet(&census, target.brokers, &self.provisioning, &self.spreading);
         self.provisioning.follow(&census, &after);
+        self.provisioning
+            .note_whole(now_ms, weakness(&census, &reports).is_none() && census.replicas.moving.is_empty());
         let note = NoteFleetRequest { before: census.fleet.clone(), after, short_of_disk: self.disks.short() };
         if note.after != note.before || note.short_of_disk != noted_as_short(image) {
             let changes = staffing::changes(&census, &note.after, &target).into_iter();
@@ -177,11 +179,16 @@ impl Autoscaler {
             Measure::Writes | Measure::Reads => self.traffic.busy_replicas(census.image),
             Measure::Requests | Measure::Cpu => replicas,
         };
+        let wanted = reports.values().map(|load| load.wanted_replicas).max().unwrap_or(0);
+        let (present, awaited) = (census.staff().count(), census.awaited());
+        let for_topic = if wanted > present + awaited { wanted - awaited } else { wanted.min(present) };
         Bounds {
-            present: census.staff().count(),
+            present,
+            awaited,
             safe: staffing::fewest_safe(census),
             roomy: Target::new(for_replicas, format!("{replicas} replicas need {for_replicas}"))
                 .at_least(self.disks.fewest_brokers(policy))
+                .at_least(Target::new(for_topic, format!("a new topic asks for {wanted} replicas")))
                 .at_least(staffing::fewest_to_restore(census)),
             useful: useful.max(1),
             hold: hold(census, reports),
@@ -215,9 +222,15 @@ impl Autoscaler {
     }
 }
 
-/// The reason why no broker may begin to leave now, if there is one. An added broker without replicas, such as one that
-/// never started, holds nothing up.
+/// The reason why no broker may begin to leave now, if there is one.
 fn hold(census: &Census<'_>, reports: &Reports) -> Option<String> {
+    let filling = reports.iter().find(|(_, load)| load.full_in_s.is_some());
+    weakness(census, reports).or_else(|| filling.map(|(id, _)| format!("the disk of broker {id} is running full")))
+}
+
+/// The reason why the cluster could not do without some broker, if there is one. An added broker without replicas, such as
+/// one that never started, is none.
+fn weakness(census: &Census<'_>, reports: &Reports) -> Option<String> {
     let mut counted_on = census.staff().filter(|id| census.replicas.on(*id) > 0 || census.fleet.stage(*id).is_none());
     if let Some(id) = counted_on.find(|id| !reports.contains_key(id)) {
         return Some(format!("broker {id} reports no load: it is away, or does not run with --mode serverless"));
@@ -225,9 +238,6 @@ fn hold(census: &Census<'_>, reports: &Reports) -> Option<String> {
     if let Some(partition) = &census.replicas.ailing {
         return Some(format!("{partition} lacks a replica in sync"));
     }
-    if let Some((id, _)) = reports.iter().find(|(_, load)| load.lagging_partitions > 0) {
-        return Some(format!("followers of broker {id} lag"));
-    }
-    let filling = reports.iter().find(|(_, load)| load.full_in_s.is_some());
-    filling.map(|(id, _)| format!("the disk of broker {id} is running full"))
+    let lagging = reports.iter().find(|(_, load)| load.lagging_partitions > 0);
+    lagging.map(|(id, _)| format!("followers of broker {id} lag"))
 }

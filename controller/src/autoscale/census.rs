@@ -42,7 +42,7 @@ pub(super) struct Replicas {
     pub(super) ailing: Option<TopicPartition>,
 }
 
-/// Since when each broker that is registered or added has been out of service.
+/// Since when each broker that is registered, added or expected has been out of service.
 type Absences = BTreeMap<BrokerId, i64>;
 
 impl LastCensus {
@@ -52,7 +52,7 @@ impl LastCensus {
         if applied.is_none() || applied != self.applied {
             (self.applied, self.replicas) = (applied, Arc::new(Replicas::of(image)));
         }
-        let known = image.brokers().map(|broker| broker.id).chain(fleet.0.keys().copied());
+        let known = image.brokers().map(|broker| broker.id).chain(fleet.0.keys().chain(&policy.nodes).copied());
         let away = known.filter(|id| !image.is_active(*id));
         self.absences = away.map(|id| (id, self.absences.get(&id).copied().unwrap_or(now_ms))).collect();
         Census { now_ms, image, policy, fleet, replicas: self.replicas.clone(), absences: self.absences.clone() }
@@ -115,6 +115,16 @@ impl Census<'_> {
     pub(super) fn fixed(&self) -> impl Iterator<Item = &BrokerRegistration> {
         let brokers = self.image.brokers().map(|broker| &**broker);
         brokers.filter(|it| self.fleet.stage(it.id).is_none() && !self.is_lost(it.id) && !it.is_cordoned())
+    }
+
+    /// The number of the operator's nodes that have never registered as brokers, and may still do so.
+    pub(super) fn awaited(&self) -> usize {
+        self.policy.nodes.iter().filter(|id| self.image.broker(**id).is_none() && !self.is_lost(**id)).count()
+    }
+
+    /// Whether an operator has drained a broker, so that it takes no replicas.
+    pub(super) fn is_cordoned(&self, broker: BrokerId) -> bool {
+        self.image.broker(broker).is_some_and(|it| it.is_cordoned())
     }
 
     /// The brokers that the cluster has or waits for, without those that depart.

@@ -1,6 +1,7 @@
 //! Room for data that grows: first more brokers, then shorter retention where a topic allows it.
 //!
-//! Where brokers bring their own disks, the cluster keeps room for a day of growth. A broker whose disk will be full all
+//! Where brokers bring their own disks, the cluster keeps room for the data that is not in the bucket, and for as much of
+//! a day's growth as retention allows. A broker whose disk will be full all
 //! the same is noted in the metadata, and then keeps only `serverless.retention.min.ms` of the topics that set it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -18,7 +19,7 @@ const MINUTE_MS: i64 = 60_000;
 const LONGEST_MS: i64 = 60 * MINUTE_MS;
 const SHORTEST_MS: i64 = 10 * MINUTE_MS;
 /// Time of growth for which room is kept.
-const AHEAD_MS: i64 = 24 * 60 * MINUTE_MS;
+pub const FORECAST_MS: i64 = 24 * 60 * MINUTE_MS;
 /// Share of the disks that may be used.
 const USABLE: f64 = 0.8;
 /// Time until a disk is full at which retention is shortened: if no broker can be added, and in any case.
@@ -33,8 +34,10 @@ const SAMPLES: usize = 3;
 /// The history of the disks.
 #[derive(Debug, Default)]
 pub(super) struct Disks {
-    /// The bytes on all brokers, once a minute, oldest first.
+    /// The bytes on all brokers that are not in the bucket, once a minute, oldest first.
     stored: VecDeque<(i64, u64)>,
+    /// The growth that retention allows, by each sample of the last hour in which all brokers told it.
+    allowed: VecDeque<(i64, u64)>,
     /// The mean size of a broker's disks.
     disk_bytes: u64,
     /// The samples so far for the next values of these two.
@@ -65,6 +68,9 @@ impl Disks {
         self.alarms = short.map(|(id, _)| (*id, self.alarms.get(id).map_or(1, |count| count + 1))).collect();
         self.short_ms.extend(self.alarms.iter().filter(|(_, count)| **count >= SAMPLES).map(|(id, _)| (*id, now_ms)));
         self.short_ms.retain(|id, short_ms| now_ms - *short_ms < RELIEF_MS && census.image.broker(*id).is_some());
+        let allowed = reports.values().try_fold(0, |sum, load| Some(load.growth_bytes?.saturating_add(sum)));
+        self.allowed.extend(allowed.map(|bytes| (now_ms, bytes)));
+        while self.allowed.pop_front_if(|(time_ms, _)| now_ms - *time_ms > LONGEST_MS).is_some() {}
         self.measure(census, reports);
     }
 
@@ -78,7 +84,8 @@ impl Disks {
         }
         let disks = reports.values().filter_map(|load| Some(load.free_bytes? as f64 + load.stored_bytes as f64));
         let disk_bytes = disks.clone().sum::<f64>() / disks.count().max(1) as f64;
-        self.sizes.push((reports.values().fold(0, |sum, it| it.stored_bytes.saturating_add(sum)), disk_bytes as u64));
+        let local = reports.values().map(|load| load.stored_bytes.saturating_sub(load.uploaded_bytes));
+        self.sizes.push((local.fold(0, u64::saturating_add), disk_bytes as u64));
         if self.sizes.len() == SAMPLES {
             let (stored, disks) = self.sizes.drain(..).unzip();
             self.stored.retain(|(time_ms, _)| now_ms - time_ms <= LONGEST_MS);
@@ -102,12 +109,18 @@ impl Disks {
         }
         let growth = match last_ms - first_ms {
             ..SHORTEST_MS => 0.0,
-            elapsed_ms => stored.saturating_sub(*first) as f64 * AHEAD_MS as f64 / elapsed_ms as f64,
+            elapsed_ms => stored.saturating_sub(*first) as f64 * FORECAST_MS as f64 / elapsed_ms as f64,
         };
+        let growth = self.allowed_growth().map_or(growth, |allowed| growth.min(allowed));
         let brokers = ((*stored as f64 + growth) / (self.disk_bytes as f64 * USABLE)).ceil() as usize;
         let [stored, growth, disk] =
             [*stored as f64, growth, self.disk_bytes as f64].map(|it| Resource::DiskBytes.figure(it));
         Target::new(brokers, format!("{stored} of data and {growth} more in a day need {brokers} disks of {disk}"))
+    }
+
+    fn allowed_growth(&self) -> Option<f64> {
+        let sum: f64 = self.allowed.iter().map(|(_, bytes)| *bytes as f64).sum();
+        (!self.allowed.is_empty()).then(|| sum / self.allowed.len() as f64)
     }
 
     /// Warnings about disks, for the operator.

@@ -12,4 +12,6 @@ pub struct Instance {
     pub handle: String,
     /// Whether it runs, or is on its way to run.
     pub is_running: bool,
+    /// Whether a restart may give it a newer program or newer settings.
+    pub is_outdated: bool,
 }

@@ -22,12 +22,19 @@ pub struct BrokerLoad {
     pub cpu_percent: u64,
     /// Bytes of all its logs.
     pub stored_bytes: u64,
+    /// Those of them that are in the bucket too, and leave the disks when these fill.
+    pub uploaded_bytes: u64,
+    /// The most by which the replicas of the partitions that it leads grow within [`FORECAST_MS`](super::FORECAST_MS),
+    /// at their present rates and with their retention. `None` from an earlier release.
+    pub growth_bytes: Option<u64>,
     /// Bytes that can still be written to its disks, if they tell.
     pub free_bytes: Option<u64>,
     /// Time until its fullest disk refuses clients, if that is foreseen: 0 if it does already.
     pub full_in_s: Option<u64>,
     /// Partitions that it leads with a follower out of sync. Replicas that a move adds do not count.
     pub lagging_partitions: u64,
+    /// The most replicas that a new topic has lately asked it for in vain; 0 if none has.
+    pub wanted_replicas: usize,
     /// The partitions that it leads: the busiest and the largest, if they are many.
     pub partitions: Vec<PartitionTraffic>,
     /// Its use of the cluster's limits.
@@ -43,7 +50,7 @@ pub struct PartitionTraffic {
     pub in_bytes_per_s: u64,
     /// Bytes a second to consumers.
     pub out_bytes_per_s: u64,
-    /// Bytes of its log.
+    /// Bytes that a move copies: those of its log that are not in the bucket.
     pub size_bytes: u64,
     /// Whether its limit makes producers or consumers wait. The rates may be 0 meanwhile.
     #[serde(default)]

@@ -14,7 +14,7 @@
 //! | `provisioning`, `instance` | the next call of the provisioner |
 //! | `spreading`, `traffic` | moves of replicas and leaderships; the load of each partition |
 //! | `disks`, `hot_topics` | brokers and retention for data that grows; partitions for topics that are hot |
-//! | `autoscaler`, `status` | the order of all this; its explanation |
+//! | `autoscaler`, `status`, `words` | the order of all this; its explanation |
 //! | `replay` | a recorded load, played against `target` |
 //!
 //! Invariants:
@@ -25,6 +25,7 @@
 //!   started too late, so an id from `first_id` on is safe only as long as the list does not name it.
 //! - A broker counts against the ceiling until its id is free again, so instances that never start do not pile up.
 //! - The provisioner's word changes no replica of a broker that the cluster asked for.
+//! - A broker in service is restarted only while all others serve and every replica is in sync.
 //! - No partition loses a replica or a zone because a broker in service leaves.
 //! - All other state is soft. A new active controller adds brokers within seconds, and removes none before it has watched
 //!   the load for as long as any controller must.
@@ -46,16 +47,17 @@ mod status;
 mod surplus;
 mod target;
 mod traffic;
+mod words;
 
 pub use autoscaler::{Autoscaler, Now, Reports, SAMPLE_INTERVAL_MS, Steps};
 pub use demand::Measure;
-pub use disks::short_of_disk;
+pub use disks::{FORECAST_MS, short_of_disk};
 pub use hot_topics::MAX_PARTITIONS;
 pub use instance::Instance;
 pub use load::{BrokerLoad, PartitionTraffic};
 pub use policy::{Capacity, Policy};
 pub use provisioning::{Outcome, ProvisionerCall};
-pub use replay::{Cluster as ReplayedCluster, MAX_TRACE_SECONDS, Replay, TracePoint, replay};
+pub use replay::{Cluster as ReplayedCluster, Limited, MAX_TRACE_SECONDS, Replay, TracePoint, replay};
 pub use schedule::{Schedule, ScheduleError};
 pub use status::{BrokerStatus, Decision, Status, Use};
 

@@ -19,15 +19,16 @@ pub struct Policy {
     pub capacity: Capacity,
     /// Share of the capacity that is kept free, from 0 to below 1.
     pub headroom: f64,
-    /// The least time for which the load must have fitted on fewer brokers before one is removed. Longer waits are
-    /// multiples of it.
+    /// Time for which the load must have fitted on fewer brokers before one is removed.
     pub scale_in_after_ms: i64,
-    /// The same time for a cluster without traffic.
+    /// The same time for a cluster without traffic, as long as its traffic does not keep coming back.
     pub sleep_after_ms: i64,
     /// Time after which a broker that is not in service no longer counts.
     pub lost_after_ms: i64,
     /// The lowest id of an added broker.
     pub first_id: BrokerId,
+    /// Nodes of the operator that are expected to register as brokers.
+    pub nodes: Vec<BrokerId>,
     /// Zones for added brokers; empty for those of the other brokers.
     pub zones: Vec<Arc<str>>,
     /// Bytes a second that producers may write to a partition.

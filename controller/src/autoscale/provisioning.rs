@@ -1,7 +1,8 @@
-//! The next call of the provisioner: start a broker that is wanted and away, remove one that is retired, or list them.
+//! The next call of the provisioner: start a broker that is wanted and away, remove one that is retired, restart one that
+//! is outdated, or list them.
 //!
 //! One call is under way at a time. A call that failed, or did not help, is repeated ever more slowly, and others take
-//! their turns meanwhile. A list only finds surplus instances and confirms removals.
+//! their turns meanwhile. A list only finds surplus and outdated instances, and confirms removals.
 //!
 //! A removal that failed may still land, and so may one of an earlier controller. Its handle protects a new instance, but
 //! not an old one that a list has hidden. So the id is not used again for a while.
@@ -12,6 +13,7 @@ use std::sync::Arc;
 use weir_protocol::ids::BrokerId;
 
 use super::census::Census;
+use super::words::span;
 use super::{Fleet, Instance, Stage, staffing};
 
 /// Pause before the first repetition of a call. Each further one waits twice as long.
@@ -19,12 +21,18 @@ const FIRST_PAUSE_MS: i64 = 500;
 const MAX_PAUSE_MS: i64 = 30_000;
 /// Interval between lists while nothing changes.
 const LIST_INTERVAL_MS: i64 = 30_000;
+/// The same while an instance is outdated.
+const OUTDATED_LIST_INTERVAL_MS: i64 = 2_000;
+/// Time for which the cluster must have been whole before a broker is restarted.
+const WHOLE_MS: i64 = 3_000;
 /// Least pause between lists, whatever they show.
 const MIN_LIST_PAUSE_MS: i64 = 200;
 /// Time for which a removal without an answer may still land.
 const LATE_CALL_MS: i64 = 60_000;
 /// Time that a broker may take to come into service, or to leave it, before the operator is told.
 const PATIENCE_MS: i64 = 10_000;
+/// The same for a broker with a disk of its own, which may first need a machine and an image.
+const MACHINE_PATIENCE_MS: i64 = 120_000;
 
 /// A call of the provisioner.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +43,8 @@ pub enum ProvisionerCall {
     Start(BrokerId, Option<Arc<str>>),
     /// Stop an instance and release its disk.
     Remove(Instance),
+    /// Stop an instance, if it is still outdated, and keep its disk. It then starts as any broker that is away.
+    Restart(Instance),
 }
 
 /// The outcome of a call: the instances for [`ProvisionerCall::List`] and none for the others, or a sentence.
@@ -62,6 +72,7 @@ enum Errand {
     Start(BrokerId),
     List,
     Remove(std::cmp::Reverse<BrokerId>),
+    Restart(BrokerId),
 }
 
 /// The calls so far for an errand that is not finished.
@@ -104,6 +115,8 @@ pub(super) struct Provisioning {
     list_ms: i64,
     /// The registered brokers at the last list.
     registered: Vec<BrokerId>,
+    /// Since when the cluster could do without any one broker.
+    whole_ms: Option<i64>,
 }
 
 impl Provisioning {
@@ -146,6 +159,11 @@ impl Provisioning {
         self.under_way.iter_mut().for_each(|call| call.retired.retain(is_retired));
     }
 
+    /// Notes whether every broker serves, every replica is in sync, and nothing moves.
+    pub(super) fn note_whole(&mut self, now_ms: i64, is_whole: bool) {
+        self.whole_ms = is_whole.then(|| self.whole_ms.unwrap_or(now_ms));
+    }
+
     /// The next call, if one is due. Its outcome must go to [`Provisioning::on_outcome`].
     pub(super) fn next_call(&mut self, census: &Census<'_>) -> Option<ProvisionerCall> {
         let retired: BTreeSet<_> = census.fleet.in_stage(Stage::Retired).collect();
@@ -169,6 +187,7 @@ impl Provisioning {
                 assert!(is_spare, "broker {} is removed only when it is retired and empty", instance.broker);
                 ProvisionerCall::Remove(instance)
             }
+            Errand::Restart(id) => ProvisionerCall::Restart(self.listing.as_ref()?.instances.get(&id)?.clone()),
         };
         self.under_way = Some(UnderWay { errand, call: call.clone(), since_ms: census.now_ms, retired });
         Some(call)
@@ -187,7 +206,22 @@ impl Provisioning {
         let has_news = census.image.brokers().any(|broker| !self.registered.contains(&broker.id));
         let list = (census.now_ms >= self.list_ms || self.listing.is_none() || has_news).then_some(Errand::List);
         let is_fresh = self.listing.as_ref().is_some_and(|it| census.now_ms - it.time_ms < MIN_LIST_PAUSE_MS);
-        census.fleet.0.iter().filter_map(errand).chain(list).filter(|it| *it != Errand::List || !is_fresh).collect()
+        let errands = census.fleet.0.iter().filter_map(errand).chain(list);
+        let errands = errands.chain(self.next_to_restart(census).map(Errand::Restart));
+        errands.filter(|it| *it != Errand::List || !is_fresh).collect()
+    }
+
+    /// An outdated broker that does not come up, or else the last one, if the cluster can do without it. An instance that
+    /// does not run may be the one before, which is still stopping.
+    fn next_to_restart(&self, census: &Census<'_>) -> Option<BrokerId> {
+        let instances = self.listing.as_ref()?.instances.values();
+        let instances =
+            instances.filter(|it| matches!(census.fleet.stage(it.broker), Some(Stage::Serving | Stage::Leaving)));
+        let mut outdated = instances.clone().filter(|it| it.is_outdated && it.is_running).map(|it| it.broker);
+        let broken = outdated.clone().find(|id| census.away_ms(*id) >= Some(PATIENCE_MS));
+        let is_safe = self.whole_ms.is_some_and(|since_ms| census.now_ms - since_ms >= WHOLE_MS)
+            && instances.clone().all(|it| it.is_running);
+        broken.or_else(|| outdated.next_back().filter(|_| is_safe))
     }
 
     /// Takes the outcome of the call under way. Instances with ids below `first_id` are not the provisioner's.
@@ -196,9 +230,10 @@ impl Provisioning {
         match (call, &outcome) {
             (ProvisionerCall::List, Ok(instances)) => {
                 let own = instances.iter().filter(|instance| instance.broker >= first_id);
+                let has_outdated = own.clone().any(|instance| instance.is_outdated);
                 let instances = own.map(|it| (it.broker, it.clone())).collect();
                 self.listing = Some(Listing { time_ms: now_ms, instances, retired });
-                self.list_ms = now_ms + LIST_INTERVAL_MS;
+                self.list_ms = now_ms + if has_outdated { OUTDATED_LIST_INTERVAL_MS } else { LIST_INTERVAL_MS };
                 self.attempts.remove(&errand);
                 return;
             }
@@ -209,6 +244,7 @@ impl Provisioning {
                 failed_ms.extend(outcome.is_err().then_some((handle, now_ms + LATE_CALL_MS)));
                 self.list_ms = now_ms;
             }
+            (ProvisionerCall::Restart(_), _) => self.list_ms = now_ms,
             (ProvisionerCall::Start(..), _) => {}
         }
         let first = Attempts { first_ms: now_ms, next_ms: now_ms, pause_ms: FIRST_PAUSE_MS, error: None };
@@ -225,8 +261,9 @@ impl Provisioning {
 
     /// Warnings about the provisioner, for the operator.
     pub(super) fn problems(&self, census: &Census<'_>) -> Vec<String> {
+        let patience_ms = if census.policy.adds_disks { MACHINE_PATIENCE_MS } else { PATIENCE_MS };
         let problem = |(errand, attempts): (&Errand, &Attempts)| {
-            let is_late = census.now_ms - attempts.first_ms >= PATIENCE_MS;
+            let is_late = census.now_ms - attempts.first_ms >= patience_ms.min(census.policy.lost_after_ms);
             if matches!(errand, Errand::Remove(id) if self.is_gone(census, id.0)) {
                 return None;
             }
@@ -234,6 +271,7 @@ impl Provisioning {
                 (Errand::List, Some(error)) => format!("the provisioner cannot list the brokers: {error}"),
                 (Errand::Start(id), Some(error)) => format!("the provisioner cannot start broker {id}: {error}"),
                 (Errand::Remove(id), Some(error)) => format!("the provisioner cannot remove broker {}: {error}", id.0),
+                (Errand::Restart(id), Some(error)) => format!("the provisioner cannot restart broker {id}: {error}"),
                 (Errand::Start(id), None) if is_late => {
                     format!("the provisioner has started broker {id}, but it is not in service: see that broker's log")
                 }
@@ -251,7 +289,7 @@ impl Provisioning {
         let unlisted =
             unlisted.map(|id| format!("broker {id} is empty and runs, but the provisioner does not list it: stop it"));
         let silent = self.under_way.as_ref().filter(|call| census.now_ms - call.since_ms >= PATIENCE_MS);
-        let silent = silent.map(|_| format!("the provisioner has not answered for {} s", PATIENCE_MS / 1000));
+        let silent = silent.map(|_| format!("the provisioner has not answered for {}", span(PATIENCE_MS)));
         self.attempts.iter().filter_map(problem).chain(unlisted).chain(silent).collect()
     }
 }

@@ -240,7 +240,7 @@ fn heat(census: &Census<'_>, traffic: &Traffic, partition: &TopicPartition) -> u
 fn cluster_load(census: &Census<'_>, reports: &Reports, traffic: &Traffic, takers: &BTreeSet<BrokerId>) -> ClusterLoad {
     let mut load = ClusterLoad::default();
     for broker in census.image.brokers() {
-        let free_bytes = reports.get(&broker.id).and_then(|load| load.free_bytes);
+        let free_bytes = reports.get(&broker.id).and_then(|it| Some(it.free_bytes?.saturating_add(it.uploaded_bytes)));
         let (rack, takes_replicas) = (broker.rack.clone(), takers.contains(&broker.id));
         load.brokers.insert(broker.id, BrokerCapacity { rack, takes_replicas, free_bytes });
     }

@@ -2,7 +2,7 @@
 //!
 //! A broker that is wanted again while it is leaving stays, because it still has data. So does one that a partition cannot
 //! do without. Otherwise the lowest free id is added, if the ceiling has room beside the brokers that depart.
-//! The broker that goes is one that does not run, or else the last one of the fullest zone.
+//! The broker that goes is one that does not run, or else the last one of the fullest zone; in a stack, the last of all.
 //!
 //! In a stack ([`Policy::is_stacked`](super::Policy::is_stacked)) a broker is retired only once all above it are, and none
 //! is added above a retired one. Otherwise the retired one could neither be removed nor serve again.
@@ -16,6 +16,7 @@ use super::census::Census;
 use super::provisioning::Provisioning;
 use super::spreading::Spreading;
 use super::target::Target;
+use super::words::span;
 use super::{Fleet, Stage};
 
 /// The most brokers in a fleet. Further instances that a provisioner lists wait until some are removed.
@@ -68,7 +69,10 @@ pub(super) fn changes(census: &Census<'_>, after: &Fleet, target: &Target) -> Ve
         let (verb, reason) = match (census.fleet.stage(*id), stage) {
             (None, Stage::Leaving) => ("leaves", "the provisioner has it, and the cluster did not ask for it".into()),
             (Some(Stage::Serving), Stage::Leaving) if census.is_lost(*id) => {
-                ("leaves", format!("it has not been in service for {} s", census.policy.lost_after_ms / 1000))
+                ("leaves", format!("it has not been in service for {}", span(census.policy.lost_after_ms)))
+            }
+            (Some(Stage::Serving), Stage::Leaving) if census.is_cordoned(*id) => {
+                ("leaves", "an operator has drained it".into())
             }
             (Some(Stage::Leaving), Stage::Serving) if indispensable(census) == Some(*id) => {
                 ("stays", fewest_safe(census).reason)
@@ -110,7 +114,8 @@ fn surplus(census: &Census<'_>, provisioning: &Provisioning) -> impl Iterator<It
 /// after the broker began to leave, or another broker has gone since.
 fn indispensable(census: &Census<'_>) -> Option<BrokerId> {
     let leaving = census.fleet.in_stage(Stage::Leaving).filter(|id| census.replicas.on(*id) > 0);
-    let mut leaving = leaving.filter_map(|id| census.image.broker(id)).filter(|it| it.is_active()).peekable();
+    let leaving = leaving.filter_map(|id| census.image.broker(id));
+    let mut leaving = leaving.filter(|it| it.is_active() && !it.is_cordoned()).peekable();
     leaving.peek()?;
     let staff = zones(census, &census.fleet);
     let zones: BTreeSet<_> = staff.values().collect();
@@ -124,7 +129,7 @@ fn indispensable(census: &Census<'_>) -> Option<BrokerId> {
 fn needs_successor(census: &Census<'_>, broker: BrokerId) -> bool {
     let came_up = census.image.broker(broker).is_some() || census.replicas.on(broker) > 0;
     let covers_retired = || census.fleet.in_stage(Stage::Retired).any(|id| id < broker);
-    census.is_lost(broker) && (!census.policy.is_stacked || came_up || covers_retired())
+    census.is_cordoned(broker) || (census.is_lost(broker) && (!census.policy.is_stacked || came_up || covers_retired()))
 }
 
 /// Whether a broker of a stack lies below one that is not retired.
@@ -135,7 +140,7 @@ fn is_covered(census: &Census<'_>, fleet: &Fleet, broker: BrokerId) -> bool {
 /// The leaving broker that serves again. In a stack, one that is still on its way is as good as a new one.
 fn next_to_stay(census: &Census<'_>, fleet: &Fleet) -> Option<BrokerId> {
     let leaving = || fleet.in_stage(Stage::Leaving);
-    let in_service = leaving().find(|id| census.image.is_active(*id));
+    let in_service = leaving().find(|id| census.image.is_active(*id) && !census.is_cordoned(*id));
     in_service.or_else(|| leaving().find(|id| census.policy.is_stacked && !needs_successor(census, *id)))
 }
 
@@ -166,7 +171,8 @@ fn has_room(census: &Census<'_>, fleet: &Fleet, spreading: &Spreading) -> bool {
 fn next_to_leave(census: &Census<'_>, fleet: &Fleet) -> Option<BrokerId> {
     let zones = zones(census, fleet);
     let neighbours = |id: &BrokerId| zones.values().filter(|zone| Some(*zone) == zones.get(id)).count();
-    fleet.in_stage(Stage::Serving).max_by_key(|id| (!census.image.is_active(*id), neighbours(id), *id))
+    let crowding = |id: &BrokerId| if census.policy.is_stacked { 0 } else { neighbours(id) };
+    fleet.in_stage(Stage::Serving).max_by_key(|id| (!census.image.is_active(*id), crowding(id), *id))
 }
 
 /// The zone of each fixed and each serving broker. A broker that is not registered yet goes to the zone with the fewest.
@@ -187,13 +193,15 @@ pub(super) fn zones(census: &Census<'_>, fleet: &Fleet) -> Zones {
     zones
 }
 
-/// The fewest brokers on which the replicas of a leaving broker that is lost can be restored.
+/// The fewest brokers on which the replicas of a leaving broker that is lost or drained can be restored.
 pub(super) fn fewest_to_restore(census: &Census<'_>) -> Target {
     let (replicas, widest) = &census.replicas.widest;
-    let lost = census.fleet.in_stage(Stage::Leaving).find(|id| census.is_lost(*id) && census.replicas.on(*id) > 0);
-    let target =
-        |id| Target::new(*replicas, format!("broker {id} is lost, and topic {widest} has {replicas} replicas"));
-    lost.map(target).unwrap_or_default()
+    let mut leaving = census.fleet.in_stage(Stage::Leaving).filter(|id| census.replicas.on(*id) > 0);
+    let target = |id| {
+        let state = if census.is_lost(id) { "lost" } else { "drained" };
+        Target::new(*replicas, format!("broker {id} is {state}, and topic {widest} has {replicas} replicas"))
+    };
+    leaving.find(|id| census.is_lost(*id) || census.is_cordoned(*id)).map(target).unwrap_or_default()
 }
 
 /// The fewest brokers on which every partition keeps its replicas and its zones.
@@ -201,7 +209,17 @@ pub(super) fn fewest_safe(census: &Census<'_>) -> Target {
     let ((replicas, widest), (zones, most_spread)) = (&census.replicas.widest, &census.replicas.most_zones);
     let fixed = census.fixed().count();
     let fixed_zones: BTreeSet<_> = census.fixed().map(|broker| &broker.rack).collect();
-    let for_zones = fixed + zones.saturating_sub(fixed_zones.len());
+    let mut for_zones = fixed + zones.saturating_sub(fixed_zones.len());
+    if census.policy.is_stacked {
+        // A broker that brings a zone keeps all those below it.
+        let (mut reached, mut kept) = (fixed_zones, fixed);
+        for (id, count) in census.fleet.in_stage(Stage::Serving).zip(fixed + 1..) {
+            if reached.len() < *zones && census.image.broker(id).is_some_and(|it| reached.insert(&it.rack)) {
+                kept = count;
+            }
+        }
+        for_zones = for_zones.max(kept);
+    }
     Target::new(fixed, format!("an operator started {fixed}"))
         .at_least(Target::new(*replicas, format!("topic {widest} has {replicas} replicas")))
         .at_least(Target::new(for_zones, format!("topic {most_spread} has replicas in {zones} zones")))

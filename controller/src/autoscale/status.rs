@@ -9,6 +9,7 @@ use weir_protocol::ids::BrokerId;
 use super::census::Census;
 use super::demand::Demand;
 use super::target::History;
+use super::words::span;
 use super::{BrokerLoad, Measure, Reports, Stage, staffing};
 
 /// The state of scaling.
@@ -129,11 +130,10 @@ pub(super) fn outlook(census: &Census<'_>, history: &History, brokers: usize, fe
         outlook.push(format!("grows with {measure} above {} for 3 s", figure(brokers as f64 * policy.usable())));
     }
     if brokers > fewest {
-        let below = figure(History::shrinks_below(policy, brokers));
-        let seconds = (history.shrinks_in_ms(census.now_ms, policy, brokers).max(0) as u64).div_ceil(1000);
-        let sooner = if brokers > fewest + 1 { ", or sooner with less" } else { "" };
-        outlook.push(format!("shrinks with {measure} below {below} for another {seconds} s{sooner}"));
-        outlook.push(format!("shrinks to {fewest} after {} s without traffic", policy.sleep_after_ms / 1000));
+        let below = figure((brokers - 1) as f64 * policy.usable());
+        let left = span(history.shrinks_in_ms(census.now_ms, policy, brokers));
+        outlook.push(format!("shrinks with {measure} below {below} for another {left}"));
+        outlook.push(format!("shrinks to {fewest} after {} without traffic", span(history.sleep_after_ms(policy))));
     }
     outlook
 }

@@ -1,8 +1,7 @@
 //! The number of brokers that a cluster should have, and the reason.
 //!
-//! Up is quick and down is slow. The cluster grows for a load that has lasted three samples, or that is too high on
-//! average over thirty; no single sample changes anything. It shrinks when the load fits with a margin, and
-//! `surplus` lets the spare brokers go.
+//! The cluster grows for a load that has lasted three samples, or that is too high on average over thirty; no single
+//! sample changes anything. It shrinks when `surplus` lets the spare brokers go.
 
 use std::collections::VecDeque;
 
@@ -16,8 +15,6 @@ const LASTING_SAMPLES: usize = 3;
 const MEAN_SAMPLES: usize = 30;
 /// Share of a broker below which no measure stands out.
 const NOTABLE_LOAD: f64 = 0.1;
-/// Factor by which the load could rise on fewer brokers without calling the removed one back.
-const HYSTERESIS: f64 = 1.05;
 
 /// The history of the load.
 #[derive(Debug)]
@@ -34,6 +31,8 @@ pub(super) struct History {
 pub(super) struct Bounds {
     /// The brokers that the cluster has or waits for.
     pub(super) present: usize,
+    /// The operator's nodes that have not registered yet. No broker is added to the floor in their place.
+    pub(super) awaited: usize,
     /// The fewest that keep every partition as safe as it is. It only holds brokers back, also above the ceiling.
     pub(super) safe: Target,
     /// The fewest that have room for the replicas and their data.
@@ -93,10 +92,13 @@ impl History {
     pub(super) fn target(&mut self, now: Now, policy: &Policy, bounds: &Bounds) -> Target {
         let now_ms = now.monotonic_ms;
         let load = self.load(now_ms, policy);
-        let for_load = |load| policy.brokers_for(load).min(bounds.useful);
-        self.surplus.note_need(now_ms, for_load(load * HYSTERESIS).max(bounds.roomy.brokers).min(policy.ceiling));
-        let floor = self.floor(now, policy);
-        let needed = Target::new(for_load(load), self.load_reason(load, policy, bounds));
+        let for_load = policy.brokers_for(load).min(bounds.useful);
+        self.surplus.note_need(now_ms, for_load.max(bounds.roomy.brokers).min(policy.ceiling));
+        if for_load.min(policy.ceiling) > bounds.present {
+            self.surplus.note_growth(now_ms, policy);
+        }
+        let floor = self.floor(now, policy, bounds);
+        let needed = Target::new(for_load, self.load_reason(load, policy, bounds));
         let needed = if policy.brokers_for(load) > 1 { needed.at_least(floor) } else { floor.at_least(needed) };
         let mut needed = needed.at_least(bounds.roomy.clone());
         if needed.brokers > policy.ceiling {
@@ -105,30 +107,33 @@ impl History {
         if needed.brokers >= bounds.present {
             return needed;
         }
-        let (needed, is_asleep) = (needed.at_least(bounds.safe.clone()), self.is_asleep(now_ms, policy));
-        let smaller = self.surplus.kept(now_ms, policy, is_asleep, bounds.present, needed);
-        match &bounds.hold {
-            Some(hold) if smaller.brokers < bounds.present => {
-                Target::new(bounds.present, format!("{} would do, but {hold}", smaller.brokers))
-            }
-            _ => {
-                if smaller.brokers < bounds.present && load < self.mean() {
-                    // The load that has gone must not count again when its mean has sunk a little.
-                    self.samples.iter_mut().for_each(|sample| *sample = sample.min(load));
-                }
-                Target { brokers: smaller.brokers.min(bounds.present), ..smaller }
-            }
+        let is_asleep = self.is_asleep(now_ms, policy);
+        let kept = self.surplus.kept(now_ms, policy, is_asleep, bounds.present);
+        let smaller = needed.at_least(bounds.safe.clone()).at_least(kept);
+        if smaller.brokers >= bounds.present {
+            return Target { brokers: bounds.present, ..smaller };
         }
+        if let Some(hold) = &bounds.hold {
+            return Target::new(bounds.present, format!("{} would do, but {hold}", smaller.brokers));
+        }
+        if is_asleep {
+            self.surplus.note_sleep(now_ms);
+        }
+        if load < self.mean() {
+            // The load that has gone must not count again when its mean has sunk a little.
+            self.samples.iter_mut().for_each(|sample| *sample = sample.min(load));
+        }
+        smaller
     }
 
     /// The time until the load alone lets one of `present` brokers go, if it needs all others.
     pub(super) fn shrinks_in_ms(&self, now_ms: i64, policy: &Policy, present: usize) -> i64 {
-        self.surplus.one_goes_in_ms(now_ms, policy, self.is_asleep(now_ms, policy), present)
+        self.surplus.goes_in_ms(now_ms, policy, self.is_asleep(now_ms, policy), present)
     }
 
-    /// The load, in fully used brokers, below which one broker of `present` is not needed.
-    pub(super) fn shrinks_below(policy: &Policy, present: usize) -> f64 {
-        present.saturating_sub(1) as f64 * policy.usable() / HYSTERESIS
+    /// The time without traffic after which the cluster sleeps.
+    pub(super) fn sleep_after_ms(&self, policy: &Policy) -> i64 {
+        self.surplus.sleep_after_ms(policy)
     }
 
     /// The load that counts, in fully used brokers.
@@ -165,14 +170,21 @@ impl History {
         }
     }
 
-    fn floor(&self, now: Now, policy: &Policy) -> Target {
-        let state = if self.is_asleep(now.monotonic_ms, policy) { "there is no traffic" } else { "the load fits" };
+    fn floor(&self, now: Now, policy: &Policy, bounds: &Bounds) -> Target {
+        let state =
+            if self.is_asleep(now.monotonic_ms, policy) { "there is no traffic, and " } else { "the load fits, and " };
+        let state = if policy.floor > bounds.present { "" } else { state };
         let scheduled = policy.schedule.floor_at(now.wall_ms);
-        Target::new(policy.floor, format!("{state}, and the floor is {}", policy.floor))
-            .at_least(Target::new(scheduled, format!("the schedule asks for {scheduled}")))
+        let floor = Target::new(policy.floor, format!("{state}the floor is {}", policy.floor))
+            .at_least(Target::new(scheduled, format!("the schedule asks for {scheduled}")));
+        if floor.brokers <= bounds.present || bounds.awaited == 0 {
+            return floor;
+        }
+        let reason = format!("{}; {} of the operator's nodes are still to come", floor.reason, bounds.awaited);
+        Target::new(floor.brokers.saturating_sub(bounds.awaited).max(bounds.present), reason)
     }
 
     fn is_asleep(&self, now_ms: i64, policy: &Policy) -> bool {
-        now_ms - self.traffic_ms >= policy.sleep_after_ms
+        now_ms - self.traffic_ms >= self.sleep_after_ms(policy)
     }
 }

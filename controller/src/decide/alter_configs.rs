@@ -46,8 +46,9 @@ impl ResourceChanges for ResourceConfigValues {
         config_changes::check_keys(self.configs.iter().map(|(key, _)| key), nulls.map(|(key, _)| key))?;
         let resource = &self.resource;
         let existing = config_changes::existing(image, resource);
-        let configs: ResourceConfigs =
+        let mut configs: ResourceConfigs =
             self.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).collect();
+        config_changes::complete(image, resource, &mut configs, context);
         config_changes::check(image, resource, &configs, Existence::Required, context)?;
         let set = configs
             .iter()

@@ -33,6 +33,16 @@ pub trait ConfigCatalog: Send + Sync {
         Ok(())
     }
 
+    /// A key that `configs` lack and that the cluster sets on this topic by itself, with its value.
+    fn implied(
+        &self,
+        _image: &MetadataImage,
+        _topic: &str,
+        _configs: &ResourceConfigs,
+    ) -> Option<(Arc<str>, Arc<str>)> {
+        None
+    }
+
     /// Whether a key holds a list, so that it can be appended to.
     fn is_list(&self, resource_type: ConfigResourceType, key: &str) -> bool;
 

@@ -125,6 +125,21 @@ pub(super) fn must_record(resource: &ConfigResource, before: Option<&Arc<str>>, 
     before != after || resource.resource_type == ConfigResourceType::Broker
 }
 
+/// Adds the key that the cluster sets on a topic by itself, if there is one, and returns it.
+pub(super) fn complete(
+    image: &MetadataImage,
+    resource: &ConfigResource,
+    configs: &mut ResourceConfigs,
+    context: &Context<'_>,
+) -> Option<Arc<str>> {
+    if resource.resource_type != ConfigResourceType::Topic {
+        return None;
+    }
+    let (key, value) = context.catalog.implied(image, &resource.name, configs)?;
+    configs.insert(key.clone(), value);
+    Some(key)
+}
+
 /// Checks all configs that a resource would have after a change.
 pub(super) fn check(
     image: &MetadataImage,

@@ -172,10 +172,11 @@ fn check_configs(image: &MetadataImage, topic: &NewTopic, context: &Context<'_>)
         let message = format!("Null value not supported for topic configs: {}", nulls.join(","));
         return Err(ApiError::new(ErrorCode::InvalidConfig, message));
     }
-    let configs: ResourceConfigs =
+    let mut configs: ResourceConfigs =
         topic.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).collect();
+    let resource = ConfigResource::topic(topic.name.clone());
+    config_changes::complete(image, &resource, &mut configs, context);
     if !configs.is_empty() {
-        let resource = ConfigResource::topic(topic.name.clone());
         config_changes::check(image, &resource, &configs, Existence::Created, context)?;
     }
     Ok(configs)

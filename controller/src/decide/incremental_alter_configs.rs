@@ -108,6 +108,13 @@ impl ResourceChanges for ResourceConfigOperations {
                 records.push(config_changes::record(resource, &operation.key, after));
             }
         }
+        if let Some(key) = config_changes::complete(image, resource, &mut configs, context) {
+            // A record that deletes the key would take effect, even if the next one sets it again.
+            records.retain(|record| record.name != key);
+            if existing.get(&key) != configs.get(&key) {
+                records.push(config_changes::record(resource, &key, configs.get(&key).cloned()));
+            }
+        }
         config_effects::check(image, resource, &records)?;
         config_changes::check(image, resource, &configs, Existence::Required, context)?;
         Ok(records)

@@ -31,6 +31,27 @@ fn room_is_kept_for_a_day_of_growth_where_brokers_bring_disks() {
 }
 
 #[test]
+fn no_room_is_kept_for_growth_that_retention_prevents() {
+    for (allowed, brokers) in [(2 * GB, 1), (100 * GB, 2)] {
+        let mut rig = Rig::single();
+        (rig.policy.adds_disks, rig.report.growth_bytes) = (true, Some(0));
+        rig.reports.entry(1).or_default().growth_bytes = Some(allowed);
+        let targets: Vec<_> = (0..13).map(|minute| store(&mut rig, minute * GB).run(60).target()).collect();
+        assert_eq!(targets[12], brokers, "{}", rig.reason());
+    }
+}
+
+#[test]
+fn data_in_the_bucket_keeps_no_brokers() {
+    for (uploaded_bytes, brokers) in [(0, 2), (89 * GB, 1)] {
+        let mut rig = Rig::single();
+        rig.policy.adds_disks = true;
+        store(&mut rig, 90 * GB).reports.entry(1).or_default().uploaded_bytes = uploaded_bytes;
+        assert_eq!(rig.run(10).target(), brokers);
+    }
+}
+
+#[test]
 fn a_single_report_neither_adds_a_broker_nor_shortens_retention() {
     let mut rig = Rig::single();
     rig.policy.adds_disks = true;

@@ -4,6 +4,8 @@ mod ceiling;
 mod disks;
 mod hot_topics;
 mod provisioning;
+mod replay;
+mod restarts;
 mod rig;
 mod spreading;
 mod staffing;

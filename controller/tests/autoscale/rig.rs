@@ -37,6 +37,8 @@ pub(crate) struct Rig {
     pub(crate) fails: fn(&ProvisionerCall) -> bool,
     /// The brokers that the provisioner lists.
     pub(crate) instances: Vec<i32>,
+    /// Those that it lists as outdated.
+    pub(crate) outdated: Vec<i32>,
     /// The most that it had after a start.
     pub(crate) most_instances: usize,
     pub(crate) calls: Vec<(i64, ProvisionerCall)>,
@@ -70,6 +72,7 @@ impl Rig {
             sleep_after_ms: 20_000,
             lost_after_ms: 120_000,
             first_id: BrokerId(5000),
+            nodes: Vec::new(),
             zones: Vec::new(),
             partition_in_bytes_per_s: CAPACITY / 10,
             partition_out_bytes_per_s: CAPACITY / 10,
@@ -92,6 +95,7 @@ impl Rig {
             boots: true,
             fails: |_| false,
             instances,
+            outdated: Vec::new(),
             most_instances: 0,
             calls: Vec::new(),
             moves: Vec::new(),
@@ -186,7 +190,12 @@ impl Rig {
         }
         match call {
             ProvisionerCall::List => {
-                let instance = |id: &i32| Instance { broker: BrokerId(*id), handle: id.to_string(), is_running: true };
+                let instance = |id: &i32| Instance {
+                    broker: BrokerId(*id),
+                    handle: id.to_string(),
+                    is_running: true,
+                    is_outdated: self.outdated.contains(id),
+                };
                 return Ok(self.instances.iter().map(instance).collect());
             }
             ProvisionerCall::Start(id, zone) => {
@@ -197,6 +206,13 @@ impl Rig {
                 self.most_instances = self.most_instances.max(self.instances.len());
                 if self.boots {
                     self.cluster.apply(registration(id.get(), zone.as_deref(), false));
+                }
+            }
+            ProvisionerCall::Restart(Instance { broker, .. }) => {
+                if self.outdated.extract_if(.., |id| *id == broker.get()).count() > 0
+                    && self.cluster.image.is_active(*broker)
+                {
+                    self.fence(broker.get());
                 }
             }
             ProvisionerCall::Remove(Instance { broker, .. }) => {

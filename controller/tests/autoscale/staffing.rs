@@ -107,3 +107,24 @@ fn a_broker_that_was_not_asked_for_is_removed_and_raises_no_target() {
     assert_eq!(rig.run(5).fleet(), "");
     assert!(rig.instances.is_empty() && rig.times_of(is_start).is_empty());
 }
+
+#[test]
+fn a_stack_gives_up_its_highest_broker_unless_a_partition_needs_that_zone() {
+    let brokers = [(1, Some("a")), (5000, Some("a")), (5001, Some("b"))];
+    for (partition, fleet) in [(&[1][..], "5000=serving"), (&[1, 5001], "5000=serving,5001=serving")] {
+        let mut rig = Rig::of(&brokers, &[partition]);
+        (rig.policy.floor, rig.policy.is_stacked) = (2, true);
+        assert_eq!((rig.run(100).fleet(), rig.problems()), (fleet.to_owned(), String::new()));
+        assert!(rig.autoscaler.status().decisions.len() <= 1);
+    }
+}
+
+#[test]
+fn a_drained_broker_gets_a_successor() {
+    let mut rig = Rig::of(&[(1, None), (5000, None)], &[&[1, 5000]]);
+    let mut drained = registration(5000, None, false);
+    drained.cordoned_log_dirs = Some(drained.log_dirs.clone());
+    rig.cluster.apply(drained);
+    assert_eq!((rig.run(10).fleet(), rig.replicas(0)), ("5001=serving".to_owned(), vec![1, 5001]));
+    assert!(rig.autoscaler.status().decisions.iter().any(|it| it.reason == "an operator has drained it"));
+}

@@ -9,45 +9,41 @@ fn eight() -> Rig {
     rig
 }
 
-#[test]
-fn spare_brokers_go_together_once_their_idle_time_pays_for_the_moves() {
-    // Three are idle, and five stay: 5 times 180 s, divided by 3.
-    let mut rig = eight();
-    assert_eq!(rig.load(4.5).run(295).target(), 8);
-    assert!(rig.reason().starts_with("5 would do, but the saving pays for the moves only in"), "{}", rig.reason());
-    assert_eq!(rig.run(40).target(), 5);
-    assert_eq!(rig.autoscaler.status().decisions.len(), 2);
+/// The seconds without traffic until a cluster that has just carried a batch is at its floor.
+fn until_asleep(rig: &mut Rig) -> usize {
+    rig.load(2.5).run(40).load(0.0);
+    (1..100).find(|_| rig.run(1).target() == 1).unwrap()
 }
 
 #[test]
-fn one_spare_broker_of_many_goes_late_and_at_the_time_that_was_told() {
+fn the_cluster_keeps_as_many_brokers_as_it_has_lately_needed() {
     let mut rig = eight();
-    let outlook = rig.load(6.5).run(100).autoscaler.status().outlook[0].clone();
+    assert_eq!(rig.load(3.5).run(40).load(0.5).run(15).target(), 8);
+    assert_eq!(rig.reason(), "8 were needed within the last 60 s");
+    assert_eq!(rig.run(40).target(), 4);
+    assert_eq!(rig.run(15).target(), 1);
+}
+
+#[test]
+fn a_spare_broker_goes_at_the_time_that_was_told() {
+    let mut rig = eight();
+    let outlook = rig.load(6.5).run(30).autoscaler.status().outlook[0].clone();
     let seconds: i64 = outlook.split("another ").nth(1).and_then(|it| it.split(' ').next()?.parse().ok()).unwrap();
-    assert!((1_160..1_200).contains(&seconds), "{outlook}");
-    assert_eq!(rig.run(seconds - 1).target(), 8);
+    assert_eq!(rig.run(seconds - 1).target(), 8, "{outlook}");
     assert_eq!(rig.run(2).target(), 7);
 }
 
 #[test]
-fn half_of_the_brokers_wait_for_a_load_to_return() {
-    let mut rig = eight();
-    assert_eq!(rig.load(1.5).run(200).target(), 4);
-    assert_eq!(rig.reason(), "8 were needed within the last 1080 s, and half of them stay");
-    assert_eq!(rig.run(870).target(), 4);
-    assert_eq!(rig.run(45).target(), 2);
+fn sleep_comes_later_each_time_that_traffic_has_cut_it_short_until_one_has_lasted() {
+    let mut rig = Rig::single();
+    let mut waits: Vec<_> = (0..4).map(|_| until_asleep(rig.run(5))).collect();
+    waits.push(until_asleep(rig.run(70)));
+    assert!(waits.iter().zip([20, 40, 60, 60, 20]).all(|(wait, expected)| wait.abs_diff(expected) <= 3), "{waits:?}");
 }
 
 #[test]
-fn a_load_that_fits_on_one_broker_keeps_no_others() {
+fn a_lower_ceiling_ends_the_wait() {
     let mut rig = eight();
-    assert_eq!(rig.load(0.5).run(55).target(), 8);
-    assert_eq!(rig.run(10).target(), 1);
-}
-
-#[test]
-fn a_lower_ceiling_waits_for_no_saving() {
-    let mut rig = eight();
-    rig.load(1.5).run(70).policy.ceiling = 3;
+    rig.load(1.5).run(10).policy.ceiling = 3;
     assert_eq!(rig.run(1).target(), 3);
 }

@@ -1,6 +1,9 @@
 //! The number of brokers.
 
+use weir_protocol::ids::BrokerId;
+
 use crate::autoscale::rig::{CAPACITY, Rig};
+use crate::decide::cluster::registration;
 
 /// A cluster that has grown to three brokers.
 fn three() -> Rig {
@@ -40,10 +43,10 @@ fn a_load_that_jumps_each_second_gets_brokers_for_its_mean_and_keeps_them() {
 }
 
 #[test]
-fn a_broker_goes_only_after_the_load_has_fitted_with_a_margin_for_the_whole_time() {
+fn a_broker_goes_only_after_the_load_has_fitted_for_the_whole_time() {
     let mut rig = three();
-    assert_eq!(rig.load(1.99).run(400).target(), 3);
-    assert_eq!(rig.load(1.5).run(355).target(), 3);
+    assert_eq!(rig.load(1.5).run(50).load(2.5).run(3).target(), 3);
+    assert_eq!(rig.load(1.5).run(55).target(), 3);
     assert_eq!(rig.run(40).target(), 2);
     assert_eq!(rig.run(5).fleet(), "5000=serving");
 }
@@ -123,4 +126,24 @@ fn a_cluster_that_has_shrunk_soon_does_not_grow_again_for_the_load_that_has_gone
     assert_eq!(rig.load(7.3).run(40).target(), 8);
     let targets: Vec<_> = (0..40).map(|_| rig.load(3.3).run(1).target()).collect();
     assert!(targets.is_sorted_by(|before, after| before >= after) && targets[39] == 4, "{targets:?}");
+}
+
+#[test]
+fn the_floor_counts_on_the_operators_nodes_until_they_are_lost() {
+    let mut rig = Rig::single();
+    (rig.policy.floor, rig.policy.nodes) = (4, [1, 2, 3].map(BrokerId).into());
+    assert_eq!(rig.run(5).fleet(), "5000=serving");
+    rig.cluster.apply(registration(2, None, false));
+    assert_eq!(rig.run(100).fleet(), "5000=serving");
+    assert_eq!(rig.run(20).fleet(), "5000=serving,5001=serving");
+    assert_eq!(rig.autoscaler.status().decisions[1].reason, "the floor is 4");
+}
+
+#[test]
+fn a_new_topic_gets_the_brokers_that_it_asks_for_up_to_the_ceiling() {
+    let mut rig = Rig::single();
+    rig.reports.entry(1).or_default().wanted_replicas = 3;
+    assert_eq!((rig.run(1).target(), rig.reason()), (3, "a new topic asks for 3 replicas"));
+    rig.reports.entry(1).or_default().wanted_replicas = 99;
+    assert_eq!(rig.run(1).target(), 8);
 }

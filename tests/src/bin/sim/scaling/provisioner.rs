@@ -104,7 +104,8 @@ impl Provisioner {
         if ills.contains(&Illness::Repeats) {
             return self.old_list.clone();
         }
-        let instance = |broker, serial: u64| Instance { broker, handle: serial.to_string(), is_running: true };
+        let instance =
+            |broker, serial: u64| Instance { broker, handle: serial.to_string(), is_outdated: false, is_running: true };
         let invents = ills.contains(&Illness::Invents);
         let own = brokers.machines.iter().filter(|(id, it)| !it.is_operators || (invents && **id < FIRST_ID));
         let mut list: Vec<_> = own.map(|(id, machine)| instance(*id, machine.serial)).collect();
@@ -134,7 +135,7 @@ impl Provisioner {
     ) -> Result<(), String> {
         for (_, call) in self.pending.extract_if(.., |(time_ms, _)| *time_ms <= now_ms) {
             match call {
-                ProvisionerCall::List => {}
+                ProvisionerCall::List | ProvisionerCall::Restart(_) => {}
                 ProvisionerCall::Start(id, zone) => {
                     brokers.machine(id, zone).runs_from_ms.get_or_insert(now_ms + rng.random_range(1..3_000));
                 }

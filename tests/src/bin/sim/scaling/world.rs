@@ -247,6 +247,7 @@ fn policy(zones: &[Arc<str>], rng: &mut SmallRng) -> Policy {
         sleep_after_ms: 10_000,
         lost_after_ms: rng.random_range(15_000..100_000),
         first_id: FIRST_ID,
+        nodes: Vec::new(),
         zones: if rng.random() { zones.to_vec() } else { Vec::new() },
         partition_in_bytes_per_s: CAPACITY_BYTES_PER_S / 2,
         partition_out_bytes_per_s: CAPACITY_BYTES_PER_S,
