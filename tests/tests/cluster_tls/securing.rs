@@ -16,6 +16,7 @@ use weir_protocol::sasl::{ScramMechanism, Secret};
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::gaps::Gaps;
 use weir_tests::load::Load;
+use weir_tests::scaling::Scaling;
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_tests::{paths, ports};
@@ -202,4 +203,33 @@ fn so_is_one_with_separate_roles_and_bootstrap_servers_from_its_files() {
     }
     let files: Vec<String> = (1..=nodes.len()).map(|id| format!("node-{id}/server.properties")).collect();
     secure_under_load(Cluster::of(nodes).unwrap(), dir.path(), &format!("--from {}", files.join(" ")));
+}
+
+#[test]
+fn the_added_brokers_of_a_serverless_cluster_get_no_files_and_follow_their_node() {
+    let dir = TempDir::new().unwrap();
+    let home = dir.path();
+    let mut cluster = Cluster::start(home, 1, &Scaling::settings(home)).unwrap();
+    let plaintext = format!("--bootstrap {}", cluster.bootstrap());
+    let scaling = Scaling::new(&cluster.bootstrap(), home);
+    scaling.set("serverless.brokers.min", 2).unwrap();
+    scaling.wait_for(PATIENCE, |status| status.brokers.iter().filter(|it| it.in_service).count() == 2).unwrap();
+    run(home, &format!("topic create kept --replication-factor 2 {plaintext}"));
+    run(home, &format!("produce kept -v hello {plaintext}"));
+
+    let first_port = ports::free_run(3).unwrap();
+    let said = run(home, &format!("security init --from-cluster {plaintext} --first-port {first_port}"));
+    assert!(said.contains("restart the nodes (1) ") && said.contains("Added brokers need no step"), "{said}");
+    assert!(!home.join("secured/node-5000").exists());
+    let for_clients = fs::read_to_string(home.join("secured/clients/client.properties")).unwrap();
+    assert!(for_clients.starts_with(&format!("bootstrap.servers=127.0.0.1:{first_port}\n")));
+    let last_file = fs::read_to_string(home.join("secured/node-1/step-3.properties")).unwrap();
+    assert!(last_file.contains("\nserverless.enable=true\n"));
+
+    for (step, connection) in [(1, plaintext.as_str()), (2, plaintext.as_str()), (3, SECURED)] {
+        take_step(&mut cluster, home, step, connection);
+    }
+    let checked = run(home, &format!("security check {SECURED}"));
+    assert!(checked.starts_with("nothing is open: 2 brokers"), "{checked}");
+    assert!(run(home, &format!("consume kept --from earliest --max 1 {SECURED}")).contains("hello"));
 }

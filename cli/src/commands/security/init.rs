@@ -304,8 +304,9 @@ impl Draft {
         let (context, ids) = (quoted(&self.context), joined(rolling.nodes.iter().map(|(node, _)| node.id())));
         let mut text = format!(
             "{}\nIn each step, restart the nodes ({ids}) one at a time with the step's file, and wait for `weir health` after each.\n\
-             Variables and -o options win over a file: remove those that set listeners or voters.\n",
-            self.copying()
+             Variables and -o options win over a file: remove those that set listeners or voters.\n{}",
+            self.copying(),
+            rolling.added_brokers().unwrap_or_default()
         );
         for (number, step) in (1..).zip(rolling.steps()) {
             if *step == Step::Close {

@@ -1,9 +1,11 @@
 //! The nodes of a running plaintext cluster: from their files, or from the settings that its brokers tell.
+//!
+//! The brokers that serverless mode has added are not among them: the cluster starts those, not the operator.
 
 use std::path::PathBuf;
 
 use weir_broker::config::effective::Source;
-use weir_broker::config::{BrokerConfig, ListenerConfig};
+use weir_broker::config::{BrokerConfig, ListenerConfig, key, serverless};
 use weir_broker::net::SecurityProtocol;
 use weir_client::{Admin, ConfigResource};
 use weir_controller::quorum::ConfiguredVoters;
@@ -41,6 +43,17 @@ impl PresentNode {
 
     pub(super) fn id(&self) -> i32 {
         self.config.node_id.0
+    }
+
+    /// Its source of added brokers, if it is in serverless mode.
+    pub(super) fn provisioner(&self) -> Option<&str> {
+        let settings = &self.config.settings;
+        settings.flag(serverless::ENABLE).then(|| settings.text(key!("serverless.provisioner")))
+    }
+
+    /// Whether its cluster keeps this id for the brokers that it adds.
+    fn adds(&self, id: i32) -> bool {
+        self.provisioner().is_some() && i64::from(id) >= self.config.settings.number(key!("serverless.broker.id.base"))
     }
 
     /// Its listeners for clients and brokers, and then those for controllers.
@@ -83,11 +96,16 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<PresentNode>, SetupError> {
     paths.iter().map(node).collect()
 }
 
-/// Asks each broker for the settings that it was started with.
+/// Asks each broker that an operator has started for the settings that it was started with.
 pub(super) async fn ask(admin: &Admin) -> Result<Vec<PresentNode>, CommandError> {
     const WITH_FILES: &str = "--from takes the nodes' files instead";
-    let mut nodes = Vec::new();
+    let is_added = |nodes: &[PresentNode], id: i32| nodes.iter().any(|node| node.adds(id));
+    let mut nodes: Vec<PresentNode> = Vec::new();
+    // The ids ascend, so the operator's nodes come first.
     for (id, broker) in &admin.client().metadata().brokers {
+        if is_added(&nodes, id.0) {
+            continue;
+        }
         let failed = |error| CommandError::client(format!("read the settings of broker {id}"), error);
         let answer = admin.describe_configs(&[ConfigResource::Broker(*id)]).await.map_err(failed)?;
         let mut file = NodeFile::default();
@@ -112,7 +130,8 @@ pub(super) async fn ask(admin: &Admin) -> Result<Vec<PresentNode>, CommandError>
     if nodes.iter().any(|node| node.config.quorum.is_some()) {
         let quorum =
             admin.describe_quorum().await.map_err(|error| CommandError::client("describe the quorum", error))?;
-        let mut members = quorum.current_voters.iter().chain(&quorum.observers).map(|member| member.replica_id.0);
+        let observers = quorum.observers.iter().filter(|member| !is_added(&nodes, member.replica_id.0));
+        let mut members = quorum.current_voters.iter().chain(observers).map(|member| member.replica_id.0);
         if let Some(id) = members.find(|id| nodes.iter().all(|node| node.id() != *id)) {
             let reason = format!("node {id} does not tell its settings: it is away, or only a controller");
             return Err(SetupError::new(reason).hinting(WITH_FILES).into());

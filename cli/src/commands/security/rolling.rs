@@ -70,6 +70,23 @@ impl Rolling {
         }
     }
 
+    /// What the operator must know about added brokers, if the cluster is in serverless mode.
+    pub(super) fn added_brokers(&self) -> Option<String> {
+        let brokers = self.nodes.iter().filter(|(node, _)| node.config.roles.broker).count();
+        let advice = match self.nodes.iter().find_map(|(node, _)| node.provisioner())? {
+            "process" => {
+                "Added brokers need no step: they stop with their node, and return with its new settings.".to_owned()
+            }
+            _ => format!(
+                "Added brokers keep their settings, so have none during the steps: run\n\
+                 `weir config set brokers serverless.brokers.min={brokers} serverless.brokers.max={brokers}`, and wait until \
+                 `weir cluster autoscale` lists none.\n\
+                 After the last step, give new brokers the key files (docs/provisioners.md), and put both settings back."
+            ),
+        };
+        Some(format!("The files keep serverless mode. {advice}\n"))
+    }
+
     /// The file of one of [`Rolling::nodes`] in a step. `folder` is the node's own, on its host.
     pub(super) fn file(&self, place: usize, step: Step, shared: &Shared, folder: &Path) -> NodeFile {
         let (node, added) = &self.nodes[place];
@@ -234,6 +251,15 @@ mod tests {
         let rolling = rolling(&[""]).unwrap();
         assert_eq!(rolling.steps(), [Step::Open, Step::Close]);
         assert_eq!(file(&rolling, 0, Step::Close).get("listeners"), Some("CLIENTS_TLS://127.0.0.1:9093"));
+    }
+
+    #[test]
+    fn added_brokers_that_outlive_their_node_must_go_before_the_steps() {
+        let advice = |file: &str| rolling(&[file]).unwrap().added_brokers();
+        assert_eq!(advice(""), None);
+        assert!(advice("serverless.enable=true").unwrap().contains("need no step"));
+        let of_containers = advice("serverless.enable=true serverless.provisioner=docker").unwrap();
+        assert!(of_containers.contains("serverless.brokers.max=1`"), "{of_containers}");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Starts the nodes of this folder in the background, and waits until they serve. Each logs to weir.log in its folder.
-# Arguments, such as --restore, go to `weir serve`.
+# Arguments, such as --restore, go to `weir serve`, for this start only. So serverless mode belongs in the files: add
+# serverless.enable=true to each server.properties, and with several nodes the same serverless.process.dir.
 cd "$(dirname "$0")" || exit 1
 weir=@WEIR@
 [ -x "$weir" ] || weir=weir
