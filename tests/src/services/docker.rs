@@ -1,5 +1,5 @@
-//! A model of the Docker Engine API: containers that are created, listed, started, stopped and removed, and
-//! one network.
+//! A model of the Docker Engine API: containers that are created, listed, started, stopped and removed, one network,
+//! and the limits that an engine refuses.
 
 use serde_json::{Value, json};
 
@@ -7,6 +7,8 @@ use super::http::{Reply, Request, Service};
 
 /// The one image that the engine has.
 pub const IMAGE: &str = "weir:latest";
+/// The processor time of its machine: four cores, in billionths of one.
+const NANO_CPUS: i64 = 4_000_000_000;
 
 /// A container.
 #[derive(Clone, Debug)]
@@ -29,6 +31,8 @@ pub struct Container {
 pub struct Engine {
     /// The oldest version of the API that it serves.
     pub oldest_version: &'static str,
+    /// Its default log driver.
+    pub log_driver: &'static str,
     /// Its containers.
     pub containers: Vec<Container>,
     /// Number of its volumes: each container gets one.
@@ -40,7 +44,14 @@ pub struct Engine {
 
 impl Default for Engine {
     fn default() -> Self {
-        Self { oldest_version: "1.12", containers: Vec::new(), volumes: 0, network: 1, created: 0 }
+        Self {
+            oldest_version: "1.12",
+            log_driver: "json-file",
+            containers: Vec::new(),
+            volumes: 0,
+            network: 1,
+            created: 0,
+        }
     }
 }
 
@@ -49,6 +60,14 @@ impl Engine {
     pub fn create(&mut self, name: &str, description: &Value) -> Reply {
         if description["Image"] != IMAGE {
             return Reply::failure(404, &format!("No such image: {}", description["Image"]));
+        }
+        let (limits, log) = (&description["HostConfig"], &description["HostConfig"]["LogConfig"]);
+        if limits["NanoCpus"].as_i64().is_some_and(|wanted| wanted > NANO_CPUS) {
+            return Reply::failure(400, "there are only 4 CPUs");
+        }
+        let log_driver = log["Type"].as_str().unwrap_or(self.log_driver);
+        if !log["Config"]["max-size"].is_null() && !matches!(log_driver, "json-file" | "local") {
+            return Reply::failure(400, "unknown log opt 'max-size'");
         }
         if self.containers.iter().any(|container| container.name == name) {
             return Reply::failure(409, "the name is in use");
@@ -87,6 +106,7 @@ impl Service for Engine {
         let (id, verb) = match (request.method.as_str(), &request.path.split('/').skip(1).collect::<Vec<_>>()[..]) {
             ("GET", ["version"]) => return Reply::Json(200, json!({ "MinAPIVersion": self.oldest_version })),
             (_, [version, ..]) if version[1..] < *self.oldest_version => return Reply::failure(400, "too old"),
+            ("GET", [_, "info"]) => return Reply::Json(200, json!({ "LoggingDriver": self.log_driver })),
             ("GET", [_, "containers", "json"]) => return self.list(is_set("all")),
             ("POST", [_, "containers", "create"]) => return self.create(&request.query["name"], &request.body),
             ("POST", [_, "containers", id, verb]) => (*id, *verb),

@@ -29,12 +29,47 @@ async fn on_the_hosts_network_a_broker_takes_none_of_the_images_ports() {
         ],
         "Labels": { "weir.cluster.id": CLUSTER, "weir.node.id": "5000" },
         "Healthcheck": { "Test": ["NONE"] },
-        "HostConfig": { "NetworkMode": "host", "Mounts": [
-            { "Type": "bind", "Source": "/keys", "Target": "/keys", "ReadOnly": true },
-            { "Type": "bind", "Source": "/a", "Target": "/b", "ReadOnly": true },
-        ] },
+        "HostConfig": {
+            "NetworkMode": "host",
+            "Mounts": [
+                { "Type": "bind", "Source": "/keys", "Target": "/keys", "ReadOnly": true },
+                { "Type": "bind", "Source": "/a", "Target": "/b", "ReadOnly": true },
+            ],
+            "LogConfig": { "Type": "json-file", "Config": { "max-size": "50000000", "max-file": "2" } },
+        },
     });
     assert_eq!(found, expected);
+}
+
+#[tokio::test]
+async fn a_container_gets_the_limits_that_are_set() {
+    let limits = [
+        "serverless.docker.memory.bytes=2000000000",
+        "serverless.docker.cpu.percent=150",
+        "serverless.docker.log.bytes=0",
+    ];
+    let expected = json!({
+        "NetworkMode": "host", "Mounts": [],
+        "Memory": 2_000_000_000, "MemorySwap": 2_000_000_000, "NanoCpus": 1_500_000_000,
+    });
+    assert_eq!(description(&limits, &[]).await.unwrap()["HostConfig"], expected);
+    let refused = description(&["serverless.docker.cpu.percent=500"], &[]).await;
+    fails(refused, &["only 4 CPUs", "serverless.docker.cpu.percent"]);
+}
+
+#[tokio::test]
+async fn a_log_keeps_the_engines_driver_and_is_bounded_if_that_is_known_to_take_a_size() {
+    let setup = docker();
+    let provisioner = setup.provisioner();
+    for (id, driver) in [(5000, "local"), (5001, "journald")] {
+        setup.server.state().service.log_driver = driver;
+        started(&*provisioner, id).await;
+    }
+    setup.server.interfere(|_, request| request.path.ends_with("/info").then(|| Reply::failure(403, "forbidden")));
+    started(&*provisioner, 5002).await;
+    let state = setup.server.state();
+    let drivers = state.service.containers.iter().map(|it| it.description["HostConfig"]["LogConfig"]["Type"].as_str());
+    assert_eq!(drivers.collect::<Vec<_>>(), [Some("local"), None, None]);
 }
 
 #[tokio::test]

@@ -1,14 +1,21 @@
 //! Serverless mode: the settings of each provisioner. All keys are Weir's own.
 
 use super::super::definition::Definition;
-use super::super::definition::Kind::{Boolean, List, String};
+use super::super::definition::Kind::{Boolean, Int, List, Long, String};
 use super::super::definition::Update::ReadOnly;
-use super::row::key;
+use super::row::{MAX_INT, MAX_LONG, key};
 
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
+    key("serverless.docker.cpu.percent", Int(0, MAX_INT), Some("0"), ReadOnly,
+        "Most processor time of an added container, in percent of one core; 0 means no limit."),
     key("serverless.docker.image", String, Some("weir:latest"), ReadOnly,
         "Image of added containers. The engine must have it: it is not pulled."),
+    key("serverless.docker.log.bytes", Long(0, MAX_LONG), Some("100000000"), ReadOnly,
+        "Most output of an added container that the engine keeps, in bytes, if its log driver is json-file or local; 0 leaves \
+         that to the engine's settings."),
+    key("serverless.docker.memory.bytes", Long(0, MAX_LONG), Some("0"), ReadOnly,
+        "Most memory of an added container, its page cache included, in bytes; 0 means no limit."),
     key("serverless.docker.mounts", List, Some(""), ReadOnly,
         "Files and folders of the engine's machine that added containers can read, each as /path or /path:/path/in/container."),
     key("serverless.docker.network", String, Some("host"), ReadOnly,

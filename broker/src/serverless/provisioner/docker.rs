@@ -5,6 +5,8 @@
 //! broker. The engine restarts nothing, and containers outlive this node. A broker with replicas never gets a new
 //! container, whose volume would be empty.
 
+mod limits;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -20,6 +22,7 @@ use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::definition::list;
 use crate::config::settings::environment_variable;
 use crate::config::{ConfigError, Key, Settings, Text, key};
+use limits::{CPU, Limits, MEMORY};
 
 const IMAGE: Key<Text> = key!("serverless.docker.image");
 const MOUNTS: Key<Text> = key!("serverless.docker.mounts");
@@ -43,6 +46,7 @@ pub(super) struct Docker {
     network: String,
     /// `HostConfig.Mounts`.
     mounts: Vec<Value>,
+    limits: Limits,
     strangers: Strangers,
 }
 
@@ -95,6 +99,14 @@ impl Engine<'_> {
         self.api.send(method, &format!("/v{major}.{minor}/containers/{path}"), body).await
     }
 
+    /// The engine's default log driver; `None` if it is not told, as by a proxy that passes only requests about containers.
+    async fn log_driver(&self) -> Result<Option<String>, String> {
+        let (major, minor) = self.version;
+        let answer = self.api.send(Method::GET, &format!("/v{major}.{minor}/info"), None).await?;
+        let info: Value = answer.read("tell its log driver").unwrap_or_default();
+        Ok(info["LoggingDriver"].as_str().map(str::to_owned))
+    }
+
     /// Starts a container, unless it runs.
     async fn start(&self, id: &str, name: &str) -> Result<(), String> {
         let answer = self.send(Method::POST, &format!("{id}/start"), None).await?;
@@ -130,7 +142,8 @@ impl Docker {
         let mounts = list(settings.text(MOUNTS)).map(mount).collect::<Option<_>>();
         let reason = "Each must be /path or /path:/path/in/container; all are mounted read-only";
         let mounts = mounts.ok_or_else(|| wrong(settings, &MOUNTS, reason))?;
-        Ok(Self { api, customer: customer.clone(), image, network, mounts, strangers: Strangers::default() })
+        let limits = Limits::of(settings);
+        Ok(Self { api, customer: customer.clone(), image, network, mounts, limits, strangers: Strangers::default() })
     }
 
     async fn engine(&self) -> Result<Engine<'_>, String> {
@@ -174,10 +187,12 @@ impl Docker {
             id: ContainerId,
         }
         let (name, image) = (self.name(order.broker), &self.image);
-        let answer = engine.send(Method::POST, &format!("create?name={name}"), Some(self.description(order)?)).await?;
+        let log_driver = engine.log_driver().await?;
+        let description = self.description(order, log_driver.as_deref())?;
+        let answer = engine.send(Method::POST, &format!("create?name={name}"), Some(description)).await?;
         let way_out = match answer.status {
             StatusCode::NOT_FOUND => format!("; build {image} with docker/build or pull it, or set {IMAGE}"),
-            StatusCode::BAD_REQUEST => format!("; check {MOUNTS} and {IMAGE}"),
+            StatusCode::BAD_REQUEST => format!("; check {MOUNTS}, {IMAGE}, {MEMORY} and {CPU}"),
             StatusCode::CONFLICT => match self.container(engine, order.broker).await? {
                 // An earlier call, perhaps of another controller, has made it meanwhile.
                 Some(container) => return Ok(container.id),
@@ -209,7 +224,7 @@ impl Docker {
     }
 
     /// The body of the request that creates a broker's container.
-    fn description(&self, order: &Order) -> Result<Value, String> {
+    fn description(&self, order: &Order, log_driver: Option<&str>) -> Result<Value, String> {
         let mut settings = order.settings.clone();
         // The image's own directory lies in its volume.
         settings.retain(|key, _| !matches!(key.as_str(), "log.dir" | "log.dirs" | "metadata.log.dir"));
@@ -224,6 +239,7 @@ impl Docker {
             "Labels": { CLUSTER_LABEL: self.customer.cluster_id, NODE_LABEL: order.broker.to_string() },
             "HostConfig": { "NetworkMode": self.network, "Mounts": self.mounts },
         });
+        self.limits.add_to(&mut description["HostConfig"], log_driver);
         if self.network == "host" {
             // The image's check asks a fixed port, which belongs to another node there.
             description["Healthcheck"] = json!({ "Test": ["NONE"] });
@@ -235,8 +251,12 @@ impl Docker {
 impl Provisioner for Docker {
     fn list(&self) -> Call<'_, Vec<Instance>> {
         Box::pin(async move {
-            let instance =
-                |(broker, it): (_, Container)| Instance { broker, is_running: it.is_running(), handle: it.id.0 };
+            let instance = |(broker, it): (_, Container)| Instance {
+                broker,
+                is_running: it.is_running(),
+                is_outdated: false,
+                handle: it.id.0,
+            };
             let containers = self.containers(&self.engine().await?).await?;
             // A container that has never run has no records.
             let (unused, used): (Vec<_>, Vec<_>) = containers.into_iter().partition(|(_, it)| it.state == "created");
