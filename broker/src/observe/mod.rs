@@ -4,3 +4,4 @@ pub(crate) mod audit_topic;
 pub mod http;
 pub(crate) mod lost_logs;
 pub mod metrics;
+pub(crate) mod restarts;

@@ -24,6 +24,7 @@ use crate::metering::request_metrics::RequestMetrics;
 use crate::net::Network;
 use crate::observe::http::{self, HttpServer, Monitored, Text};
 use crate::observe::metrics::render_controller;
+use crate::observe::restarts;
 use crate::peers::quorum::ControllerListener;
 use crate::process::troubles::Troubles;
 use crate::process::{StartError, StartInterrupt};
@@ -125,6 +126,14 @@ impl Monitored for Monitor {
             return Some(full);
         }
         self.0.controller.active_controller().is_none().then(|| "no active controller is known".to_owned())
+    }
+
+    fn backlog(&self) -> Option<String> {
+        restarts::backlog(&self.0)
+    }
+
+    fn harm_of_stop(&self) -> Option<String> {
+        restarts::harm_of_stop(&self.0)
     }
 
     fn exposition(self: Arc<Self>) -> Text {

@@ -26,6 +26,7 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 mod without_zookeeper;
+mod zone;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

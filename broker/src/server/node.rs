@@ -9,6 +9,7 @@ use weir_client::ClientConfig;
 use super::Formatted;
 use super::Server;
 use super::controller_node::ControllerNode;
+use super::zone;
 use crate::backup::choose_cluster;
 use crate::config::BrokerConfig;
 use crate::net::User;
@@ -41,6 +42,7 @@ impl Node {
         if config.roles.is_controller_only() {
             ControllerNode::start(&config, interrupt).map(|node| Self::Controller(Box::new(node)))
         } else {
+            zone::take_from_kubernetes(&mut config)?;
             Server::start(&config, interrupt, adapt).map(|server| Self::Broker(Box::new(server)))
         }
     }

@@ -1,4 +1,4 @@
-//! A model of the Kubernetes API: one StatefulSet, its scale, pods and claims, with
+//! A model of the Kubernetes API: one StatefulSet, its scale, pods and claims, and objects that can only be read, with
 //! the rights of `docker/kubernetes.yaml`.
 
 use std::collections::BTreeMap;
@@ -25,6 +25,14 @@ pub struct Cluster {
     pub spec: Value,
     /// The uids of the pods by their ordinals.
     pub pods: BTreeMap<u64, String>,
+    /// The uids of the pods that a client has deleted. They do not end.
+    pub deleted_pods: Vec<String>,
+    /// The set's annotations.
+    pub annotations: Value,
+    /// The set's `status.updateRevision`. Pods are of the revision `first`.
+    pub revision: &'static str,
+    /// Objects that can be read, by their paths.
+    pub others: BTreeMap<&'static str, Value>,
     /// The `metadata` of the namespace's claims, by their names.
     pub claims: BTreeMap<String, Value>,
     /// Whether the Role has rights to claims; that of earlier releases has none.
@@ -49,6 +57,10 @@ impl Cluster {
             token: token.to_owned(),
             spec,
             pods: BTreeMap::new(),
+            deleted_pods: Vec::new(),
+            annotations: json!({}),
+            revision: "first",
+            others: BTreeMap::new(),
             claims: BTreeMap::new(),
             shows_claims: true,
             is_stuck: false,
@@ -116,6 +128,31 @@ impl Cluster {
         })
     }
 
+    fn set(&self) -> Value {
+        let mut metadata = self.metadata(NAME, "set");
+        metadata["annotations"] = self.annotations.clone();
+        let status = json!({ "observedGeneration": self.generation, "updateRevision": self.revision });
+        json!({ "metadata": metadata, "spec": self.spec, "status": status })
+    }
+
+    fn pod(&self, ordinal: u64, uid: &str) -> Value {
+        let mut metadata = self.metadata(&format!("{NAME}-{ordinal}"), uid);
+        metadata["labels"] = json!({ "controller-revision-hash": "first" });
+        metadata["deletionTimestamp"] = json!(self.deleted_pods.iter().any(|it| it == uid).then_some(NOW));
+        json!({ "metadata": metadata })
+    }
+
+    fn delete_pod(&mut self, request: &Request) -> Reply {
+        let named = self.pods.iter().find(|(ordinal, _)| request.path == format!("{PODS_PATH}/{NAME}-{ordinal}"));
+        let Some((_, uid)) = named else { return Reply::failure(404, "not found") };
+        let expected = &request.body["preconditions"]["uid"];
+        if !expected.is_null() && expected.as_str() != Some(uid.as_str()) {
+            return Reply::failure(409, "the object has been modified");
+        }
+        self.deleted_pods.push(uid.clone());
+        Reply::Json(200, json!({}))
+    }
+
     fn put_scale(&mut self, scale: &Value) -> Reply {
         let is_scale = scale["kind"] == "Scale" && scale["apiVersion"] == "autoscaling/v1";
         if !is_scale || scale["metadata"]["name"] != NAME {
@@ -139,14 +176,18 @@ impl Service for Cluster {
             return self.answer_about_claims(request, name.trim_start_matches('/'));
         }
         match (request.method.as_str(), request.path.strip_prefix(SET_PATH)) {
-            ("GET", Some("")) => Reply::Json(200, json!({ "metadata": self.metadata(NAME, "set"), "spec": self.spec })),
+            ("GET", Some("")) => Reply::Json(200, self.set()),
             ("PUT", Some("/scale")) => self.put_scale(&request.body),
             ("GET", _) if request.path == PODS_PATH => {
                 let is_selected = request.query["labelSelector"] == format!("app.kubernetes.io/name={NAME}");
-                let pod = |(ordinal, uid): (_, &String)| json!({ "metadata": self.metadata(&format!("{NAME}-{ordinal}"), uid) });
+                let pod = |(ordinal, uid): (&u64, &String)| self.pod(*ordinal, uid);
                 let items: Vec<_> = self.pods.iter().filter(|_| is_selected).map(pod).collect();
                 Reply::Json(200, json!({ "kind": "PodList", "items": items }))
             }
+            ("GET", _) if self.others.contains_key(request.path.as_str()) => {
+                Reply::Json(200, self.others[request.path.as_str()].clone())
+            }
+            ("DELETE", _) if request.path.starts_with(PODS_PATH) => self.delete_pod(request),
             _ => Reply::failure(403, "forbidden"),
         }
     }

@@ -1,6 +1,7 @@
 //! The rules of the `kubernetes` provisioner.
 
 use serde_json::json;
+use weir_broker::serverless::provisioner::zone_of_kubernetes_node;
 use weir_tests::services::http::Reply;
 
 use super::setup::{fails, kubernetes, order, started};
@@ -106,4 +107,75 @@ async fn missing_rights_or_a_missing_set_are_told_with_the_way_out() {
     fails(setup.with(&["serverless.kubernetes.namespace=other"]).unwrap().list().await, &["403", "other/", "Role"]);
     setup.server.interfere(|_, _| Some(Reply::failure(404, "not found")));
     fails(setup.provisioner().list().await, &["streams/weir-added", "docker/kubernetes.yaml"]);
+}
+
+#[tokio::test]
+async fn a_pod_is_outdated_only_in_a_set_that_leaves_restarts_to_the_cluster() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    for (strategy, revision, is_outdated) in
+        [("OnDelete", "first", false), ("RollingUpdate", "second", false), ("OnDelete", "second", true)]
+    {
+        setup.server.state().service.spec["updateStrategy"] = json!({ "type": strategy });
+        setup.server.state().service.revision = revision;
+        let instance = started(&*provisioner, 5000).await;
+        assert_eq!(instance.is_outdated, is_outdated);
+        provisioner.restart(&instance).await.unwrap();
+        assert_eq!(setup.server.state().service.deleted_pods.len(), usize::from(is_outdated));
+    }
+    assert!(!provisioner.list().await.unwrap()[0].is_running);
+}
+
+#[tokio::test]
+async fn no_pod_is_restarted_until_the_first_nodes_are_rolled_out() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    let instance = started(&*provisioner, 5000).await;
+    setup.server.state().service.spec["updateStrategy"] = json!({ "type": "OnDelete" });
+    setup.server.state().service.annotations = json!({ "weir.restart.after": "weir" });
+    setup.server.state().service.revision = "second";
+    for (observed, updated, available, deleted) in [(1, 3, 3, 0), (2, 2, 3, 0), (2, 3, 2, 0), (2, 3, 3, 1)] {
+        let first_nodes = json!({
+            "metadata": { "name": "weir", "uid": "first", "resourceVersion": "1", "generation": 2 },
+            "spec": { "replicas": 3, "selector": {} },
+            "status": { "observedGeneration": observed, "updatedReplicas": updated, "availableReplicas": available },
+        });
+        setup.server.state().service.others.insert("/apis/apps/v1/namespaces/streams/statefulsets/weir", first_nodes);
+        provisioner.restart(&instance).await.unwrap();
+        assert_eq!(setup.server.state().service.deleted_pods.len(), deleted);
+    }
+}
+
+#[tokio::test]
+async fn a_restart_that_arrives_late_spares_the_next_pod() {
+    let setup = kubernetes();
+    let provisioner = setup.provisioner();
+    let instance = started(&*provisioner, 5000).await;
+    setup.server.state().service.spec["updateStrategy"] = json!({ "type": "OnDelete" });
+    setup.server.state().service.revision = "second";
+    setup.server.interfere(|cluster, request| {
+        if request.method == "DELETE" {
+            cluster.pods.insert(0, "next".to_owned());
+        }
+        None
+    });
+    provisioner.restart(&instance).await.unwrap();
+    assert_eq!(setup.server.state().service.pods[&0], "next");
+    assert!(setup.server.state().service.deleted_pods.is_empty());
+}
+
+#[tokio::test]
+async fn the_zone_is_the_label_of_the_node() {
+    let setup = kubernetes();
+    let labelled = json!({ "metadata": { "labels": { "topology.kubernetes.io/zone": "west" } } });
+    setup.server.state().service.others.insert("/api/v1/nodes/labelled", labelled);
+    setup.server.state().service.others.insert("/api/v1/nodes/plain", json!({ "metadata": {} }));
+    let zone = async |node: &str| {
+        let settings = setup.settings_with(&[&format!("broker.rack.kubernetes.node={node}")]);
+        zone_of_kubernetes_node(&settings).await.map_err(|error| error.to_string())
+    };
+    assert_eq!(zone("labelled").await.unwrap().as_deref(), Some("west"));
+    assert_eq!(zone("plain").await.unwrap(), None);
+    fails(zone("hidden").await, &["403", "get nodes"]);
+    fails(zone("../secrets").await, &["small letters"]);
 }

@@ -69,11 +69,16 @@ impl<S> Setup<S> {
 
     /// The provisioner with further settings, or their refusal.
     pub(super) fn with(&self, more: &[&str]) -> Result<Arc<dyn Provisioner>, String> {
+        let customer = Customer { cluster_id: CLUSTER.into(), first_id: BrokerId(5000) };
+        let config = BrokerConfig::new(self.settings_with(more)).unwrap();
+        provisioner::named_by(&config, &customer).map_err(|error| error.to_string())
+    }
+
+    pub(super) fn settings_with(&self, more: &[&str]) -> Settings {
         let pairs: Vec<_> = self.settings.iter().cloned().chain(more.iter().map(|it| (*it).to_owned())).collect();
         let (settings, warnings) = Settings::load(None, std::iter::empty(), &pairs).unwrap();
         assert_eq!(warnings, []);
-        let customer = Customer { cluster_id: CLUSTER.into(), first_id: BrokerId(5000) };
-        provisioner::named_by(&BrokerConfig::new(settings).unwrap(), &customer).map_err(|error| error.to_string())
+        settings
     }
 }
 

@@ -6,6 +6,7 @@
 mod bucket;
 mod cluster;
 mod group;
+mod kubernetes;
 mod limits;
 mod log;
 mod network;
@@ -31,10 +32,11 @@ use super::definition::Kind::{Boolean, List, Long, String};
 use super::definition::Update::{ClusterWide, ReadOnly};
 
 /// The tables of the listed keys.
-static FAMILIES: [&[Definition]; 15] = [
+static FAMILIES: [&[Definition]; 16] = [
     bucket::KEYS,
     cluster::KEYS,
     group::KEYS,
+    kubernetes::KEYS,
     limits::KEYS,
     log::KEYS,
     network::KEYS,

@@ -6,6 +6,11 @@
 //! controller is known), and 503 with the reason otherwise. All three answer as soon as the directories are open: a
 //! start may have to wait for other nodes, and an orchestrator kills a node that does not answer.
 //!
+//! Two more routes let an orchestrator restart one node at a time. `/health/caught-up` answers like `/health/ready`, but
+//! only once the node has caught up after its start. A later lag changes nothing: under a high load it could take every
+//! node out of a load balancer. `/health/stoppable?wait=SECONDS` answers 200 as soon as the cluster can spare the node,
+//! and else 503 after that time.
+//!
 //! A node that is ready may have remarks, such as on a disk that fills up. They change nothing about the 200, because
 //! orchestrators restart a node that is not ready, which would not help.
 
@@ -16,13 +21,16 @@ mod tests;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::{StatusCode, Uri, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use tokio::time::{Instant, sleep};
 
 use crate::config::BrokerConfig;
 use crate::process::StartError;
@@ -30,6 +38,10 @@ use crate::process::runtime_thread::RuntimeThread;
 
 /// Prometheus' text format, as OpenMetrics names it.
 const METRICS_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+/// The longest wait that a request for `/health/stoppable` may ask for.
+const MAX_STOP_WAIT_SECONDS: u64 = 3600;
+/// Time between two looks at the cluster during that wait.
+const STOP_LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// Binds the listener, if one is configured. A taken port fails the start only if the address was set explicitly.
 pub fn bind(config: &BrokerConfig) -> Result<Option<std::net::TcpListener>, StartError> {
@@ -61,6 +73,12 @@ pub trait Monitored: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// What a node that serves has yet to catch up with.
+    fn backlog(&self) -> Option<String>;
+
+    /// The harm that a stop would do now, and would not do later.
+    fn harm_of_stop(&self) -> Option<String>;
+
     /// The node's metrics in Prometheus text.
     fn exposition(self: Arc<Self>) -> Text;
 }
@@ -90,7 +108,7 @@ impl HttpServer {
     /// Serves the health and metrics of `node` from now on.
     pub(crate) fn has_started(&self, node: Arc<dyn Monitored>) {
         // Called once, by the start.
-        let _ = self.node.0.set(node);
+        let _ = self.node.started.set(node);
     }
 
     /// The address that it serves.
@@ -106,23 +124,40 @@ impl HttpServer {
 
 /// A node that may still be starting.
 #[derive(Default)]
-struct Starting(OnceLock<Arc<dyn Monitored>>);
+struct Starting {
+    started: OnceLock<Arc<dyn Monitored>>,
+    has_caught_up: AtomicBool,
+}
 
 impl Monitored for Starting {
     fn unreadiness(&self) -> Option<String> {
-        match self.0.get() {
+        match self.started.get() {
             Some(node) => node.unreadiness(),
             None => Some("the node is starting; its log says what it waits for".to_owned()),
         }
     }
 
     fn remarks(&self) -> Vec<String> {
-        self.0.get().map_or_else(Vec::new, |node| node.remarks())
+        self.started.get().map_or_else(Vec::new, |node| node.remarks())
+    }
+
+    /// `None` for good, once the node has been seen without a backlog.
+    fn backlog(&self) -> Option<String> {
+        if self.has_caught_up.load(Ordering::Relaxed) {
+            return None;
+        }
+        let backlog = self.started.get()?.backlog();
+        self.has_caught_up.store(backlog.is_none(), Ordering::Relaxed);
+        backlog
+    }
+
+    fn harm_of_stop(&self) -> Option<String> {
+        self.started.get()?.harm_of_stop()
     }
 
     /// Empty until the node has started.
     fn exposition(self: Arc<Self>) -> Text {
-        match self.0.get() {
+        match self.started.get() {
             Some(node) => Arc::clone(node).exposition(),
             None => Box::pin(async { "# EOF\n".to_owned() }),
         }
@@ -134,6 +169,8 @@ fn routes(node: Arc<dyn Monitored>) -> Router {
         .route("/metrics", get(metrics))
         .route("/health/live", get(async || "live\n"))
         .route("/health/ready", get(ready))
+        .route("/health/caught-up", get(caught_up))
+        .route("/health/stoppable", get(stoppable))
         .with_state(node)
 }
 
@@ -148,4 +185,26 @@ async fn ready(State(node): State<Arc<dyn Monitored>>) -> (StatusCode, String) {
         None => (StatusCode::OK, [vec!["ready".to_owned()], node.remarks()].concat().join("\n") + "\n"),
         Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
     }
+}
+
+async fn caught_up(State(node): State<Arc<dyn Monitored>>) -> (StatusCode, String) {
+    match node.unreadiness().or_else(|| node.backlog()) {
+        None => (StatusCode::OK, "caught up\n".to_owned()),
+        Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
+    }
+}
+
+async fn stoppable(State(node): State<Arc<dyn Monitored>>, uri: Uri) -> (StatusCode, String) {
+    let seconds = uri.query().map_or(Some(0), |query| query.strip_prefix("wait=")?.parse::<u64>().ok());
+    let Some(seconds) = seconds.filter(|seconds| *seconds <= MAX_STOP_WAIT_SECONDS) else {
+        return (StatusCode::BAD_REQUEST, format!("the query must be wait=SECONDS, at most {MAX_STOP_WAIT_SECONDS}\n"));
+    };
+    let deadline = Instant::now() + Duration::from_secs(seconds);
+    while let Some(harm) = node.harm_of_stop() {
+        if Instant::now() >= deadline {
+            return (StatusCode::SERVICE_UNAVAILABLE, format!("{harm}\n"));
+        }
+        sleep(STOP_LOOK_EVERY).await;
+    }
+    (StatusCode::OK, "stoppable\n".to_owned())
 }

@@ -1,4 +1,4 @@
-//! Clients at a real socket, with a node that always answers the same.
+//! Clients at a real socket, with a node that answers what the test tells it.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -10,7 +10,11 @@ const METRICS: &str = "weir_topics 3\n# EOF\n";
 const REMARK: &str = "a disk fills up";
 const GET_METRICS: &str = "GET /metrics HTTP/1.1\r\nhost: weir\r\nconnection: close\r\n\r\n";
 
-struct Node;
+#[derive(Default)]
+struct Node {
+    is_behind: AtomicBool,
+    is_needed: AtomicBool,
+}
 
 impl Monitored for Node {
     fn unreadiness(&self) -> Option<String> {
@@ -21,14 +25,26 @@ impl Monitored for Node {
         vec![REMARK.to_owned()]
     }
 
+    fn backlog(&self) -> Option<String> {
+        self.is_behind.load(Ordering::Relaxed).then(|| "behind".to_owned())
+    }
+
+    fn harm_of_stop(&self) -> Option<String> {
+        self.is_needed.load(Ordering::Relaxed).then(|| "needed".to_owned())
+    }
+
     fn exposition(self: Arc<Self>) -> Text {
         Box::pin(async { METRICS.to_owned() })
     }
 }
 
 fn serve() -> (HttpServer, SocketAddr) {
+    serve_node(Arc::default())
+}
+
+fn serve_node(node: Arc<Node>) -> (HttpServer, SocketAddr) {
     let server = HttpServer::start(Some(std::net::TcpListener::bind("127.0.0.1:0").unwrap())).unwrap();
-    server.has_started(Arc::new(Node));
+    server.has_started(node);
     let address = server.address().unwrap();
     (server, address)
 }
@@ -65,6 +81,37 @@ fn a_node_that_serves_is_ready_whatever_there_is_to_remark() {
     let (_server, address) = serve();
     let said = answer(send(address, &GET_METRICS.replace("/metrics", "/health/ready")));
     assert!(said.starts_with("HTTP/1.1 200 ") && said.ends_with(&format!("\r\n\r\nready\n{REMARK}\n")), "{said}");
+}
+
+fn ask(address: SocketAddr, path: &str) -> TcpStream {
+    send(address, &GET_METRICS.replace("/metrics", path))
+}
+
+fn status(request: TcpStream) -> String {
+    answer(request).split(' ').nth(1).unwrap().to_owned()
+}
+
+#[test]
+fn a_node_that_has_caught_up_once_stays_so() {
+    let node = Arc::new(Node::default());
+    let (_server, address) = serve_node(node.clone());
+    for (is_behind, expected) in [(true, "503"), (false, "200"), (true, "200")] {
+        node.is_behind.store(is_behind, Ordering::Relaxed);
+        assert_eq!(status(ask(address, "/health/caught-up")), expected);
+        assert_eq!(status(ask(address, "/health/ready")), "200");
+    }
+}
+
+#[test]
+fn a_stop_waits_until_the_node_can_be_spared_or_the_time_is_over() {
+    let node = Arc::new(Node { is_needed: AtomicBool::new(true), ..Node::default() });
+    let (_server, address) = serve_node(node.clone());
+    let patient = ask(address, "/health/stoppable?wait=3600");
+    for (query, expected) in [("", "503"), ("?wait=1", "503"), ("?wait=3601", "400"), ("?wiat=1", "400")] {
+        assert_eq!(status(ask(address, &format!("/health/stoppable{query}"))), expected);
+    }
+    node.is_needed.store(false, Ordering::Relaxed);
+    assert_eq!(status(patient), "200");
 }
 
 #[test]

@@ -40,6 +40,7 @@ use crate::config::key;
 use crate::metering::request_metrics::{Histogram, RequestMetrics};
 use crate::net::NetworkMetrics;
 use crate::observe::http::{Monitored, Text};
+use crate::observe::restarts;
 use crate::partition::ReplicaSide;
 use cleaning::cleaned_topics;
 use detail::Detail;
@@ -86,6 +87,14 @@ impl Monitored for Exposition {
 
     fn remarks(&self) -> Vec<String> {
         self.broker.logs.room_remarks()
+    }
+
+    fn backlog(&self) -> Option<String> {
+        restarts::backlog(&self.broker.administration)
+    }
+
+    fn harm_of_stop(&self) -> Option<String> {
+        restarts::harm_of_stop(&self.broker.administration)
     }
 
     fn exposition(self: Arc<Self>) -> Text {

@@ -7,8 +7,12 @@
 //! Each write names the `resourceVersion` of the set as it was read before the pods. So the server refuses a write that
 //! arrives after any other change of the scale, and a late removal cannot hit a later pod. The deletion of a claim names its
 //! uid, to the same end.
+//!
+//! A set with the update strategy `OnDelete` leaves its restarts to the cluster, which deletes one outdated pod at a time.
+//! The set that its annotation [`RESTART_AFTER`] names, that of the first nodes, is rolled out before.
 
 mod view;
+pub(super) mod zone;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,7 +27,7 @@ use weir_protocol::troubles::Trouble;
 use super::json_api::{Answer, JsonApi, escaped, read_word, wrong};
 use super::{Call, Customer, Instance, Order, Provisioner, Roster};
 use crate::config::{ConfigError, Key, Settings, Text, key};
-use view::{Claim, Items, KEEP, Metadata, OWNER, StatefulSet, View};
+use view::{Claim, Items, KEEP, Metadata, OWNER, RESTART_AFTER, StatefulSet, View};
 
 const URL: &str = "serverless.kubernetes.url";
 const SET: Key<Text> = key!("serverless.kubernetes.statefulset");
@@ -60,9 +64,7 @@ enum Step {
 
 impl Kubernetes {
     pub(super) fn new(settings: &Settings, customer: &Customer) -> Result<Self, ConfigError> {
-        let url = settings.set(URL).map(str::to_owned).or_else(url_in_cluster);
-        let url = url.ok_or_else(|| wrong(settings, URL, "It must be set on a node that does not run in a pod"))?;
-        let api = JsonApi::at_url("the Kubernetes API", &url, settings, "serverless.kubernetes")?;
+        let api = api_server(settings)?;
         let (key, namespace) = match settings.set(NAMESPACE) {
             Some(namespace) => (NAMESPACE, Ok(namespace.to_owned())),
             None => (NAMESPACE_FILE.name(), read_word(settings.text(NAMESPACE_FILE).as_ref())),
@@ -244,15 +246,29 @@ impl Kubernetes {
     /// Deletes this very claim. Kubernetes keeps it until its pod has ended.
     async fn delete(&self, claim: &Claim) -> Result<(), String> {
         let Metadata { name, uid, .. } = &claim.metadata;
+        self.delete_object(&format!("{}/{name}", self.claims_path()), uid, &format!("delete claim {name}")).await
+    }
+
+    /// Deletes the object at `path`, if it has this uid.
+    async fn delete_object(&self, path: &str, uid: &str, action: &str) -> Result<(), String> {
         let options = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": uid } });
-        let answer = self.api.send(Method::DELETE, &format!("{}/{name}", self.claims_path()), Some(options)).await?;
-        let action = format!("delete claim {name}");
+        let answer = self.api.send(Method::DELETE, path, Some(options)).await?;
         match answer.status {
             // It is gone, or a later one has its name.
             StatusCode::NOT_FOUND | StatusCode::CONFLICT => Ok(()),
-            StatusCode::FORBIDDEN => answer.check(&action).map_err(|error| format!("{error}; {ROLE}")),
-            _ => answer.check(&action),
+            StatusCode::FORBIDDEN => answer.check(action).map_err(|error| format!("{error}; {ROLE}")),
+            _ => answer.check(action),
         }
+    }
+
+    /// Whether every pod of another set is of its present template, and available.
+    async fn is_rolled_out(&self, name: &str) -> Result<bool, String> {
+        let namespace = &self.namespace;
+        let name = object_name(name.to_owned()).map_err(|reason| format!("{RESTART_AFTER} names no set. {reason}"))?;
+        let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}");
+        let action = format!("show StatefulSet {namespace}/{name}");
+        let set: StatefulSet = self.send(Method::GET, &path, None, &action).await?.read(&action)?;
+        Ok(set.is_rolled_out())
     }
 }
 
@@ -284,7 +300,8 @@ impl Provisioner for Kubernetes {
                 broker: BrokerId(self.customer.first_id.0 + i32::from(ordinal)),
                 handle: view.handle(ordinal),
                 // Kubernetes keeps every pod within the scale on its way to run.
-                is_running: ordinal < replicas,
+                is_running: ordinal < replicas && !view.pod(ordinal).is_some_and(Metadata::is_ending),
+                is_outdated: view.outdated_pod(ordinal).is_some(),
             };
             Ok((0..replicas).chain(beyond).map(instance).collect())
         })
@@ -307,6 +324,25 @@ impl Provisioner for Kubernetes {
         })
     }
 
+    fn restart<'a>(&'a self, instance: &'a Instance) -> Call<'a, ()> {
+        Box::pin(async move {
+            let Some(ordinal) = self.ordinal(instance.broker) else { return Ok(()) };
+            let view = self.view().await?;
+            let is_meant = view.set.is_observed() && view.handle(ordinal) == instance.handle;
+            let Some(pod) = view.outdated_pod(ordinal).filter(|pod| is_meant && !pod.is_ending()) else {
+                return Ok(());
+            };
+            if let Some(first) = view.set.restarts_after()
+                && !self.is_rolled_out(first).await?
+            {
+                return Ok(());
+            }
+            let Metadata { name, uid, .. } = pod;
+            let path = format!("/api/v1/namespaces/{}/pods/{name}", self.namespace);
+            self.delete_object(&path, uid, &format!("delete pod {name}")).await
+        })
+    }
+
     fn follow(&self, roster: Roster) {
         *self.roster.lock() = roster;
     }
@@ -318,6 +354,13 @@ impl Provisioner for Kubernetes {
     fn adds_disks(&self) -> bool {
         true
     }
+}
+
+/// The API server that the settings name, or else that of this pod.
+fn api_server(settings: &Settings) -> Result<JsonApi, ConfigError> {
+    let url = settings.set(URL).map(str::to_owned).or_else(url_in_cluster);
+    let url = url.ok_or_else(|| wrong(settings, URL, "It must be set on a node that does not run in a pod"))?;
+    JsonApi::at_url("the Kubernetes API", &url, settings, "serverless.kubernetes")
 }
 
 /// The address of the API server, from the variables that Kubernetes gives each pod.

@@ -22,11 +22,43 @@ use crate::serverless::provisioner::strangers::kept_disks;
 pub(super) const OWNER: &str = "weir.cluster.id";
 /// The annotation of a claim of this cluster whose broker the metadata had forgotten. It lasts when the id is used again.
 pub(super) const KEEP: &str = "weir.keep";
+/// The annotation of the set that names another set, whose pods Kubernetes restarts first.
+pub(super) const RESTART_AFTER: &str = "weir.restart.after";
+/// The label of a pod that names the template from which it was made.
+const REVISION: &str = "controller-revision-hash";
 
 #[derive(Deserialize)]
 pub(super) struct StatefulSet {
     pub(super) metadata: Metadata,
     pub(super) spec: Spec,
+    #[serde(default)]
+    status: Status,
+}
+
+impl StatefulSet {
+    /// Whether its status is about its present `spec`.
+    pub(super) fn is_observed(&self) -> bool {
+        self.status.observed_generation >= self.metadata.generation
+    }
+
+    /// Whether all its pods are of its present template, and available.
+    pub(super) fn is_rolled_out(&self) -> bool {
+        let Status { updated_replicas, available_replicas, .. } = self.status;
+        self.is_observed() && updated_replicas.min(available_replicas) >= u32::from(self.spec.replicas)
+    }
+
+    pub(super) fn restarts_after(&self) -> Option<&str> {
+        self.metadata.annotations.get(RESTART_AFTER).map(String::as_str)
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Status {
+    observed_generation: u64,
+    update_revision: Option<String>,
+    updated_replicas: u32,
+    available_replicas: u32,
 }
 
 #[derive(Deserialize)]
@@ -48,6 +80,13 @@ pub(super) struct Metadata {
     annotations: BTreeMap<String, String>,
 }
 
+impl Metadata {
+    /// Whether the object was deleted, and has yet to end.
+    pub(super) fn is_ending(&self) -> bool {
+        self.deletion_timestamp.is_some()
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Spec {
@@ -59,6 +98,8 @@ pub(super) struct Spec {
     volume_claim_templates: Vec<Value>,
     #[serde(default)]
     persistent_volume_claim_retention_policy: Value,
+    #[serde(default)]
+    update_strategy: Value,
 }
 
 #[derive(Deserialize)]
@@ -101,7 +142,7 @@ impl Claim {
     }
 
     fn is_ending(&self) -> bool {
-        self.metadata.deletion_timestamp.is_some()
+        self.metadata.is_ending()
     }
 
     fn is_kept(&self) -> bool {
@@ -122,8 +163,8 @@ impl Claim {
 /// The set, its pods, and the claims of its namespace.
 pub(super) struct View {
     pub(super) set: StatefulSet,
-    /// The uids of the pods, by their names.
-    pods: BTreeMap<String, String>,
+    /// By their names.
+    pods: BTreeMap<String, Metadata>,
     /// By their names; `None` without the right to list them.
     claims: Option<BTreeMap<String, Claim>>,
     cluster_id: String,
@@ -131,7 +172,7 @@ pub(super) struct View {
 
 impl View {
     pub(super) fn new(set: StatefulSet, pods: Vec<Pod>, claims: Option<Vec<Claim>>, cluster_id: &str) -> Self {
-        let pods = pods.into_iter().map(|Pod { metadata }| (metadata.name, metadata.uid)).collect();
+        let pods = pods.into_iter().map(|Pod { metadata }| (metadata.name.clone(), metadata)).collect();
         let claims = claims.map(|claims| claims.into_iter().map(|it| (it.metadata.name.clone(), it)).collect());
         Self { set, pods, claims, cluster_id: cluster_id.to_owned() }
     }
@@ -144,12 +185,24 @@ impl View {
             return claims.join(",");
         }
         let Metadata { uid, generation, .. } = &self.set.metadata;
-        self.pods.get(&self.pod_name(ordinal)).cloned().unwrap_or_else(|| format!("{uid}/{generation}"))
+        self.pod(ordinal).map_or_else(|| format!("{uid}/{generation}"), |pod| pod.uid.clone())
+    }
+
+    pub(super) fn pod(&self, ordinal: u16) -> Option<&Metadata> {
+        self.pods.get(&self.pod_name(ordinal))
+    }
+
+    /// The pod of an ordinal, if it was made from another template and Kubernetes will not replace it.
+    pub(super) fn outdated_pod(&self, ordinal: u16) -> Option<&Metadata> {
+        let StatefulSet { spec, status, .. } = &self.set;
+        let is_left_to_cluster = spec.update_strategy["type"] == "OnDelete" && ordinal < spec.replicas;
+        let wanted = status.update_revision.as_ref().filter(|_| is_left_to_cluster)?;
+        self.pod(ordinal).filter(|pod| pod.labels.get(REVISION).is_some_and(|revision| revision != wanted))
     }
 
     /// The claims of an ordinal that this cluster may delete.
     pub(super) fn own_claims(&self, ordinal: u16) -> impl Iterator<Item = &Claim> {
-        let StatefulSet { metadata: set, spec } = &self.set;
+        let StatefulSet { metadata: set, spec, .. } = &self.set;
         let is_made_by_set = move |claim: &Metadata| {
             let has_labels = spec.selector.match_labels.iter().all(|(key, value)| claim.labels.get(key) == Some(value));
             has_labels && claim.creation_timestamp >= set.creation_timestamp
@@ -194,8 +247,7 @@ impl View {
 
     /// Whether an ordinal beyond the scale still has a pod or a claim, or may have one that cannot be seen.
     pub(super) fn has_remains(&self, ordinal: u16) -> bool {
-        let has_pod = self.pods.contains_key(&self.pod_name(ordinal));
-        has_pod || self.own_claims(ordinal).next().is_some() || self.hides_retained_claims()
+        self.pod(ordinal).is_some() || self.own_claims(ordinal).next().is_some() || self.hides_retained_claims()
     }
 
     /// The pod or claim of an ordinal beyond the scale that has yet to end, in words.

@@ -1,0 +1,75 @@
+//! What an orchestrator must know to restart one node at a time: whether this node has caught up since its start, and
+//! whether the cluster can spare it now. Both follow from this node's metadata, and wait for nothing.
+//!
+//! Neither answer asks for something that waiting cannot bring, such as a leader for a partition that has lost all its
+//! replicas, or a second replica for a topic that has one.
+
+use weir_protocol::ids::BrokerId;
+
+use crate::cluster::administration::Administration;
+use crate::config::in_metadata::min_insync_replicas;
+
+/// What the node has yet to catch up with, in words. A replica that a move adds does not count: no write depends on it.
+pub(crate) fn backlog(node: &Administration) -> Option<String> {
+    let entries = node.controller.describe_quorum().lag_entries;
+    if entries > 0 {
+        return Some(format!("entries of the metadata log that are not applied yet: {entries}"));
+    }
+    let (id, image) = (node.id(), node.image());
+    let partitions = image.topics().flat_map(|topic| topic.partitions()).map(|(_, partition)| partition);
+    let behind = partitions
+        .filter(|it| it.has_leader() && it.replicas.contains(&id) && !it.adding_replicas().contains(&id))
+        .filter(|it| !it.isr.contains(&id))
+        .count();
+    (behind > 0).then(|| format!("replicas that are not in sync yet: {behind}"))
+}
+
+/// The harm that a stop of this node would do now, and would not do once the other nodes are back.
+pub(crate) fn harm_of_stop(node: &Administration) -> Option<String> {
+    // Without a quorum the metadata are old, and there is no majority left to save.
+    if node.controller.without_quorum_for().is_some() {
+        return None;
+    }
+    let (id, image) = (node.id(), node.image());
+    let voters: Vec<_> = node.controller.describe_quorum().voters().map(|voter| voter.id.node_id).collect();
+    // The metadata say nothing about a voter that is no broker.
+    let present: Vec<_> =
+        voters.iter().copied().filter(|it| image.broker(*it).is_none_or(|it| it.is_active())).collect();
+    if is_needed(id, &present, voters.len(), voters.len() / 2 + 1) {
+        return Some("the quorum would lose its majority".to_owned());
+    }
+    image.topics().find_map(|topic| {
+        let least = min_insync_replicas(id, &node.settings, &image, &topic.name);
+        let (index, _) = topic.partitions().find(|(_, it)| is_needed(id, &it.isr, it.replication_factor(), least))?;
+        Some(format!("partition {}-{} would have fewer replicas in sync than min.insync.replicas", topic.name, index.0))
+    })
+}
+
+/// Whether a group of `size` members, of which `least` must be present, needs `id` only because others are away.
+fn is_needed(id: BrokerId, present: &[BrokerId], size: usize, least: usize) -> bool {
+    present.contains(&id) && present.len() <= least && least < size
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn needs_first(present: &[i32], size: usize, least: usize) -> bool {
+        let present: Vec<_> = present.iter().copied().map(BrokerId).collect();
+        is_needed(BrokerId(1), &present, size, least)
+    }
+
+    #[test]
+    fn a_member_is_needed_while_the_others_are_too_few() {
+        assert!(needs_first(&[1, 2], 3, 2));
+        assert!(needs_first(&[1], 3, 2));
+        assert!(!needs_first(&[1, 2, 3], 3, 2));
+        assert!(!needs_first(&[2, 3], 3, 2));
+    }
+
+    #[test]
+    fn a_group_that_can_never_spare_a_member_holds_up_no_stop() {
+        assert!(!needs_first(&[1], 1, 1));
+        assert!(!needs_first(&[1, 2], 2, 2));
+    }
+}
