@@ -79,6 +79,8 @@ pub struct StorageContext {
     files: Arc<FileCache>,
     keyring: Option<Arc<Keyring>>,
     offline: OnceLock<String>,
+    /// The disk is nearing its reserve mark.
+    tight: AtomicBool,
     full: AtomicBool,
     /// Half of the reserve is used up.
     refuses_replicas: AtomicBool,
@@ -113,6 +115,7 @@ impl StorageContext {
             files,
             keyring,
             offline: OnceLock::new(),
+            tight: AtomicBool::new(false),
             full: AtomicBool::new(false),
             refuses_replicas: AtomicBool::new(false),
             out_of_room: AtomicBool::new(false),
@@ -229,6 +232,15 @@ impl StorageContext {
     /// The numbers of changes that are under way and that have ended.
     pub(crate) fn progress(&self) -> Progress {
         self.changes.progress()
+    }
+
+    /// True while the disk is near its reserve mark, or at it: logs keep no segment that is in the bucket.
+    pub(crate) fn is_tight(&self) -> bool {
+        self.tight.load(Ordering::Relaxed) || self.is_full()
+    }
+
+    pub(crate) fn set_tight(&self, tight: bool) {
+        self.tight.store(tight, Ordering::Relaxed);
     }
 
     /// True while the disk is at its reserve mark: clients' appends are refused with a retriable error.

@@ -116,6 +116,8 @@ pub struct Log {
     cleaned: Mutex<CleanedMark>,
     /// Offset below which compaction has looked for later records. Any record below it may have replaced another.
     compared_to: AtomicI64,
+    /// Bytes of the batches that were in the bucket too at the last check of a tiered log's retention.
+    uploaded_bytes: AtomicU64,
     checkpointed: Checkpointed,
     producer_id_expiration_ms: AtomicI64,
 }
@@ -165,6 +167,7 @@ impl Log {
             segments_kept: AtomicU32::new(0),
             cleaned: Mutex::default(),
             compared_to: AtomicI64::new(0),
+            uploaded_bytes: AtomicU64::new(0),
             checkpointed: Checkpointed::default(),
             producer_id_expiration_ms: AtomicI64::new(DEFAULT_PRODUCER_ID_EXPIRATION_MS),
         };

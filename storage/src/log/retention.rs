@@ -4,6 +4,8 @@
 //! `.deleted` and queued at the directory's context. A log that is only compacted loses only the segments below its log
 //! start.
 
+use std::sync::atomic::Ordering;
+
 use weir_protocol::ids::Offset;
 
 use super::state::State;
@@ -44,7 +46,7 @@ impl Log {
     }
 
     /// Deletes the segments of a tiered log that are `uploaded` and beyond its local retention, and those that are beyond
-    /// its whole retention, uploaded or not. A full disk keeps no uploaded segment. Returns their number.
+    /// its whole retention, uploaded or not. A disk that is nearly full keeps no uploaded segment. Returns their number.
     pub fn delete_tiered_segments(&self, uploaded: &Uploaded, now_ms: i64) -> Result<usize, StorageError> {
         let config = self.config();
         let Some(local) = config.local_retention else { return Ok(0) };
@@ -53,25 +55,41 @@ impl Log {
         let is_behind = self.log_end_offset() < uploaded.end;
         let end = if is_behind || self.continues(uploaded)? { uploaded.end } else { Offset(0) };
         let oldest_ms = now_ms.saturating_sub(local.ms);
+        let is_tight = self.context.is_tight();
         let is_surplus = |front: &Front, log_bytes| {
             // The time of the file counts too, or one record with a future timestamp would pin the disk.
             let is_old = || {
                 front.segment.segment.last_write_ms(&front.dir).is_ok_and(|written_ms| written_ms < oldest_ms)
                     || self.is_older_than(oldest_ms, &front.segment, &front.dir)
             };
-            front.is_beyond(local.bytes, log_bytes) || (local.ms >= 0 && is_old())
+            is_tight || front.is_beyond(local.bytes, log_bytes) || (local.ms >= 0 && is_old())
         };
-        let deleted = self.delete_front(&config, now_ms, |front, _, log_bytes| {
-            Ok(front.end_offset <= end && (self.context.is_full() || is_surplus(front, log_bytes)))
+        let file_delete_delay_ms = if is_tight { 0 } else { config.file_delete_delay_ms };
+        let deleting = LogConfig { file_delete_delay_ms, ..LogConfig::clone(&config) };
+        let deleted = self.delete_front(&deleting, now_ms, |front, _, log_bytes| {
+            Ok(front.end_offset <= end && is_surplus(front, log_bytes))
         })?;
         // Uploads never reach the end of an active segment that grows steadily. Once sealed, it goes after the next one.
         let state = self.lock_answering()?;
         let active = (state.sealed.is_empty() && state.active.size > 0).then(|| Front::first(&state));
         drop(state);
-        if active.is_some_and(|active| active.segment.base_offset() < end && is_surplus(&active, active.size.into())) {
+        let is_due = |active: Front| active.segment.base_offset() < end && is_surplus(&active, active.size.into());
+        if active.is_some_and(is_due) {
             self.roll(now_ms)?;
         }
-        Ok(deleted + self.delete_beyond_retention(&config, now_ms, uploaded.newest_ms)?)
+        let deleted = deleted + self.delete_beyond_retention(&config, now_ms, uploaded.newest_ms)?;
+        let size_bytes = self.size_bytes();
+        let pending_bytes = if end > self.log_start_offset() { self.bytes_from(end).ok() } else { None };
+        self.uploaded_bytes.store(pending_bytes.map_or(0, |bytes| size_bytes.saturating_sub(bytes)), Ordering::Relaxed);
+        Ok(deleted)
+    }
+
+    /// The bytes on disk that [`Log::delete_tiered_segments`] last found to be uploaded. Takes no lock of the log's state.
+    pub fn uploaded_bytes(&self) -> u64 {
+        match self.uploaded_bytes.load(Ordering::Relaxed) {
+            0 => 0,
+            bytes => self.config().local_retention.map_or(0, |_| bytes.min(self.size_bytes())),
+        }
     }
 
     /// Applies `retention.bytes` and `retention.ms`. No segment expires by its age before the records in front of the

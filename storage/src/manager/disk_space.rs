@@ -4,6 +4,7 @@
 //!
 //! | free space | refused |
 //! |---|---|
+//! | less than ten times the reserve | nothing, but segments that are in the bucket go |
 //! | less than the reserve | records of clients |
 //! | less than half of it | also records of leaders, except in internal topics |
 //! | less than 1 MiB | every write |
@@ -58,6 +59,12 @@ impl DiskSpace {
     /// The free space that is kept back from clients.
     fn kept_back(&self, reserve: Reserve) -> u64 {
         reserve.bytes.min((self.total / 1000).saturating_mul(reserve.per_mille))
+    }
+
+    /// Whether uploaded segments make room. That takes some seconds, in which the disk must not become full.
+    pub(super) fn is_tight(&self, reserve: Reserve) -> bool {
+        const RESERVES: u64 = 10;
+        self.usable < self.kept_back(reserve).saturating_mul(RESERVES)
     }
 
     /// Whether produce is refused, given whether it was before.
@@ -157,6 +164,13 @@ mod tests {
         let is_full = |usable, was_full| DiskSpace { total: 1_000_000, usable }.is_full(default_reserve(), was_full);
         assert_eq!([20_000, 19_999].map(|usable| is_full(usable, false)), [false, true]);
         assert_eq!([21_999, 22_000].map(|usable| is_full(usable, true)), [true, false]);
+    }
+
+    #[test]
+    fn a_disk_is_tight_long_before_it_is_full() {
+        let is_tight = |(total, usable)| DiskSpace { total, usable }.is_tight(default_reserve());
+        assert_eq!([(1_000_000, 200_000), (1_000_000, 199_999)].map(is_tight), [false, true]);
+        assert_eq!([(1 << 40, 10 << 30), (1 << 40, 9 << 30)].map(is_tight), [false, true]);
     }
 
     #[test]

@@ -163,6 +163,7 @@ pub(super) fn look_at_disk(shared: &Shared, directory: &Directory) -> u64 {
     };
     let context = &directory.context;
     context.set_compacted_segment_bytes(space.compacted_segment_bytes());
+    context.set_tight(space.is_tight(reserve));
     if space.has_none() {
         context.run_out_of_room();
     }
@@ -192,7 +193,9 @@ pub(super) fn look_at_disk(shared: &Shared, directory: &Directory) -> u64 {
     if !is_full {
         directory.spare.keep(room);
     }
-    if let Some(lasts) = directory.note_room(shared.monotonic_ms(), room).filter(|_| !is_full) {
+    let uploaded: u64 = shared.logs_of(directory).iter().map(|log| log.uploaded_bytes()).sum();
+    if let Some(lasts) = directory.note_room(shared.monotonic_ms(), room.saturating_add(uploaded)).filter(|_| !is_full)
+    {
         let (dir, usable_bytes) = (directory.path.display(), space.usable);
         tracing::warn!(%dir, usable_bytes, "at the present rate the disk is full in {lasts}: add space, or keep less of the largest topics");
     }

@@ -181,6 +181,15 @@ fn local_retention_by_size_keeps_that_size_and_a_full_disk_keeps_nothing_that_is
 }
 
 #[test]
+fn uploaded_bytes_are_counted_until_a_disk_that_fills_gives_them_up() {
+    let log = with_segments(tiered(-1, -1), &[NOW; 4]);
+    assert_eq!(start_after(&log, &uploaded_to(6), NOW), 0);
+    assert_eq!(log.uploaded_bytes(), log.size_bytes() / 4 * 3);
+    log.context.set_tight(true);
+    assert_eq!((start_after(&log, &uploaded_to(6), NOW), log.uploaded_bytes()), (6, 0));
+}
+
+#[test]
 fn a_record_from_the_future_does_not_pin_the_disk() {
     let log = with_segments(LogConfig { timestamp_after_max_ms: i64::MAX, ..tiered(1_000, 2_000) }, &[2 * LATER, NOW]);
     assert_eq!(start_after(&log, &Uploaded::NOTHING, LATER), 0);
