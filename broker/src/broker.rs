@@ -183,7 +183,7 @@ impl Broker {
         self.note_automatic_creation(self.submit(self.automatic_creation(names)).await);
     }
 
-    /// The request that creates these topics with the defaults.
+    /// The request that creates these topics with the defaults. In serverless mode, the cluster grows for their replicas.
     pub(crate) fn automatic_creation(&self, names: Vec<String>) -> CreateTopicsRequest {
         let brokers = self.image().broker_count();
         let topics = names.into_iter().map(|name| match coordinator_topic(&name, self.settings(), brokers) {
@@ -197,7 +197,11 @@ impl Broker {
                 configs: Vec::new(),
             },
         });
-        CreateTopicsRequest { topics: topics.collect(), validate_only: false }
+        let topics: Vec<_> = topics.collect();
+        // Clients ask again until the topic exists.
+        let shortfalls = topics.iter().filter_map(|topic| self.administration.shortfall(topic));
+        shortfalls.filter(|it| it.can_be_met()).for_each(|it| self.administration.ask_for_brokers(it.replicas));
+        CreateTopicsRequest { topics, validate_only: false }
     }
 
     /// Logs the outcome of that request.

@@ -1,7 +1,13 @@
 //! CreateTopics (19): KIP-4, KIP-464 (defaults), KIP-525 (effective configs in the answer).
+//!
+//! In serverless mode, a topic with more replicas than there are brokers waits for the cluster to grow.
+
+use std::collections::HashMap;
+use std::time::Duration;
 
 use weir_controller::decide::{
-    ControllerResponse, CreateTopicResult, CreateTopicsRequest as Decide, CreatedTopic, NewTopic, ReplicaAssignment,
+    ApiError, ControllerResponse, CreateTopicResult, CreateTopicsRequest as Decide, CreatedTopic, NewTopic,
+    ReplicaAssignment,
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
@@ -12,6 +18,7 @@ use weir_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, StrByte
 use super::call::Call;
 use super::wire::{our_broker_ids, owned, text, topic_name};
 use crate::cluster::administration::Administration;
+use crate::cluster::growth::Shortfall;
 use crate::config::definition::Update;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
@@ -20,6 +27,8 @@ use crate::security::{Operation, Resource};
 const FIRST_VERSION_WITH_DETAILS: i16 = 5;
 /// First version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const FIRST_STRICT_VERSION: i16 = 6;
+/// The longest wait for new brokers: below the 30 s after which clients give a request up.
+const MAX_GROWTH_WAIT: Duration = Duration::from_secs(20);
 
 pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsRequest) -> Dispatch {
     let may_create_all = call.may(Operation::Create, Resource::Cluster);
@@ -31,12 +40,16 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsReques
     let names: Vec<_> = request.topics.iter().map(|topic| owned(&topic.name.0)).collect();
     let decide =
         Decide { topics: request.topics.iter().map(new_topic).collect(), validate_only: request.validate_only };
-    let validate_only = request.validate_only;
+    let (validate_only, timeout_ms) = (request.validate_only, request.timeout_ms);
+    let short = decide.topics.iter().filter_map(|topic| Some((call.node.shortfall(topic)?, topic.clone())));
+    let short: Vec<_> = short.collect();
     let decide = call.metered(decide, call.version() >= FIRST_STRICT_VERSION);
     call.later(async move |call| {
-        let (outcome, throttle_time_ms) = call.submit_metered(decide).await;
+        let (outcome, mut throttle_time_ms) = call.submit_metered(decide).await;
         let mut topics: Vec<_> = match outcome {
-            Ok(ControllerResponse::CreateTopics(response)) => {
+            Ok(ControllerResponse::CreateTopics(mut response)) => {
+                let wait_ms = create_after_growth(&call, short, validate_only, timeout_ms, &mut response.topics).await;
+                throttle_time_ms = throttle_time_ms.max(wait_ms);
                 if !validate_only {
                     let created = response.topics.iter().filter(|topic| topic.outcome.is_ok());
                     let created = created.map(|topic| &*topic.name);
@@ -54,6 +67,67 @@ pub(super) fn handle(call: Call<Administration>, mut request: CreateTopicsReques
         }));
         CreateTopicsResponse::default().with_topics(topics).with_throttle_time_ms(throttle_time_ms)
     })
+}
+
+/// Decides the `short` topics again that were refused for their replicas, once the cluster has grown for them, and replaces
+/// their `results`. A validation waits for nothing. Returns the time for which the client must wait.
+async fn create_after_growth(
+    call: &Call<Administration>,
+    short: Vec<(Shortfall, NewTopic)>,
+    validate_only: bool,
+    timeout_ms: i32,
+    results: &mut [CreateTopicResult],
+) -> i32 {
+    let mut short: HashMap<_, _> = short.into_iter().map(|it| (it.1.name.clone(), it)).collect();
+    let (mut topics, mut waiting) = (Vec::new(), Vec::new());
+    for CreateTopicResult { name, outcome } in results {
+        let is_refused = outcome.as_ref().is_err_and(|error| error.code == ErrorCode::InvalidReplicationFactor);
+        let Some((shortfall, topic)) = short.remove(name).filter(|_| is_refused) else { continue };
+        *outcome = Err(unmet(shortfall));
+        if shortfall.can_be_met() {
+            topics.push(if validate_only { NewTopic { replication_factor: 1, ..topic } } else { topic });
+            waiting.push((shortfall.replicas, outcome));
+        }
+    }
+    let Some(most) = waiting.iter().map(|(replicas, _)| *replicas).max() else { return 0 };
+    if !validate_only {
+        // Several clients send no timeout by default.
+        let asked = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+        call.node.ask_for_brokers(most);
+        call.node.wait_for_brokers(most, asked.map_or(MAX_GROWTH_WAIT, |asked| asked.min(MAX_GROWTH_WAIT))).await;
+    }
+    let decide = call.metered(Decide { topics, validate_only }, call.version() >= FIRST_STRICT_VERSION);
+    let (Ok(ControllerResponse::CreateTopics(again)), wait_ms) = call.submit_metered(decide).await else { return 0 };
+    for ((replicas, outcome), result) in waiting.into_iter().zip(again.topics) {
+        match result.outcome {
+            Ok(created) if validate_only => {
+                *outcome = Ok(CreatedTopic { replication_factor: replicas as i16, ..created })
+            }
+            Ok(created) => {
+                call.node.controller_client.exchange().got_replicas(replicas);
+                *outcome = Ok(created);
+            }
+            Err(error) if error.code == ErrorCode::InvalidReplicationFactor => {}
+            Err(error) => *outcome = Err(error),
+        }
+    }
+    wait_ms
+}
+
+/// The answer for a topic whose brokers have not come.
+fn unmet(shortfall: Shortfall) -> ApiError {
+    let Shortfall { replicas, ceiling } = shortfall;
+    if shortfall.can_be_met() {
+        let message = format!(
+            "The cluster is growing to {replicas} brokers for this topic: ask again. `weir cluster autoscale` shows how far it is."
+        );
+        return ApiError::new(ErrorCode::RequestTimedOut, message);
+    }
+    let message = format!(
+        "The target replication factor of {replicas} cannot be reached because the cluster may have only {ceiling} broker(s): \
+         raise serverless.brokers.max."
+    );
+    ApiError::new(ErrorCode::InvalidReplicationFactor, message)
 }
 
 fn new_topic(topic: &CreatableTopic) -> NewTopic {

@@ -1,4 +1,6 @@
 //! Weir's own API about the present use of the limits, for `weir cluster usage`.
+//!
+//! A client without the right to see all of it still learns which limits hold its own principal back.
 
 use weir_protocol::usage::{UsageResponse, VERSION};
 
@@ -11,7 +13,14 @@ pub(super) fn handle(call: PrivateCall) -> Dispatch {
         return Dispatch::Close;
     }
     let answer = match (call.authorise(Operation::DescribeConfigs), &call.node.quotas.limits) {
-        (Err(code), _) => UsageResponse::Refused(code),
+        (Err(code), None) => UsageResponse::Refused(code),
+        (Err(_), Some(limits)) => {
+            let principal = call.connection.state.session.principal().to_string();
+            let mut own = limits.present_use(&call.node.image());
+            own.tenants.retain(|tenant, _| *tenant == principal);
+            own.limits.values_mut().for_each(|limit| limit.used = None);
+            UsageResponse::Use(own)
+        }
         (Ok(()), None) => UsageResponse::NotServerless,
         (Ok(()), Some(limits)) => UsageResponse::Use(limits.present_use(&call.node.image())),
     };

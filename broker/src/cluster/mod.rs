@@ -22,6 +22,7 @@ pub(crate) mod client_address;
 mod cordon;
 pub(crate) mod departures;
 pub mod features;
+pub(crate) mod growth;
 pub(crate) mod lifecycle;
 pub(crate) mod publisher;
 pub(crate) mod reconfigure;

@@ -1,5 +1,7 @@
 //! The broker's configuration tables as the controller's [`ConfigCatalog`], by which the controller validates settings.
 
+use std::sync::Arc;
+
 use weir_controller::decide::{ApiError, ConfigCatalog};
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
@@ -113,6 +115,10 @@ impl ConfigCatalog for Catalog {
             }
             ConfigResourceType::Group | ConfigResourceType::ClientMetrics | ConfigResourceType::BrokerLogger => Ok(()),
         }
+    }
+
+    fn implied(&self, image: &MetadataImage, topic: &str, configs: &ResourceConfigs) -> Option<(Arc<str>, Arc<str>)> {
+        rules::implied_tiering(image, layers(BrokerId::NONE, &self.settings, image), topic, configs)
     }
 
     fn is_list(&self, resource_type: ConfigResourceType, key: &str) -> bool {

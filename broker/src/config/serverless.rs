@@ -57,6 +57,7 @@ pub fn policy(layers: Layers<'_>, adds_disks: bool) -> Policy {
         sleep_after_ms: number(key!("serverless.sleep.after.ms")),
         lost_after_ms: number(key!("serverless.broker.lost.ms")),
         first_id: BrokerId(number(key!("serverless.broker.id.base")) as i32),
+        nodes: Vec::new(),
         zones: list(&layers.text(key!("serverless.zones"))).map(Arc::from).collect(),
         partition_in_bytes_per_s: limit(key!("serverless.limit.partition.bytes.in"), capacity.written_bytes_per_s),
         partition_out_bytes_per_s: limit(key!("serverless.limit.partition.bytes.out"), capacity.consumed_bytes_per_s),
@@ -79,6 +80,11 @@ pub(super) fn derived(settings: &Settings) -> Vec<(String, String)> {
     }
     let controllers = controllers(settings);
     let mut values = if controllers == 0 { own_quorum(settings).unwrap_or_default() } else { Vec::new() };
+    if controllers == 0 && settings.text(key!("serverless.provisioner")) == "process" {
+        // These limits make clients spread their load over machines, and here is only one.
+        let keys = ["in", "out"].map(|it| format!("serverless.limit.partition.bytes.{it}"));
+        values.extend(keys.into_iter().filter(|key| settings.set(key).is_none()).map(|key| (key, "-1".to_owned())));
+    }
     // More replicas than the floor has brokers would keep the cluster from shrinking to it.
     let replicas = controllers.max(settings.get(key!("serverless.brokers.min")));
     if replicas < USUAL_REPLICAS {
@@ -225,6 +231,13 @@ mod tests {
             [Some("3".into()), Some("2".into())]
         );
         assert_eq!(replicas(&["serverless.brokers.min=3"]), [None, None]);
+    }
+
+    #[test]
+    fn partitions_have_no_limits_on_a_single_node_with_processes_unless_they_are_set() {
+        let limit = |pairs| config(pairs).unwrap().settings.number(key!("serverless.limit.partition.bytes.in"));
+        let cases: [&[&str]; 3] = [&[], &["serverless.provisioner=docker"], &["serverless.limit.partition.bytes.in=7"]];
+        assert_eq!(cases.map(limit), [-1, 5_000_000, 7]);
     }
 
     #[test]

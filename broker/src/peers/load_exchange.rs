@@ -15,12 +15,17 @@ use weir_protocol::ids::BrokerId;
 /// Age from which a report no longer counts.
 const MAX_AGE: Duration = Duration::from_secs(5);
 
+/// Time for which the cluster is asked to grow for a new topic. A machine may take that long, and its client asks again.
+const WISH_LASTS: Duration = Duration::from_secs(120);
+
 /// A node's side of the exchange.
 #[derive(Debug, Default)]
 pub struct LoadExchange {
     /// This broker's newest report, until a heartbeat takes it.
     unsent: Mutex<Option<Arc<BrokerLoad>>>,
     others_claims: ArcSwap<Claims>,
+    /// The most replicas that a new topic has asked this broker for in vain, and the time.
+    wish: Mutex<Option<(usize, Instant)>>,
     /// On the active controller: the newest report of each broker, with the time of its arrival.
     heard: Mutex<BTreeMap<BrokerId, (Instant, Arc<BrokerLoad>)>>,
     /// On the active controller: its explanation of the cluster's size.
@@ -31,6 +36,24 @@ impl LoadExchange {
     /// Leaves a report for the next heartbeat.
     pub fn report(&self, load: BrokerLoad) {
         *self.unsent.lock() = Some(Arc::new(load));
+    }
+
+    /// Asks the cluster, with the next reports, to grow for a topic with so many replicas.
+    pub fn want_replicas(&self, replicas: usize, now: Instant) {
+        if replicas >= self.wanted_replicas(now) {
+            *self.wish.lock() = Some((replicas, now));
+        }
+    }
+
+    /// Ends the wish that a topic with so many replicas has fulfilled.
+    pub fn got_replicas(&self, replicas: usize) {
+        self.wish.lock().take_if(|(wanted, _)| *wanted <= replicas);
+    }
+
+    /// The replicas that new topics want; 0 if none waits.
+    pub fn wanted_replicas(&self, now: Instant) -> usize {
+        let wish = self.wish.lock().filter(|(_, since)| now.saturating_duration_since(*since) < WISH_LASTS);
+        wish.map_or(0, |(replicas, _)| replicas)
     }
 
     /// The report for a heartbeat, if there is a new one.

@@ -15,6 +15,7 @@ use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset};
 
+use super::earlier_topics::tiering_request;
 use super::orders::order;
 use super::provisioner::{Provisioner, Roster};
 use super::published_ports;
@@ -25,6 +26,8 @@ use crate::config::{BrokerConfig, serverless};
 
 /// Time limit of a call of the provisioner.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// Interval between searches for topics that should be tiered.
+const TIERING_INTERVAL: Duration = Duration::from_secs(1);
 /// Least pause between two steps, however often the metadata change.
 const MIN_PAUSE: Duration = Duration::from_millis(20);
 /// Least pause as a multiple of the last step's time: a large cluster takes a fifth of a core at most.
@@ -66,16 +69,21 @@ impl Driver {
         let mut troubles = ScalingTroubles::new(self.node.troubles.clone());
         // The broker that the call under way starts, if it has replicas.
         let mut awaited = None;
+        let mut next_tiering = start;
         loop {
             let (began, image) = (Instant::now(), controller.image());
             let mut policy = self.policy(&image);
             let limited = published_ports::limit(&mut policy, &self.node.client_addresses, &self.node.troubles);
-            let steps = autoscaler.next(
+            let mut steps = autoscaler.next(
                 Now { monotonic_ms: elapsed_ms(), wall_ms: now_ms() },
                 &policy,
                 &image,
                 exchange.reports(began),
             );
+            if began >= next_tiering {
+                next_tiering = began + TIERING_INTERVAL;
+                steps.requests.extend(tiering_request(&image, layers(BrokerId::NONE, &self.config.settings, &image)));
+            }
             let pause = MIN_PAUSE.max(began.elapsed() * PAUSE_PER_WORK);
             let mut status = autoscaler.status().clone();
             log(&steps, &status, exchange.status().as_ref());
@@ -89,7 +97,7 @@ impl Driver {
                 };
                 awaited = match call {
                     ProvisionerCall::Start(broker, _) => has_replicas(&image, broker).then_some(broker),
-                    ProvisionerCall::List | ProvisionerCall::Remove(_) => None,
+                    ProvisionerCall::List | ProvisionerCall::Remove(_) | ProvisionerCall::Restart(_) => None,
                 };
                 if is_permitted {
                     self.provisioner.follow(roster(&image));
@@ -124,7 +132,14 @@ impl Driver {
 
     /// The settings of all brokers apply: those of this one alone would change with the active controller.
     fn policy(&self, image: &MetadataImage) -> Policy {
-        serverless::policy(layers(BrokerId::NONE, &self.config.settings, image), self.provisioner.adds_disks())
+        let policy =
+            serverless::policy(layers(BrokerId::NONE, &self.config.settings, image), self.provisioner.adds_disks());
+        // The other voters are taken to have the roles of this one.
+        let quorum = self.node.controller.describe_quorum();
+        Policy {
+            nodes: quorum.voters().filter(|_| self.config.roles.broker).map(|it| it.id.node_id).collect(),
+            ..policy
+        }
     }
 
     fn call(&self, call: ProvisionerCall, has_replicas: bool) -> impl Future<Output = Outcome> + use<> {
@@ -139,6 +154,7 @@ impl Driver {
                     provisioner.remove(&instance).await?;
                     tracing::info!(broker = %instance.broker, "an empty broker was removed");
                 }
+                ProvisionerCall::Restart(instance) => provisioner.restart(&instance).await?,
             }
             Ok(Vec::new())
         };

@@ -3,10 +3,13 @@
 //! | file | runs on | owns |
 //! |---|---|---|
 //! | `sensor` | each broker | the measurement of its load |
+//! | `binding_limits` | each broker | the notes on limits that hold clients back |
 //! | `driver` | each controller, while it is the active one | the loop that asks the core and does what it says |
 //! | `orders`, `provisioner` | the same | the settings of an added broker; its start and its removal |
+//! | `earlier_topics` | the same | the tiering of topics that are older than the bucket |
 //! | `troubles` | each controller | the troubles of scaling that `weir health` shows |
 //! | `published_ports` | a node in a container | the limit that added processes without published ports put on the size |
+//! | `replayed` | no node | the cluster on which a recorded load is replayed |
 //!
 //! # Scaling
 //!
@@ -20,10 +23,13 @@
 //!    releases a disk, and a broker with replicas is not started on a new one. A provisioner keeps a disk that it finds
 //!    to be ahead of the metadata, as after a restore.
 
+mod binding_limits;
 mod driver;
+mod earlier_topics;
 mod orders;
 pub mod provisioner;
 pub(crate) mod published_ports;
+pub mod replayed;
 mod sensor;
 mod troubles;
 pub(crate) mod usage;

@@ -13,9 +13,11 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
-use weir_controller::autoscale::{BrokerLoad, Claims, PartitionTraffic, SAMPLE_INTERVAL_MS};
+use weir_controller::autoscale::{BrokerLoad, Claims, FORECAST_MS, PartitionTraffic, SAMPLE_INTERVAL_MS};
+use weir_storage::config::LogConfig;
 use weir_storage::manager::usable_bytes;
 
+use super::binding_limits::BindingLimits;
 use crate::broker::Broker;
 use crate::config::serverless::ENABLE;
 use crate::net::NetworkMetrics;
@@ -50,10 +52,14 @@ impl Sensor {
         let ((running, stopped), broker) = (channel(), Arc::downgrade(broker));
         let interval = Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs());
         std::thread::Builder::new().name("weir-sense".into()).spawn(move || {
-            let mut counters = Counters::of(&network);
+            let (mut counters, mut binding) = (Counters::of(&network), BindingLimits::default());
             while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
                 let Some(broker) = Weak::upgrade(&broker) else { return };
-                broker.administration.controller_client.exchange().report(measure(&broker, &network, &mut counters));
+                let node = &broker.administration;
+                node.controller_client.exchange().report(measure(&broker, &network, &mut counters));
+                if let Some(limits) = &node.quotas.limits {
+                    binding.report(limits, &node.troubles, counters.time);
+                }
             }
         })?;
         Ok(Some(Self { _running: running }))
@@ -79,10 +85,12 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         requests_per_s: rate(counters.requests, before.requests),
         cpu_percent: rate(counters.cpu_us, before.cpu_us) / 10_000,
         connections: network.listeners.iter().map(|listener| listener.connections.load(Ordering::Relaxed)).sum(),
+        wanted_replicas: broker.administration.controller_client.exchange().wanted_replicas(counters.time),
         claims: claims(broker),
         ..disks(broker)
     };
     let limits = broker.administration.quotas.limits.as_ref();
+    let mut growth_bytes = 0_u64;
     for (partition, registration) in broker.partitions.registered(&broker.image()) {
         let (produced, consumed) = (partition.traffic().produced.bytes(), partition.traffic().consumed.bytes());
         counters.partitions.insert(partition.key(), (produced, consumed));
@@ -95,20 +103,28 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         };
         load.written_bytes_per_s += in_bytes_per_s * registration.target_replication_factor() as u64;
         load.consumed_bytes_per_s += out_bytes_per_s;
+        let (size_bytes, uploaded_bytes) =
+            partition.opened_log().map_or((0, 0), |log| (log.size_bytes(), log.uploaded_bytes()));
+        load.uploaded_bytes += uploaded_bytes;
         if registration.leader != broker.id() {
             continue;
         }
         let is_lagging = |id| !registration.isr.contains(id) && !registration.adding_replicas().contains(id);
         load.lagging_partitions += u64::from(registration.replicas.iter().any(is_lagging));
-        let size_bytes = partition.opened_log().map_or(0, |log| log.size_bytes());
-        if size_bytes > 0 {
+        let config = partition.topic().config.load();
+        if config.copying.is_none() {
+            let each = allowed_growth(&config.log, size_bytes, rate(produced, produced_before));
+            growth_bytes =
+                growth_bytes.saturating_add(each.saturating_mul(registration.target_replication_factor() as u64));
+        }
+        if size_bytes > 0 || in_bytes_per_s > 0 || out_bytes_per_s > 0 {
             let is_throttled = limits.is_some_and(|limits| limits.is_in_debt(partition.metered().rates, counters.time));
             let partition = partition.topic_partition();
             load.partitions.push(PartitionTraffic {
                 partition,
                 in_bytes_per_s,
                 out_bytes_per_s,
-                size_bytes,
+                size_bytes: size_bytes.saturating_sub(uploaded_bytes),
                 is_throttled,
             });
         }
@@ -118,10 +134,19 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         load.partitions[MAX_REPORTED_PARTITIONS / 2..].sort_unstable_by_key(|it| Reverse(it.size_bytes));
         load.partitions.truncate(MAX_REPORTED_PARTITIONS);
     }
-    load
+    BrokerLoad { growth_bytes: Some(growth_bytes), ..load }
 }
 
-/// The figures of the disks.
+/// The most by which a log that is written at this rate grows within the forecast. Retention deletes whole segments.
+fn allowed_growth(config: &LogConfig, size_bytes: u64, bytes_per_s: u64) -> u64 {
+    let written = |ms: i64| Some(bytes_per_s.saturating_mul(u64::try_from(ms).ok()?) / 1_000);
+    let by_time = written(config.retention_ms);
+    let by_size = u64::try_from(config.retention_bytes).ok().map(|most| most.saturating_sub(size_bytes));
+    let segment = written(config.segment_ms).unwrap_or(u64::MAX).min(config.segment_bytes.into());
+    let retained = by_time.into_iter().chain(by_size).filter(|_| config.cleanup.delete);
+    retained.map(|bytes| bytes.saturating_add(segment)).chain(written(FORECAST_MS)).min().unwrap_or(0)
+}
+
 /// Ends a round of a broker's limits, and returns the claims for its report.
 fn claims(broker: &Broker) -> Claims {
     let Some(limits) = &broker.administration.quotas.limits else { return Claims::new() };
@@ -129,6 +154,7 @@ fn claims(broker: &Broker) -> Claims {
     limits.end_round(broker.administration.controller_client.exchange().others_claims(), groups, Instant::now())
 }
 
+/// The figures of the disks.
 fn disks(broker: &Broker) -> BrokerLoad {
     let dirs: Vec<_> = broker.logs.usage().into_iter().filter(|dir| !dir.offline).collect();
     // Directories on one disk share its space.
@@ -141,5 +167,20 @@ fn disks(broker: &Broker) -> BrokerLoad {
         free_bytes: free.map(|free| free.values().sum()),
         full_in_s: full_in_s.min(),
         ..BrokerLoad::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_grows_for_a_day_or_until_its_retention_and_a_segment_are_full() {
+        let growth = |retention_ms, retention_bytes| {
+            let config = LogConfig { retention_ms, retention_bytes, segment_bytes: 50, ..LogConfig::default() };
+            allowed_growth(&config, 300, 1)
+        };
+        assert_eq!([growth(-1, -1), growth(7 * FORECAST_MS, -1)], [86_400, 86_400]);
+        assert_eq!([growth(900_000, -1), growth(900_000, 1_000), growth(-1, 100)], [950, 750, 50]);
     }
 }

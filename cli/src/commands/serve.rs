@@ -53,6 +53,9 @@ pub(crate) struct Arguments {
     /// Stop when the standard input ends: the process that started this one has gone.
     #[arg(long, hide = true)]
     until_input_ends: bool,
+    /// Stop when no other process locks this file: all nodes that could start this one have gone.
+    #[arg(long, hide = true, value_name = "FILE")]
+    until_unlocked: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -104,20 +107,23 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     // Signals are watched before the start, so that one that comes during it is not lost.
     let watch = |kind| signal(kind).map_err(|error| format!("cannot wait for signals: {error}"));
     let (mut interrupt, mut terminate) = (watch(SignalKind::interrupt())?, watch(SignalKind::terminate())?);
-    let input_ended = Arc::new(Notify::new());
-    if arguments.until_input_ends {
-        let input_ended = input_ended.clone();
+    let abandoned = Arc::new(Notify::new());
+    if arguments.until_input_ends || arguments.until_unlocked.is_some() {
+        let (abandoned, locked) = (abandoned.clone(), arguments.until_unlocked.clone());
         std::thread::spawn(move || {
-            // An input that cannot be read has ended too.
-            let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-            input_ended.notify_one();
+            // What cannot be waited for has ended too.
+            let _ = match locked {
+                Some(path) => std::fs::File::open(path).and_then(|file| file.lock()),
+                None => std::io::copy(&mut std::io::stdin(), &mut std::io::sink()).map(drop),
+            };
+            abandoned.notify_one();
         });
     }
     let mut told_to_stop = async || {
         tokio::select! {
             _ = interrupt.recv() => "SIGINT",
             _ = terminate.recv() => "SIGTERM",
-            () = input_ended.notified() => "the end of the input",
+            () = abandoned.notified() => "the end of the nodes that keep it",
         }
     };
     let (data, node_id) = (config.data_dirs(), config.node_id);

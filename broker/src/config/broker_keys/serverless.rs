@@ -38,12 +38,12 @@ pub(super) static KEYS: &[Definition] = &[
     key("serverless.provisioner", OneOf(&["process", "docker", "kubernetes", "webhook"]), Some("process"), ReadOnly,
         "Source of added brokers. `weir serve --provisioner` sets it."),
     key("serverless.scale.in.after.ms", Long(1_000, 86_400_000), Some("600000"), ClusterWide,
-        "Least time for which the load must have fitted on fewer brokers before one is removed, in milliseconds. The longer \
-         waits that save moves are multiples of it."),
+        "Time for which a broker stays after the load last needed it, in milliseconds."),
     key("serverless.schedule", List, Some(""), ClusterWide,
         "Higher floors for times of the week in UTC, as mon-fri 08:00-18:00=4,sat 22:00-02:00=2."),
     key("serverless.sleep.after.ms", Long(1_000, MAX_LONG), Some("60000"), ClusterWide,
-        "Time without produced or consumed records after which the cluster shrinks to its floor, in milliseconds."),
+        "Time without produced or consumed records after which the cluster shrinks to its floor, in milliseconds. It \
+         doubles, up to serverless.scale.in.after.ms, while traffic keeps coming back."),
     key("serverless.zones", List, Some(""), ClusterWide,
         "Zones for added brokers; by default those of the brokers that an operator started."),
 ];

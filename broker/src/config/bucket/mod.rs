@@ -8,7 +8,7 @@
 
 mod credentials;
 pub(super) mod plugin;
-pub(super) mod rules;
+pub(crate) mod rules;
 #[cfg(test)]
 mod tests;
 

@@ -1,16 +1,18 @@
 //! The rules for the keys of tiered topics. Where Kafka has the rule (`LogConfig`, KIP-405, KIP-950, KIP-1241), the message
 //! is Kafka's.
 
+use std::sync::Arc;
+
 use weir_controller::decide::common_bucket;
 use weir_controller::image::{BUCKET_VERSION_FEATURE, MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::is_internal;
 
 use super::SYSTEM_ENABLE;
-use crate::config::ConfigError;
 use crate::config::definition::list;
 use crate::config::effective::{Layers, NOTHING_SET};
 use crate::config::topic_keys::topic_key;
+use crate::config::{ConfigError, key};
 
 const ENABLE: &str = "remote.storage.enable";
 /// The value of local retention that follows total retention.
@@ -20,6 +22,8 @@ const DISABLED: &str =
     "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.";
 const ONLY_DELETE: &str =
     "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list.";
+const TIERED_BY_DEFAULT: &str = " In serverless mode a topic is tiered unless it is created otherwise. To give up its records \
+    in the bucket, also set `remote.storage.enable=false,remote.log.delete.on.disable=true`.";
 const KEEP_OR_DELETE: &str = "It is invalid to disable remote storage without deleting remote data. If you want to keep the \
     remote data and turn to read only, please set `remote.storage.enable=true,remote.log.copy.disable=true`. If you want to \
     disable remote storage and delete all remote data, please set \
@@ -124,13 +128,31 @@ pub(in crate::config) fn check_topic(
     }
     let values = Values { layers, set: configs, prefix: "" };
     if values.is_compacted() {
-        return Err(ONLY_DELETE.to_owned());
+        let way_out =
+            if was_tiered && layers.settings.flag(key!("serverless.enable")) { TIERED_BY_DEFAULT } else { "" };
+        return Err(format!("{ONLY_DELETE}{way_out}"));
     }
     if is_internal(name) {
         return Err(format!("The internal topic {name} cannot be tiered."));
     }
     values.check_limits().map_err(|error| error.to_string())?;
     if is_true(configs, "remote.log.copy.disable") { values.check_without_copies() } else { Ok(()) }
+}
+
+/// In serverless mode, the key that tiers a topic, if the topic can be tiered and does not say whether it is.
+pub(crate) fn implied_tiering(
+    image: &MetadataImage,
+    layers: Layers<'_>,
+    name: &str,
+    configs: &ResourceConfigs,
+) -> Option<(Arc<str>, Arc<str>)> {
+    if !layers.settings.flag(key!("serverless.enable")) || configs.contains_key(ENABLE) {
+        return None;
+    }
+    let (key, value): (Arc<str>, Arc<str>) = (ENABLE.into(), "true".into());
+    let mut tiered = configs.clone();
+    tiered.insert(key.clone(), value.clone());
+    check_topic(image, layers, name, &tiered).is_ok().then_some((key, value))
 }
 
 /// Checks the defaults of a node that starts. Kafka starts with any lag, because topics may set their own.

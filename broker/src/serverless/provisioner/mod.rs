@@ -40,6 +40,11 @@ pub trait Provisioner: Send + Sync {
     /// Stops an instance and releases its disk. Does nothing if it is gone. Never touches another instance.
     fn remove<'a>(&'a self, instance: &'a Instance) -> Call<'a, ()>;
 
+    /// Stops an instance if it is still outdated, and keeps its disk. May put that off: the call is repeated.
+    fn restart<'a>(&'a self, _instance: &'a Instance) -> Call<'a, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Whether each broker brings a disk of its own, so that more brokers store more.
     fn adds_disks(&self) -> bool;
 

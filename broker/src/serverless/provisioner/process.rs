@@ -5,13 +5,15 @@
 //!                                               log        its standard error
 //!                                               instance   a random name: the handle
 //!                                               lock       its process id; locked for as long as it runs
+//!                                               starter    locked for as long as the node runs that started it
 //! ```
 //!
-//! The lock is the process's standard output, so the kernel releases it however the process ends. Its standard input is a
-//! pipe from this node, and it stops when that closes: no broker outlives the node that started it. Settings go through
-//! the environment, because they may hold passwords.
+//! The lock is the process's standard output, so the kernel releases it however the process ends. No broker outlives the
+//! last node (`tether`). One that outlives its starter is outdated, because that node may be back with another program or
+//! other settings. Settings go through the environment, because they may hold passwords.
 
 mod folders;
+mod tether;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -28,10 +30,13 @@ use weir_protocol::troubles::Trouble;
 
 use super::strangers::kept_disks;
 use super::{Call, Customer, Instance, Order, Provisioner, Roster};
+use crate::config::serverless::is_only_node;
 use crate::config::settings::environment_variable;
 use crate::config::{BrokerConfig, ConfigError, ENVIRONMENT_PREFIX};
 use folders::{DATA, Folders, has_unknown_logs, set_aside};
+use tether::Tether;
 
+const STARTER: &str = "starter";
 /// Time that a broker gets to stop before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between checks whether it has.
@@ -43,7 +48,10 @@ const MAX_LOG_BYTES: u64 = 10 << 20;
 pub(super) struct Processes {
     program: PathBuf,
     folders: Folders,
-    children: Mutex<BTreeMap<BrokerId, Child>>,
+    /// `None` on the only node of a cluster.
+    tether: Option<Tether>,
+    /// The processes that this node has started, each with the lock of its starter.
+    children: Mutex<BTreeMap<BrokerId, (Child, File)>>,
     roster: Mutex<Roster>,
 }
 
@@ -54,18 +62,24 @@ impl Processes {
             return Err(wrong("Added processes copy this node's listeners, so it must be a broker too".to_owned()));
         }
         let program = std::env::current_exe().map_err(|error| wrong(format!("This program is not found: {error}")))?;
-        Ok(Self {
-            program,
-            folders: Folders::new(config, &customer.cluster_id)?,
-            children: Mutex::default(),
-            roster: Mutex::default(),
-        })
+        let folders = Folders::new(config, &customer.cluster_id)?;
+        let has_peers = config.quorum.is_some() && !is_only_node(config);
+        let tether = has_peers.then(|| Tether::new(folders.home())).transpose();
+        let tether = tether.map_err(|error| {
+            wrong(format!("{}: {error}; serverless.process.dir names another folder", folders.home().display()))
+        })?;
+        tracing::info!(
+            "added brokers are processes of this machine, which is for trying the mode out: they share its cores and \
+             disks, and fail with it. Another --provisioner adds machines"
+        );
+        Ok(Self { program, folders, tether, children: Mutex::default(), roster: Mutex::default() })
     }
 
     fn instances(&self) -> io::Result<Vec<Instance>> {
         let instance = |broker| {
             let folder = self.folders.of(broker);
-            Ok(Instance { broker, handle: handle(&folder), is_running: lock(&folder)?.is_none() })
+            let is_running = lock(&folder)?.is_none();
+            Ok(Instance { broker, handle: handle(&folder), is_running, is_outdated: is_running && is_orphan(&folder) })
         };
         self.folders.brokers()?.into_iter().map(instance).collect()
     }
@@ -85,6 +99,7 @@ impl Processes {
         }
         let has_failed = self.collect(order.broker).is_some_and(|code| code != 0);
         let last_words = has_failed.then(|| last_line(&folder.join("log")));
+        let starter = take_over(&folder)?;
         let mut command = Command::new(&self.program);
         let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
         for name in names.filter(|name| name.starts_with(ENVIRONMENT_PREFIX) && name != "WEIR_LOG") {
@@ -93,10 +108,10 @@ impl Processes {
         command.envs(order.settings.iter().map(|(key, value)| (environment_variable(key), value)));
         command.env(environment_variable("log.dirs"), folder.join(DATA));
         // In a group of its own, Ctrl-C reaches it only through this node, which is still there to let it go.
-        command.args(["serve", "--until-input-ends"]).process_group(0);
+        tether::tie(command.arg("serve").process_group(0), self.tether.as_ref());
         let child = command.stdin(Stdio::piped()).stdout(lock.try_clone()?).stderr(log).spawn()?;
         let id = child.id();
-        self.children.lock().insert(order.broker, child);
+        self.children.lock().insert(order.broker, (child, starter));
         tracing::info!(broker = %order.broker, pid = id, folder = %folder.display(), "a broker was started");
         write!(lock, "{id}")?;
         Ok(last_words)
@@ -104,19 +119,20 @@ impl Processes {
 
     /// Waits for a process that has released its lock, and returns its exit code.
     fn collect(&self, broker: BrokerId) -> Option<i32> {
-        self.children.lock().remove(&broker)?.wait().ok()?.code()
+        self.children.lock().remove(&broker)?.0.wait().ok()?.code()
     }
 
-    async fn stop_and_delete(&self, instance: &Instance) -> io::Result<()> {
+    /// Stops an instance, and returns its lock; `None` if it is gone.
+    async fn stop(&self, instance: &Instance) -> io::Result<Option<File>> {
         let (folder, began) = (self.folders.of(instance.broker), Instant::now());
-        let was_in_service = self.roster.lock().in_service.contains(&instance.broker);
         let mut sent = None;
-        let _lock = loop {
+        loop {
             if !folder.exists() || handle(&folder) != instance.handle {
-                return Ok(());
+                return Ok(None);
             }
             if let Some(lock) = lock(&folder)? {
-                break lock;
+                self.collect(instance.broker);
+                return Ok(Some(lock));
             }
             // The process may be that of another controller on this machine.
             let pid =
@@ -127,8 +143,13 @@ impl Processes {
                 let _ = kill_process(pid, signal);
             }
             tokio::time::sleep(STOP_POLL).await;
-        };
-        self.collect(instance.broker);
+        }
+    }
+
+    async fn stop_and_delete(&self, instance: &Instance) -> io::Result<()> {
+        let folder = self.folders.of(instance.broker);
+        let was_in_service = self.roster.lock().in_service.contains(&instance.broker);
+        let Some(_lock) = self.stop(instance).await? else { return Ok(()) };
         let release = move || {
             if has_unknown_logs(&folder, was_in_service)? { set_aside(&folder) } else { fs::remove_dir_all(folder) }
         };
@@ -161,6 +182,16 @@ impl Provisioner for Processes {
         Box::pin(async { self.stop_and_delete(instance).await.map_err(|error| self.failure(&error)) })
     }
 
+    fn restart<'a>(&'a self, instance: &'a Instance) -> Call<'a, ()> {
+        Box::pin(async {
+            if is_orphan(&self.folders.of(instance.broker)) {
+                tracing::info!(broker = %instance.broker, "a broker is restarted, because the node that started it has stopped");
+                self.stop(instance).await.map_err(|error| self.failure(&error))?;
+            }
+            Ok(())
+        })
+    }
+
     fn adds_disks(&self) -> bool {
         false
     }
@@ -174,7 +205,10 @@ impl Provisioner for Processes {
     }
 
     fn close(&self) {
-        let mut children: Vec<_> = std::mem::take(&mut *self.children.lock()).into_values().collect();
+        let mut children: Vec<_> = std::mem::take(&mut *self.children.lock()).into_values().map(|it| it.0).collect();
+        if self.tether.as_ref().is_some_and(|tether| !tether.release()) {
+            return;
+        }
         children.iter_mut().for_each(|child| drop(child.stdin.take()));
         // One that takes longer is flushing its logs, and ends by itself.
         let deadline = Instant::now() + STOP_TIMEOUT;
@@ -192,6 +226,22 @@ fn lock(folder: &Path) -> io::Result<Option<File>> {
         Err(fs::TryLockError::WouldBlock) => Ok(None),
         Err(fs::TryLockError::Error(error)) => Err(error),
     }
+}
+
+/// Makes this node the starter of a broker. The file is new, because another node may still lock the old one.
+fn take_over(folder: &Path) -> io::Result<File> {
+    let path = folder.join(STARTER);
+    if path.exists() {
+        fs::remove_file(&path)?;
+    }
+    let file = File::create(path)?;
+    file.lock()?;
+    Ok(file)
+}
+
+/// Whether the node that started a broker has ended since.
+fn is_orphan(folder: &Path) -> bool {
+    File::open(folder.join(STARTER)).is_ok_and(|file| file.try_lock_shared().is_ok())
 }
 
 /// The handle of a broker's folder; empty if a start or a removal was cut off.

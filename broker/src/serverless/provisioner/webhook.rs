@@ -66,7 +66,7 @@ impl Webhook {
                  {MAX_HANDLE_BYTES} bytes"
             ));
         }
-        Ok(Instance { broker: BrokerId(node_id), handle, is_running: running })
+        Ok(Instance { broker: BrokerId(node_id), handle, is_running: running, is_outdated: false })
     }
 }
 

@@ -1,11 +1,13 @@
 //! `weir cluster autoscale simulate`: replays a recorded load through the decisions of serverless mode.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use serde::Serialize;
 use weir_broker::config::{Settings, SettingsWarning, serverless};
-use weir_controller::autoscale::{Policy, Replay, ReplayedCluster, replay};
+use weir_broker::serverless::replayed::Shape;
+use weir_controller::autoscale::{Limited, Replay, replay};
+use weir_controller::balance::Resource;
 
 use super::trace;
 use crate::error::CommandError;
@@ -21,12 +23,12 @@ const LEAST_DATE_MS: i64 = 1_000_000_000_000;
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir cluster autoscale simulate day.csv",
+    "weir cluster autoscale simulate day.csv --replicas 3 --bucket",
     "weir cluster autoscale simulate day.csv --set serverless.brokers.max=2",
 ])]
 pub(super) struct Arguments {
-    /// A CSV file with a time, the bytes produced a second and the bytes consumed a second in each line. A time is a
-    /// number of seconds or a date; a load lasts until the next line.
-    trace: PathBuf,
+    #[command(flatten)]
+    source: trace::Source,
     /// Set a key of serverless mode; may be given many times.
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<NameValue>,
@@ -36,26 +38,44 @@ pub(super) struct Arguments {
     /// The replicas of each partition.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
     replicas: u8,
-    /// Seconds from a decision until a new broker carries its share.
+    /// Seconds from a decision until a new broker serves. It then copies its share.
     #[arg(long, default_value_t = 5, value_name = "SECONDS", value_parser = clap::value_parser!(u16).range(0..=3600))]
     delay: u16,
+    /// The time for which topics keep their records. The disks are empty at the start.
+    #[arg(long, default_value = "7d", value_name = "TIME", value_parser = quantity::duration)]
+    retention: Duration,
+    /// Keep the records in a bucket, so that a move copies only the newest.
+    #[arg(long)]
+    bucket: bool,
+}
+
+/// The outcome, with the trace as it was read.
+#[derive(Serialize)]
+struct Simulation {
+    trace: trace::Summary,
+    #[serde(flatten)]
+    replay: Replay,
 }
 
 pub(super) fn run(arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let policy = policy(&arguments.set).map_err(CommandError::Usage)?;
-    let cluster = ReplayedCluster {
+    let settings = settings(&arguments.set).map_err(CommandError::Usage)?;
+    let policy = serverless::policy_at_start(&settings).map_err(|error| CommandError::Usage(error.to_string()))?;
+    let has_bucket = arguments.bucket || settings.set("bucket.url").is_some();
+    let shape = Shape {
         partitions: arguments.partitions as usize,
         replication_factor: arguments.replicas.into(),
         delay_s: arguments.delay.into(),
+        retention_s: (!has_bucket).then_some(arguments.retention.as_secs()),
     };
-    let replay = replay(&trace::read(&arguments.trace)?, &policy, cluster);
+    let trace = arguments.source.read()?;
+    let replay = replay(&trace.points, &policy, shape.with(&settings));
     match format {
-        Format::Json => output::print_json(&replay),
-        Format::Table => output::print(&text(&replay)),
+        Format::Json => output::print_json(&Simulation { trace: trace.summary, replay }),
+        Format::Table => output::print(&format!("{}\n\n{}", trace.summary, text(&replay, has_bucket))),
     }
 }
 
-fn policy(set: &[NameValue]) -> Result<Policy, String> {
+fn settings(set: &[NameValue]) -> Result<Settings, String> {
     let pairs: Vec<_> = set.iter().map(|NameValue { name, value }| format!("{name}={value}")).collect();
     let (settings, warnings) = Settings::load(None, std::iter::empty(), &pairs).map_err(|error| error.to_string())?;
     for warning in warnings {
@@ -64,10 +84,10 @@ fn policy(set: &[NameValue]) -> Result<Policy, String> {
             return Err(format!("there is no key {key}{meant}"));
         }
     }
-    serverless::policy_at_start(&settings).map_err(|error| error.to_string())
+    Ok(settings)
 }
 
-fn text(replay: &Replay) -> String {
+fn text(replay: &Replay, has_bucket: bool) -> String {
     let duration = |seconds| quantity::rough_duration(Duration::from_secs(seconds));
     let time = |time_ms: i64| match time_ms / 1000 {
         _ if time_ms >= LEAST_DATE_MS => timestamp::format(time_ms),
@@ -79,15 +99,19 @@ fn text(replay: &Replay) -> String {
         row("oracle", replay.oracle_broker_hours, replay.oracle_throttled_seconds),
     ];
     let summary = format!(
-        "{} with up to {} brokers: {:.2} times the oracle's broker-hours, {:.2} % of the load above the capacity, {} replicas \
-         moved ({:.1} for each broker-hour)",
+        "{} with up to {} brokers: {:.2} times the oracle's broker-hours, {:.2} % of the load throttled, {} replicas \
+         moved ({:.1} for each broker-hour) with {}{}",
         duration(replay.seconds),
         replay.most_brokers,
         replay.broker_hours / replay.oracle_broker_hours,
         replay.throttled_percent,
         replay.moves,
         replay.moves as f64 / replay.broker_hours,
+        Resource::DiskBytes.figure(replay.moved_bytes as f64),
+        if has_bucket || replay.moves == 0 { "" } else { "; --bucket shows the same with a bucket" },
     );
+    let limited = |it: &Limited| format!("the limit {} held the load back for {}", it.limit, duration(it.seconds));
+    let summary = [summary].into_iter().chain(replay.limited.iter().map(limited)).collect::<Vec<_>>().join("\n");
     let decisions = (!replay.decisions.is_empty()).then(|| super::decisions(&replay.decisions, time));
     let totals = output::table([words("SCALED BY"), numbers("BROKER-HOURS"), numbers("THROTTLED")], rows);
     decisions.into_iter().chain([totals, summary]).collect::<Vec<_>>().join("\n\n")
