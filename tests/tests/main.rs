@@ -26,6 +26,7 @@ mod produce_refusals;
 mod provisioners;
 mod restore;
 mod rot;
+mod serverless;
 mod slow_peers;
 mod start_errors;
 mod test_files;

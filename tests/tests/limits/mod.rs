@@ -15,7 +15,7 @@ use weir_tests::paths;
 use weir_tests::wire::{PRODUCE, Wire, produce_request};
 
 /// Longest wait, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 const USAGE_TOPIC: &str = "__weir_usage";
 
 /// A batch of exactly this size.
@@ -29,7 +29,7 @@ fn batch(bytes: usize) -> Bytes {
 }
 
 #[track_caller]
-fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
+pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
         assert!(began.elapsed() < PATIENCE, "waited in vain until {what}");
@@ -38,7 +38,7 @@ fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
 }
 
 /// The output of a command of `weir`, or its error.
-fn weir(bootstrap: &str, arguments: &str) -> Result<String, String> {
+pub(crate) fn weir(bootstrap: &str, arguments: &str) -> Result<String, String> {
     let mut command = Command::new(paths::weir_binary());
     let output = command.args(arguments.split(' ')).args(["--bootstrap", bootstrap]).output().expect("weir runs");
     let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
@@ -52,7 +52,7 @@ fn usage(bootstrap: &str, arguments: &str) -> Value {
 
 /// Writes a batch, which must be accepted. Returns the throttle time.
 #[track_caller]
-fn produce(wire: &mut Wire, (topic, partition): (&str, i32), bytes: usize) -> i32 {
+pub(crate) fn produce(wire: &mut Wire, (topic, partition): (&str, i32), bytes: usize) -> i32 {
     let response = wire.call(&produce_request(topic, partition, batch(bytes)), PRODUCE).expect("an answer");
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0, "{response:?}");
     response.throttle_time_ms

@@ -109,10 +109,26 @@ fn a_hot_partition_makes_its_clients_wait_until_its_limit_is_lifted() {
         node.run("cluster usage").contains("serverless.limit.partition.bytes.in,serverless.limit.partition.bytes.out")
     );
     assert!(node.weir.metric("weir_limit_principal_throttle_seconds_total").unwrap() >= 1.9);
+    let note = "the limit serverless.limit.partition.bytes.in=100000 holds clients back";
+    wait_until("health names the limit", || node.run("health").contains(note));
 
     node.run("config set brokers serverless.limit.partition.bytes.in=-1 serverless.limit.partition.bytes.out=-1");
     assert_eq!(produce(&mut node.connect(), (TOPIC, 0), 900_000), 0);
     assert_eq!(fetched(&node.connect().call(&hot, FETCH).unwrap()), [200_000]);
+}
+
+#[test]
+fn a_client_without_rights_on_the_cluster_learns_which_limit_holds_it_back_and_nothing_of_others() {
+    let node = Node::start(&[
+        "serverless.limit.partition.bytes.in=100000",
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found=true",
+    ]);
+    node.run("acl allow --for-user alice --cluster --operation all");
+    assert!(produce(&mut node.connect(), (TOPIC, 0), 900_000) > 0);
+    assert!(produce(&mut node.log_in("bob"), (TOPIC, 1), 900_000) > 0);
+    let own = usage(&node.weir.bootstrap(), "").to_string();
+    assert!(own.contains(r#""throttled_by":["serverless.limit.partition.bytes.in"]"#) && !own.contains("bob"), "{own}");
 }
 
 #[test]

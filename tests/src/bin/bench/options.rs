@@ -153,12 +153,14 @@ pub(crate) enum Scenario {
     Encryption,
     /// Serverless mode: the load grows eightfold in one step.
     Step,
+    /// The same with a bucket that holds 1 GB, and 10 GB.
+    TieredStep,
     /// Serverless mode: brokers are removed under a steady load.
     ScaleIn,
     /// Serverless mode: a cluster without traffic, and its first record afterwards.
     Sleep,
-    /// Serverless mode: a day of load, replayed beside an oracle.
-    Day,
+    /// Serverless mode: loads of several shapes, replayed beside an oracle.
+    Shapes,
 }
 
 impl Options {

@@ -175,15 +175,19 @@ pub(crate) static FIGURES: &[Figure] = &[
     less_is_better("step.p99.during", "  acknowledgement p99 in the first 20 s", "ms"),
     less_is_better("step.p99.before", "  before the step", "ms"),
     less_is_better("step.p99.after", "  from 20 s after it", "ms").against("step.p99.before"),
+    less_is_better("step.tiered.shared", "the same step with 1 GB in a bucket: new brokers lead their share", "s"),
+    less_is_better("step.tiered.shared.large", "  with 10 GB", "s").against("step.tiered.shared"),
+    less_is_better("step.tiered.copied", "  on their disks by then, in seconds of a replica's load", "s"),
+    less_is_better("step.tiered.refused", "  records refused", ""),
     less_is_better("shrink.gap", "serverless, brokers removed: longest gap in acknowledged writes", "s"),
     less_is_better("shrink.gap.replicated", "  with three replicas", "s"),
     less_is_better("sleep.memory", "serverless, asleep: memory", "MB"),
     less_is_better("sleep.cpu", "  CPU", OF_A_CORE),
     less_is_better("sleep.wake", "  until a new client has written a record", "s"),
-    less_is_better("day.hours", "serverless, a day: broker-hours, as a multiple of the oracle's", ""),
-    less_is_better("day.moves", "  replicas moved for each broker-hour", ""),
-    less_is_better("day.changes", "  changes of the number of brokers", ""),
-    less_is_better("day.throttled", "  load above the capacity", "s"),
+    less_is_better("shapes.hours", "serverless, eight shapes of load: broker-hours against the oracle, median", ""),
+    less_is_better("shapes.hours.worst", "  worst", ""),
+    less_is_better("shapes.throttled", "  load that was throttled, median", "%"),
+    less_is_better("shapes.throttled.worst", "  worst", "%"),
 ];
 
 #[cfg(test)]

@@ -86,9 +86,10 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 40] = [
     (Scenario::ManyParts, "a million uploaded parts", bucket::many_parts::measure, false),
     (Scenario::Encryption, "encryption at rest", encryption::measure, false),
     (Scenario::Step, "serverless, eight times the load", serverless::step::measure, false),
+    (Scenario::TieredStep, "serverless, eight times the load with a bucket", serverless::step::measure_tiered, false),
     (Scenario::ScaleIn, "serverless, brokers removed under load", serverless::scale_in::measure, false),
     (Scenario::Sleep, "serverless, no traffic", serverless::sleep::measure, false),
-    (Scenario::Day, "serverless, a day of load", serverless::day::measure, false),
+    (Scenario::Shapes, "serverless, loads of several shapes", serverless::shapes::measure, false),
 ];
 
 /// Runs the chosen scenarios. One that cannot run is noted on the sheet, and the others go on. Returns how many ran,

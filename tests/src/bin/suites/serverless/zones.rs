@@ -82,7 +82,7 @@ pub(crate) fn run(dir: &Path, events: usize, seed: u64, verdict: &mut Verdict) -
     Ok(())
 }
 
-/// Kills the active controller, whose added processes stop with it, and starts it again once another has taken over.
+/// Kills the active controller, and starts it again once another has taken over. That one restarts its added processes.
 fn kill_controller(cluster: &mut Cluster) -> Result<String, AnyError> {
     let watch = cluster.watch();
     let active = watch.wait_for(SETTLE, || watch.active_controller())?;

@@ -1,7 +1,7 @@
-//! Serverless mode with processes: a step in the load, a scale-in, a cluster that sleeps, and a day of load.
+//! Serverless mode with processes: a step in the load, a scale-in, a cluster that sleeps, and loads of several shapes.
 
-pub(super) mod day;
 pub(super) mod scale_in;
+pub(super) mod shapes;
 pub(super) mod sleep;
 pub(super) mod step;
 

@@ -1,17 +1,17 @@
-//! The load grows eightfold in one step, on one broker that keeps 1 GB: how soon new brokers serve their share, and what
-//! the producer notices.
+//! The load grows eightfold in one step, on one broker that keeps 1 GB, or 1 or 10 GB in a bucket: how soon new brokers
+//! serve their share, how much they copy, and what the producer notices.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, io, thread};
 
 use rdkafka::client::ClientContext;
 use rdkafka::error::KafkaError;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
-use weir_tests::scaling::has_settled;
+use weir_tests::scaling::{Scaling, has_settled};
 use weir_tests::wire::{NewTopic, Wire};
 
 use super::{Bench, PATIENCE, Serverless};
@@ -53,20 +53,53 @@ impl ProducerContext for Acknowledged {
     }
 }
 
+/// The figures of one step.
+struct Outcome {
+    shared_s: f64,
+    /// The bytes on the new brokers by then, in seconds of their share of the load. Some of them were not copied.
+    copied_s: f64,
+    refused: u64,
+    /// In the first seconds after the step, before it, and at the end.
+    p99s: [f64; 3],
+}
+
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
-    let limits = ["partition", "cluster"].map(|it| format!("serverless.limit.{it}.bytes.in=-1"));
-    let mut cluster = Serverless::start(bench, &["serverless.brokers.max=1", &limits[0], &limits[1]])?;
+    let outcome = step(bench, bench.options.throughput_bytes(), &[])?;
+    sheet.add("step.shared", measured, outcome.shared_s);
+    sheet.add("step.refused", measured, outcome.refused as f64);
+    for (key, p99) in ["step.p99.during", "step.p99.before", "step.p99.after"].into_iter().zip(outcome.p99s) {
+        sheet.add(key, measured, p99);
+    }
+    Ok(())
+}
+
+pub(in crate::scenario) fn measure_tiered(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
+    let tiered = |factor: u64| {
+        let bucket = tempfile::Builder::new().prefix("bucket-").tempdir_in(bench.work_dir)?;
+        step(bench, factor * bench.options.throughput_bytes(), &[&format!("bucket.url={}", bucket.path().display())])
+    };
+    let (small, large) = (tiered(1)?, tiered(10)?);
+    sheet.add("step.tiered.shared", measured, small.shared_s);
+    sheet.add("step.tiered.shared.large", measured, large.shared_s);
+    sheet.add("step.tiered.copied", measured, small.copied_s.max(large.copied_s));
+    sheet.add("step.tiered.refused", measured, (small.refused + large.refused) as f64);
+    Ok(())
+}
+
+fn step(bench: &Bench<'_>, bytes: u64, settings: &[&str]) -> io::Result<Outcome> {
+    let common = ["serverless.brokers.max=1", "serverless.limit.cluster.bytes.in=-1"];
+    let mut cluster = Serverless::start(bench, &[&common, settings].concat())?;
     let bootstrap = cluster.weir.bootstrap();
     Wire::connect(&bootstrap)?.create_topics(&[NewTopic {
         name: TOPIC.to_owned(),
         partitions: PARTITIONS,
         configs: &[],
     }])?;
-    let (topic, bytes) = (TOPIC.to_owned(), bench.options.throughput_bytes());
-    let work = Work::Produce { topic, partitions: PARTITIONS, batch_bytes: 64 << 10, bytes };
+    let work = Work::Produce { topic: TOPIC.to_owned(), partitions: PARTITIONS, batch_bytes: 64 << 10, bytes };
     load::run(&Load { bootstrap: bootstrap.clone(), broker_pids: vec![cluster.weir.process().pid()], work })?;
     // The cluster must forget the load that filled it.
     thread::sleep(Duration::from_secs(31));
+    cluster.scaling.wait_for(PATIENCE, |_| cluster.weir.metric("weir_bucket_pending_bytes").unwrap_or(0.0) == 0.0)?;
     cluster.scaling.set("serverless.broker.bytes.in", CAPACITY_BYTES_PER_S)?;
     cluster.scaling.set("serverless.brokers.max", FACTOR)?;
 
@@ -78,7 +111,8 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
     let (shared, sent) = thread::scope(|scope| {
         let sender = scope.spawn(|| send(&producer, start));
         let is_shared = |status: &_| has_settled(status) && leads_evenly(&bootstrap);
-        (cluster.scaling.wait_for(PATIENCE, is_shared).map(|_| start.elapsed()), sender.join())
+        let shared = cluster.scaling.wait_for(PATIENCE, is_shared);
+        (shared.map(|_| (start.elapsed(), added_bytes(&cluster.scaling))), sender.join())
     });
     sent.map_err(|_| io::Error::other("the sender died"))?.map_err(io::Error::other)?;
     producer.flush(PATIENCE).map_err(io::Error::other)?;
@@ -89,13 +123,24 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
         all.iter().filter(|(second, _)| (from_s..to_s).contains(second)).for_each(|(_, it)| latencies.record(*it));
         io::Result::Ok(latencies.percentiles().p99)
     };
-    let end_s = BEFORE_S + AFTER_S;
-    sheet.add("step.shared", measured, shared?.as_secs_f64() - BEFORE_S as f64);
-    sheet.add("step.refused", measured, producer.context().refused.load(Ordering::Relaxed) as f64);
-    sheet.add("step.p99.during", measured, p99(BEFORE_S, end_s - WINDOW_S)?);
-    sheet.add("step.p99.before", measured, p99(1, BEFORE_S)?);
-    sheet.add("step.p99.after", measured, p99(end_s - WINDOW_S, end_s)?);
-    cluster.stop()
+    let (end_s, (shared, copied_bytes)) = (BEFORE_S + AFTER_S, shared?);
+    let outcome = Outcome {
+        shared_s: shared.as_secs_f64() - BEFORE_S as f64,
+        copied_s: copied_bytes as f64 / (RATE * (FACTOR - 1) * VALUE_BYTES as u64) as f64,
+        refused: producer.context().refused.load(Ordering::Relaxed),
+        p99s: [p99(BEFORE_S, end_s - WINDOW_S)?, p99(1, BEFORE_S)?, p99(end_s - WINDOW_S, end_s)?],
+    };
+    cluster.stop().map(|()| outcome)
+}
+
+/// The bytes of the topic's segments on the added brokers.
+fn added_bytes(scaling: &Scaling) -> u64 {
+    let entries = |dir: PathBuf| fs::read_dir(dir).into_iter().flatten().flatten();
+    let logs = scaling.folders().into_values().flat_map(|folder| entries(folder.join("data")));
+    let files =
+        logs.filter(|log| log.file_name().to_string_lossy().starts_with(TOPIC)).flat_map(|log| entries(log.path()));
+    let segments = files.filter(|file| file.path().extension().is_some_and(|extension| extension == "log"));
+    segments.filter_map(|segment| segment.metadata().ok()).map(|metadata| metadata.len()).sum()
 }
 
 /// Whether each of the eight brokers leads its share of the partitions, give or take one.
