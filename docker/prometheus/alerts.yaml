@@ -163,6 +163,22 @@ groups:
           summary: "{{ $value | humanize1024 }}B on {{ $labels.instance }} keep waiting for their upload"
           description: "They exist only on the disks, which fill up. `weir topic describe` shows the partitions, and `weir health` the cause. Leave this rule out if topics delay or disable their uploads on purpose."
 
+      - alert: WeirBackupOld
+        expr: min by (job) (weir_backup_age_seconds) > 15 * 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The newest backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          description: "A restore would lack all later writes. `weir health` names the cause. If bucket.upload.interval.ms is above 7 minutes, raise this rule's threshold to twice that."
+
+      - alert: WeirNoBackup
+        expr: count by (job) (weir_bucket_cache_bytes) unless count by (job) (weir_backup_age_seconds)
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has a bucket, and no backup in it"
+          description: "The cluster cannot be restored. `weir health` names the cause, and `weir bucket check` tries the store."
+
       - alert: WeirSegmentDamaged
         expr: weir_scrub_damaged_segments > 0
         for: 15m
@@ -186,3 +202,50 @@ groups:
         annotations:
           summary: "{{ $value }} objects in the bucket of {{ $labels.job }} are damaged or missing"
           description: "Bring them back from a version or a copy of the bucket. `weir health` names them, with their topics and offsets."
+
+      # The metrics of the following rules exist only in serverless mode.
+
+      - alert: WeirScalingProblem
+        expr: max by (job) (weir_scaling_problems) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The scaling of {{ $labels.job }} has {{ $value }} problems"
+          description: "Brokers may be neither added nor removed. `weir cluster autoscale` names each problem and its way out."
+
+      - alert: WeirBrokersMissing
+        expr: max by (job) (weir_scaling_target_brokers) - max by (job) (weir_scaling_brokers) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} brokers fewer in service than it wants"
+          description: "The others carry their load. `weir cluster autoscale` shows the brokers that do not serve: read the log of their process, container or pod."
+
+      - alert: WeirCeilingReached
+        expr: |
+          avg by (job) (avg_over_time(weir_scaling_broker_load_ratio[5m])) > 0.9
+            and max by (job) (weir_scaling_brokers) >= max by (job) (weir_scaling_ceiling_brokers)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} may add no broker, and uses {{ $value | humanizePercentage }} of its capacity"
+          description: "More load will slow clients down. Raise serverless.brokers.max; `weir cluster usage` shows the principals that bring the load."
+
+      - alert: WeirBrokerOverloaded
+        expr: |
+          max by (job, broker) (avg_over_time(weir_scaling_broker_load_ratio[5m])) > 1
+            and on (job) max by (job) (weir_scaling_brokers) < max by (job) (weir_scaling_ceiling_brokers)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Broker {{ $labels.broker }} of {{ $labels.job }} stays at {{ $value | humanizePercentage }} of its capacity"
+          description: "The cluster may grow, but cannot spread this load. Give the busiest topics more partitions; `weir cluster autoscale` tells what else is in the way."
+
+      # The quotas of tenants are left out: they are meant to hold one tenant back.
+      - alert: WeirLimitHoldsClientsBack
+        expr: sum by (job, limit) (rate(weir_limit_throttles_total{limit=~"serverless.limit.*"}[5m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.limit }} keeps slowing down or refusing clients of {{ $labels.job }}"
+          description: "`weir cluster usage` names them. Raise the limit with `weir config set brokers`; for a limit of one partition, more partitions help too."

@@ -1,4 +1,4 @@
-//! Three nodes, each broker and controller.
+//! A cluster with a bucket, whose nodes are each broker and controller.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -14,32 +14,43 @@ use weir_protocol::error_code::ErrorCode;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{self, Quiet};
 use weir_tests::paths;
+use weir_tests::scaling::Scaling;
 
 use crate::metrics::scrape::{self, Sample};
 
 const NODES: usize = 3;
 
 pub(crate) struct Harness {
-    cluster: std::cell::RefCell<Cluster>,
+    cluster: Cluster,
     _dir: TempDir,
 }
 
 impl Harness {
     /// Starts the nodes and waits until all serve. Each coordinates some groups.
     pub(crate) fn start() -> Self {
+        let settings = ["offsets.topic.num.partitions=6", "group.initial.rebalance.delay.ms=0"].map(str::to_owned);
+        Self::start_in(TempDir::new().expect("a directory"), NODES, settings.into())
+    }
+
+    /// Starts one node in serverless mode, which makes its backups in quick succession.
+    pub(crate) fn start_serverless() -> Self {
         let dir = TempDir::new().expect("a directory");
-        let bucket = format!("bucket.url={}", dir.path().join("bucket").display());
-        let settings =
-            ["offsets.topic.num.partitions=6", "group.initial.rebalance.delay.ms=0", &bucket].map(str::to_owned);
-        let cluster = Cluster::start(dir.path(), NODES, &settings).expect("the cluster starts");
-        Self { cluster: cluster.into(), _dir: dir }
+        let mut settings = Scaling::settings(dir.path());
+        settings.push("bucket.upload.interval.ms=1000".to_owned());
+        Self::start_in(dir, 1, settings)
+    }
+
+    fn start_in(dir: TempDir, nodes: usize, mut settings: Vec<String>) -> Self {
+        settings.push(format!("bucket.url={}", dir.path().join("bucket").display()));
+        let cluster = Cluster::start(dir.path(), nodes, &settings).expect("the cluster starts");
+        Self { cluster, _dir: dir }
     }
 
     /// Runs a command that must succeed; returns its output.
     #[track_caller]
     pub(crate) fn weir(&self, line: &str, input: &str) -> String {
         let mut command = Command::new(paths::weir_binary());
-        command.args(line.split(' ')).args(["--bootstrap", &self.cluster.borrow().bootstrap()]);
+        command.args(line.split(' ')).args(["--bootstrap", &self.cluster.bootstrap()]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("weir starts");
         // A command that reads nothing may have closed its input.
         let _ = child.stdin.take().expect("stdin is piped").write_all(input.as_bytes());
@@ -51,7 +62,7 @@ impl Harness {
     /// Runs `act` with a client of the cluster.
     pub(crate) fn with_client(&self, act: impl AsyncFnOnce(Client)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-        let bootstrap = Address::parse_list(&self.cluster.borrow().bootstrap()).expect("addresses");
+        let bootstrap = Address::parse_list(&self.cluster.bootstrap()).expect("addresses");
         runtime.block_on(async { act(Client::connect(ClientConfig::new(bootstrap)).await.expect("connected")).await });
     }
 
@@ -79,7 +90,7 @@ impl Harness {
 
     /// A consumer of the topic that commits only when told. Its group has the name of its protocol.
     pub(crate) fn member(&self, protocol: &str, topic: &str) -> BaseConsumer<Quiet> {
-        let mut config = load::client(&self.cluster.borrow().bootstrap());
+        let mut config = load::client(&self.cluster.bootstrap());
         config.set("group.id", protocol).set("group.protocol", protocol).set("enable.auto.commit", "false");
         let member: BaseConsumer<Quiet> = config.create_with_context(Quiet).expect("a consumer");
         member.subscribe(&[topic]).expect("it subscribes");
@@ -88,9 +99,8 @@ impl Harness {
 
     /// The samples of all nodes.
     pub(crate) fn scrape(&self) -> Vec<Sample> {
-        let mut cluster = self.cluster.borrow_mut();
-        let answer = |node| cluster.node(node).http("/metrics").expect("an answer");
-        let answers: Vec<_> = (0..NODES).map(answer).collect();
+        let nodes = self.cluster.nodes().iter();
+        let answers: Vec<_> = nodes.map(|node| node.http("/metrics").expect("an answer")).collect();
         answers.iter().flat_map(|answer| scrape::samples(answer.split_once("\r\n\r\n").expect("a body").1)).collect()
     }
 }
