@@ -102,7 +102,7 @@ fn a_resize_copies_nothing_that_is_in_the_bucket() {
     for partition in [0, 1] {
         produce(&mut wire, ("orders", partition), BATCH_BYTES);
     }
-    let uploaded = || node.metric("weir_bucket_uploaded_bytes").unwrap_or(0.0);
+    let uploaded = || node.metric("weir_bucket_size_bytes").unwrap_or(0.0);
     wait_until("the records are uploaded", || uploaded() >= 2.0 * BATCH_BYTES as f64);
 
     scaling.set("serverless.brokers.min", 2).unwrap();
@@ -113,7 +113,7 @@ fn a_resize_copies_nothing_that_is_in_the_bucket() {
     assert_eq!(moved.len(), 1);
     let copied: u64 = moved[0].read_dir().unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum();
     assert!(copied < BATCH_BYTES as u64, "{copied} bytes");
-    let read = weir(&node.bootstrap(), "consume orders --from-beginning --until-end").unwrap();
+    let read = weir(&node.bootstrap(), "consume orders --from beginning --exit-at-end").unwrap();
     assert_eq!(read.lines().count(), 2);
     node.stop().unwrap();
 }
