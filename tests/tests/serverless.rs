@@ -113,7 +113,7 @@ fn a_resize_copies_nothing_that_is_in_the_bucket() {
     assert_eq!(moved.len(), 1);
     let copied: u64 = moved[0].read_dir().unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum();
     assert!(copied < BATCH_BYTES as u64, "{copied} bytes");
-    let read = weir(&node.bootstrap(), "consume orders --from beginning --exit-at-end").unwrap();
+    let read = weir(&node.bootstrap(), "consume orders --from earliest --exit-at-end").unwrap();
     assert_eq!(read.lines().count(), 2);
     node.stop().unwrap();
 }

@@ -124,7 +124,7 @@ fn a_client_without_rights_on_the_cluster_learns_which_limit_holds_it_back_and_n
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "allow.everyone.if.no.acl.found=true",
     ]);
-    node.run("acl allow --for-user alice --cluster --operation all");
+    node.run("acl allow alice --cluster --operation all");
     assert!(produce(&mut node.connect(), (TOPIC, 0), 900_000) > 0);
     assert!(produce(&mut node.log_in("bob"), (TOPIC, 1), 900_000) > 0);
     let own = usage(&node.weir.bootstrap(), "").to_string();
