@@ -1,121 +1,252 @@
 # Serverless mode in Kubernetes 1.27 or later. Name your image in both sets, then: kubectl apply -f docker/kubernetes.yaml
 #
-# Three nodes are brokers and controllers, and add brokers by scaling the set weir-added. Clients in the same namespace
-# use weir:9092. See docs/provisioners.md, also for what was tested.
-
+# This is the output of docker/chart with mode=serverless and zoneFromNode=false, and fits any namespace. Clients use
+# weir.NAMESPACE.svc:9092. See docs/kubernetes.md. After a change of the chart: python3 tests/kubernetes/chart.py --write
+---
+# One budget for all brokers: any two of them may share a partition.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: "weir"
+  labels: {app.kubernetes.io/part-of: "weir"}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {app.kubernetes.io/part-of: "weir"}
+    matchExpressions:
+      - {key: app.kubernetes.io/name, operator: In, values: ["weir", weir-added]}
+---
 apiVersion: v1
 kind: ServiceAccount
-metadata: {name: weir}
+metadata:
+  name: "weir"
+  labels: {app.kubernetes.io/part-of: "weir"}
 ---
+# The active controller scales the set of added brokers, restarts their pods, and deletes the claims of those that it has emptied.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: {name: weir-scaler}
+metadata:
+  name: weir-scaler
+  labels: {app.kubernetes.io/part-of: "weir"}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [weir-added], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: ["weir", weir-added], verbs: [get]}
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [weir-added], verbs: [update]}
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list, update, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: {name: weir-scaler}
+metadata:
+  name: weir-scaler
+  labels: {app.kubernetes.io/part-of: "weir"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: weir-scaler}
-subjects: [{kind: ServiceAccount, name: weir}]
----
-# The settings of all nodes.
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: weir}
-data:
-  WEIR_SERVERLESS_ENABLE: "true"
-  WEIR_SERVERLESS_PROVISIONER: kubernetes
-  WEIR_SERVERLESS_BROKER_ID_BASE: "5000"
-  WEIR_CONTROLLER_QUORUM_VOTERS: 1@weir-0.weir-nodes:9093,2@weir-1.weir-nodes:9093,3@weir-2.weir-nodes:9093
-  WEIR_CONTROLLER_LISTENER_NAMES: CONTROLLER
+subjects: [{kind: ServiceAccount, name: "weir"}]
 ---
 # The bootstrap address.
 apiVersion: v1
 kind: Service
-metadata: {name: weir}
+metadata:
+  name: "weir"
+  labels: {app.kubernetes.io/part-of: "weir"}
 spec:
-  selector: {app.kubernetes.io/name: weir}
+  selector: {app.kubernetes.io/name: "weir"}
   ports: [{name: kafka, port: 9092}]
 ---
 # A name for each pod, also before it is ready: nodes need each other to become ready.
 apiVersion: v1
 kind: Service
-metadata: {name: weir-nodes}
+metadata:
+  name: weir-nodes
+  labels: {app.kubernetes.io/part-of: "weir", app.kubernetes.io/component: nodes}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/part-of: weir}
-  ports: [{name: kafka, port: 9092}]
+  selector: {app.kubernetes.io/part-of: "weir"}
+  ports: [{name: kafka, port: 9092}, {name: metrics, port: 9644}]
 ---
+# The nodes that always run. Kubernetes restarts one at a time, and the next once that one has caught up.
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: weir}
+metadata:
+  name: "weir"
+  labels: {app.kubernetes.io/part-of: "weir"}
+  annotations: {weir.controllers: "3", weir.protocol: PLAINTEXT}
 spec:
   replicas: 3
+  updateStrategy: {type: RollingUpdate}
+  minReadySeconds: 5
   serviceName: weir-nodes
   podManagementPolicy: Parallel
+  # With Delete, a lower scale or an uninstall would take records.
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Retain, whenDeleted: Retain}
   selector:
-    matchLabels: {app.kubernetes.io/name: weir}
+    matchLabels: {app.kubernetes.io/name: "weir"}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: weir, app.kubernetes.io/part-of: weir}
+      labels:
+        app.kubernetes.io/name: "weir"
+        app.kubernetes.io/part-of: "weir"
     spec:
-      serviceAccountName: weir
+      serviceAccountName: "weir"
+      automountServiceAccountToken: true
       enableServiceLinks: false
-      securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000}
+      terminationGracePeriodSeconds: 90
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app.kubernetes.io/name: "weir"}}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app.kubernetes.io/name: "weir"}}
       containers:
         - name: weir
-          image: weir:latest
+          image: "weir:latest"
           imagePullPolicy: IfNotPresent
           command: [sh, -c]
           args:
-            - >-
-              exec weir serve -o node.id=$((1 + ${HOSTNAME##*-}))
-              -o listeners=PLAINTEXT://:9092,CONTROLLER://:9093
-              -o advertised.listeners=PLAINTEXT://$HOSTNAME.weir-nodes:9092
-          envFrom: [{configMapRef: {name: weir}}]
-          readinessProbe: {httpGet: {path: /health/ready, port: 9644}, periodSeconds: 2}
-          volumeMounts: [{name: data, mountPath: /var/lib/weir}]
+            - |
+              ordinal=${POD_NAME##*-} roles=broker listeners=PLAINTEXT://:9092 advertised=PLAINTEXT://$POD_HOST:9092
+              if [ "$ordinal" -lt 3 ]; then roles=broker,controller listeners=$listeners,CONTROLLER://:9093; fi
+              exec weir serve -o node.id=$((1 + ordinal)) -o process.roles=$roles \
+                -o "listeners=$listeners" -o "advertised.listeners=$advertised"
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: POD_HOST, value: "$(POD_NAME).weir-nodes.$(POD_NAMESPACE).svc"}
+            - {name: WEIR_CONTROLLER_LISTENER_NAMES, value: "CONTROLLER"}
+            - {name: WEIR_CONTROLLER_QUORUM_VOTERS, value: "1@weir-0.weir-nodes:9093,2@weir-1.weir-nodes:9093,3@weir-2.weir-nodes:9093"}
+            - {name: WEIR_INTER_BROKER_LISTENER_NAME, value: "PLAINTEXT"}
+            - {name: WEIR_LISTENER_SECURITY_PROTOCOL_MAP, value: "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"}
+            - {name: WEIR_SERVERLESS_BROKER_ID_BASE, value: "5000"}
+            - {name: WEIR_SERVERLESS_BROKERS_MAX, value: "16"}
+            - {name: WEIR_SERVERLESS_BROKERS_MIN, value: "1"}
+            - {name: WEIR_SERVERLESS_ENABLE, value: "true"}
+            - {name: WEIR_SERVERLESS_KUBERNETES_STATEFULSET, value: "weir-added"}
+            - {name: WEIR_SERVERLESS_PROVISIONER, value: "kubernetes"}
+          ports:
+            - {name: kafka, containerPort: 9092}
+            - {name: controller, containerPort: 9093}
+            - {name: metrics, containerPort: 9644}
+          startupProbe: {httpGet: {path: /health/live, port: metrics}, periodSeconds: 1, failureThreshold: 1800}
+          livenessProbe: {httpGet: {path: /health/live, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /health/caught-up, port: metrics}, periodSeconds: 2, timeoutSeconds: 2}
+          lifecycle:
+            preStop: {httpGet: {path: "/health/stoppable?wait=30", port: metrics}}
+          resources:
+            requests:
+              cpu: 500m
+              memory: 1Gi
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/weir}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
-      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 20Gi}}
 ---
+# The brokers that the cluster adds. It restarts them itself, one at a time and after the first nodes.
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: weir-added}
+metadata:
+  name: weir-added
+  labels: {app.kubernetes.io/part-of: "weir"}
+  annotations: {weir.restart.after: "weir"}
 spec:
   # Do not name `replicas` here: applying a lower number stops added brokers until the cluster has put the scale back. Without
   # it the set begins with one pod, which the cluster removes.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   serviceName: weir-nodes
   podManagementPolicy: Parallel
-  # The cluster deletes the claim of a broker that it has emptied. With Delete, a lower scale would take records.
+  # With Delete, a lower scale or an uninstall would take records.
   persistentVolumeClaimRetentionPolicy: {whenScaled: Retain, whenDeleted: Retain}
   selector:
-    matchLabels: {app.kubernetes.io/name: weir-added}
+    matchLabels: {app.kubernetes.io/name: "weir-added"}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: weir-added, app.kubernetes.io/part-of: weir}
+      labels:
+        app.kubernetes.io/name: "weir-added"
+        app.kubernetes.io/part-of: "weir"
     spec:
+      serviceAccountName: "weir"
       automountServiceAccountToken: false
       enableServiceLinks: false
-      securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000}
+      terminationGracePeriodSeconds: 90
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app.kubernetes.io/part-of: "weir"}}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app.kubernetes.io/part-of: "weir"}}
       containers:
         - name: weir
-          image: weir:latest
+          image: "weir:latest"
           imagePullPolicy: IfNotPresent
           command: [sh, -c]
           args:
-            - >-
-              exec weir serve -o node.id=$((WEIR_SERVERLESS_BROKER_ID_BASE + ${HOSTNAME##*-}))
-              -o process.roles=broker
-              -o advertised.listeners=PLAINTEXT://$HOSTNAME.weir-nodes:9092
-          envFrom: [{configMapRef: {name: weir}}]
-          readinessProbe: {httpGet: {path: /health/ready, port: 9644}, periodSeconds: 2}
-          volumeMounts: [{name: data, mountPath: /var/lib/weir}]
+            - |
+              ordinal=${POD_NAME##*-} roles=broker listeners=PLAINTEXT://:9092 advertised=PLAINTEXT://$POD_HOST:9092
+              exec weir serve -o node.id=$((WEIR_SERVERLESS_BROKER_ID_BASE + ordinal)) -o process.roles=$roles \
+                -o "listeners=$listeners" -o "advertised.listeners=$advertised"
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: POD_HOST, value: "$(POD_NAME).weir-nodes.$(POD_NAMESPACE).svc"}
+            - {name: WEIR_CONTROLLER_LISTENER_NAMES, value: "CONTROLLER"}
+            - {name: WEIR_CONTROLLER_QUORUM_VOTERS, value: "1@weir-0.weir-nodes:9093,2@weir-1.weir-nodes:9093,3@weir-2.weir-nodes:9093"}
+            - {name: WEIR_INTER_BROKER_LISTENER_NAME, value: "PLAINTEXT"}
+            - {name: WEIR_LISTENER_SECURITY_PROTOCOL_MAP, value: "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"}
+            - {name: WEIR_SERVERLESS_BROKER_ID_BASE, value: "5000"}
+            - {name: WEIR_SERVERLESS_BROKERS_MAX, value: "16"}
+            - {name: WEIR_SERVERLESS_BROKERS_MIN, value: "1"}
+            - {name: WEIR_SERVERLESS_ENABLE, value: "true"}
+            - {name: WEIR_SERVERLESS_KUBERNETES_STATEFULSET, value: "weir-added"}
+            - {name: WEIR_SERVERLESS_PROVISIONER, value: "kubernetes"}
+          ports:
+            - {name: kafka, containerPort: 9092}
+            - {name: metrics, containerPort: 9644}
+          startupProbe: {httpGet: {path: /health/live, port: metrics}, periodSeconds: 1, failureThreshold: 1800}
+          livenessProbe: {httpGet: {path: /health/live, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /health/caught-up, port: metrics}, periodSeconds: 2, timeoutSeconds: 2}
+          lifecycle:
+            preStop: {httpGet: {path: "/health/stoppable?wait=30", port: metrics}}
+          resources:
+            requests:
+              cpu: 500m
+              memory: 1Gi
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/weir}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
-      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 20Gi}}

@@ -1,0 +1,77 @@
+{{/* Refuses values that contradict each other. values.schema.json checks each by itself. */}}
+{{- define "weir.checkValues" -}}
+{{- $name := .Release.Name }}
+{{- $tls := include "weir.tlsSecret" . }}
+{{- if or (not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" $name)) (regexMatch "-(added|nodes|external)$" $name) }}
+{{- fail "The release's name must begin with a letter, have at most 40 small letters, digits and hyphens, and not end in -added, -nodes or -external" }}
+{{- end }}
+{{- with .Values }}
+{{- if lt (int .replicas) (int .controllers) }}
+{{- fail "replicas is below controllers: raise it, or set controllers=1 for a new cluster of one or two nodes" }}
+{{- end }}
+{{- if and (eq .mode "serverless") (lt (int .serverless.maxBrokers) (max .replicas .serverless.minBrokers)) }}
+{{- fail "serverless.maxBrokers counts all brokers: raise it to at least replicas and serverless.minBrokers" }}
+{{- end }}
+{{- if and .tls.secretName .tls.issuerRef }}
+{{- fail "Set either tls.secretName or tls.issuerRef" }}
+{{- end }}
+{{- if and .tls.issuerRef (not .tls.issuerRef.name) }}
+{{- fail "tls.issuerRef needs the name of an issuer" }}
+{{- end }}
+{{- $users := concat .users.admins .users.others (list "node") }}
+{{- if or (not .users.admins) (ne (len $users) (len (uniq $users))) }}
+{{- fail "users.admins needs a user, no user may be named twice, and the name node is taken: the nodes log in with it" }}
+{{- end }}
+{{- if and (not .bucket.url) (or .bucket.region .bucket.endpoint .bucket.secretName) }}
+{{- fail "The other values of bucket need bucket.url" }}
+{{- end }}
+{{- if and .external.type (not (and $tls .users.secretName)) (not .external.allowUnsecured) }}
+{{- fail "Clients from outside need tls and users; on a network that you trust, set external.allowUnsecured=true" }}
+{{- end }}
+{{- if and .external.type (not .external.domain) (or $tls (eq .external.type "LoadBalancer")) }}
+{{- fail "Load balancers and certificates need a name for each broker: set external.domain" }}
+{{- end }}
+{{- if or (hasKey .podLabels "app.kubernetes.io/name") (hasKey .podLabels "app.kubernetes.io/part-of") }}
+{{- fail "podLabels must leave out app.kubernetes.io/name and app.kubernetes.io/part-of: the sets find their pods by them" }}
+{{- end }}
+{{- end }}
+
+{{- /* These keys of the chart's may be replaced, to add to their lists. */}}
+{{- $own := omit (include "weir.ownSettings" . | fromYaml) "super.users" "sasl.enabled.mechanisms" "config.providers" }}
+{{- $ofPod := list "node.id" "broker.id" "process.roles" "listeners" "advertised.listeners" "http.listener" "serverless.enable" "bucket.url" }}
+{{- range concat (keys .Values.settings) (keys .Values.secretSettings) }}
+{{- if has . (list "log.dir" "log.dirs" "metadata.log.dir") }}
+{{- fail (printf "Remove the setting %s: records outside the volume would be lost with the pod" .) }}
+{{- else if or (hasKey $own .) (has . $ofPod) }}
+{{- fail (printf "Remove the setting %s: the chart derives it from its other values" .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Refuses changes that a running cluster cannot follow. Only an install or upgrade can look at the cluster; `helm template` cannot. */}}
+{{- define "weir.checkUpgrade" -}}
+{{- $values := .Values }}
+{{- $protocol := include "weir.protocol" . }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $controllers := dig "metadata" "annotations" "weir.controllers" "3" . }}
+{{- if ne (int $controllers) (int $values.controllers) }}
+{{- fail (printf "The number of controllers cannot change: set controllers=%s" $controllers) }}
+{{- end }}
+{{- $present := dig "metadata" "annotations" "weir.protocol" "PLAINTEXT" . }}
+{{- if ne $present $protocol }}
+{{- fail (printf "Nodes with %s cannot join those with %s. To change tls or users, uninstall and install again: the volumes stay" $protocol $present) }}
+{{- end }}
+{{- if and (lt (int $values.replicas) (int .spec.replicas)) (not $values.drained) }}
+{{- fail (printf "Brokers above %d may have replicas: empty them with `weir cluster drain`, then set drained=true" (int $values.replicas)) }}
+{{- end }}
+{{- $claim := (first .spec.volumeClaimTemplates).spec }}
+{{- if ne ($claim.storageClassName | default "") $values.storage.className }}
+{{- fail (printf "Kubernetes cannot change the class of a set's volumes: set storage.className=%s" ($claim.storageClassName | default "")) }}
+{{- end }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-added") }}
+{{- if and (eq $values.mode "fixed") (gt (int .spec.replicas) 0) }}
+{{- fail "Added brokers may have replicas: first lower serverless.minBrokers and serverless.maxBrokers to replicas, and wait until they are gone" }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,99 @@
+{{/* The settings that follow from the values, as a map in YAML. Kubernetes expands $(NAME) in them. */}}
+{{- define "weir.ownSettings" -}}
+{{- $name := .Release.Name }}
+{{- $protocol := include "weir.protocol" . }}
+{{- $tls := include "weir.tlsSecret" . }}
+{{- /* A wildcard certificate covers only the long name. The short one is that of clusters which began without the chart. */}}
+{{- $domain := printf "%s-nodes%s" $name (empty $tls | ternary "" ".$(POD_NAMESPACE).svc") }}
+{{- $voters := list }}
+{{- range until (int .Values.controllers) }}
+{{- $voters = append $voters (printf "%d@%s-%d.%s:9093" (add1 .) $name . $domain) }}
+{{- end }}
+controller.quorum.voters: {{ join "," $voters | quote }}
+controller.listener.names: CONTROLLER
+inter.broker.listener.name: {{ $protocol }}
+listener.security.protocol.map: {{ $protocol }}:{{ $protocol }},CONTROLLER:{{ $protocol }}{{ if .Values.external.type }},EXTERNAL:{{ $protocol }}{{ end }}
+
+{{- if .Values.zoneFromNode }}
+broker.rack.kubernetes.node: $(NODE_NAME)
+{{- end }}
+
+{{- if eq .Values.mode "serverless" }}
+serverless.enable: "true"
+serverless.provisioner: kubernetes
+serverless.kubernetes.statefulset: {{ $name }}-added
+serverless.broker.id.base: "5000"
+serverless.brokers.min: {{ int .Values.serverless.minBrokers | quote }}
+serverless.brokers.max: {{ int .Values.serverless.maxBrokers | quote }}
+{{- end }}
+
+{{- if $tls }}
+ssl.key.location: /etc/weir/tls/tls.key
+ssl.certificate.location: /etc/weir/tls/tls.crt
+ssl.truststore.location: /etc/weir/tls/ca.crt
+{{- if not .Values.users.secretName }}
+listener.name.controller.ssl.client.auth: required
+{{- end }}
+{{- end }}
+
+{{- if .Values.users.secretName }}
+{{- $credentials := list }}
+{{- range concat .Values.users.admins .Values.users.others }}
+{{- $credentials = append $credentials (printf "SCRAM-SHA-512=[name=%s,password=\"${dir:/etc/weir/users:%s}\"]" . .) }}
+{{- end }}
+config.providers: dir
+config.providers.dir.class: org.apache.kafka.common.config.provider.DirectoryConfigProvider
+sasl.enabled.mechanisms: SCRAM-SHA-512
+sasl.mechanism.inter.broker.protocol: SCRAM-SHA-512
+sasl.mechanism.controller.protocol: SCRAM-SHA-512
+sasl.scram.first.credentials: {{ join ";" $credentials | quote }}
+{{- range list (lower $protocol) "controller" }}
+listener.name.{{ . }}.scram-sha-512.sasl.jaas.config: >-
+  org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="${dir:/etc/weir/users:node}";
+{{- end }}
+authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users: User:node;User:{{ join ";User:" .Values.users.admins }}
+{{- end }}
+{{- end }}
+
+{{/* The `env` of a node. Settings stand in the pod itself: a change then restarts it, and cannot reach it before its turn. */}}
+{{- define "weir.env" -}}
+- {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+- {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+{{- if .Values.zoneFromNode }}
+- {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+{{- end }}
+- {name: POD_HOST, value: "$(POD_NAME).{{ .Release.Name }}-nodes.$(POD_NAMESPACE).svc"}
+{{- if and .Values.external.type .Values.external.domain }}
+- {name: EXTERNAL_HOST, value: "$(POD_NAME).{{ .Values.external.domain }}"}
+{{- else if .Values.external.type }}
+- {name: EXTERNAL_HOST, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+{{- end }}
+
+{{- $settings := include "weir.ownSettings" . | fromYaml }}
+{{- $given := deepCopy .Values.settings }}
+{{- range $key, $value := pick .Values.bucket "url" "region" "endpoint" }}
+{{- if $value }}{{ $_ := set $given (print "bucket." $key) $value }}{{ end }}
+{{- end }}
+{{- range $key, $value := $given }}
+{{- /* JSON writes a large number without an exponent, and Kubernetes reads $$ as $. */}}
+{{- $_ := set $settings $key (kindIs "string" $value | ternary (toString $value) (toJson $value) | replace "$" "$$") }}
+{{- end }}
+{{- range $key, $value := $settings }}
+{{- if not (hasKey $.Values.secretSettings $key) }}
+- {name: {{ include "weir.variable" $key }}, value: {{ toJson $value }}}
+{{- end }}
+{{- end }}
+{{- range $key, $source := .Values.secretSettings }}
+- {name: {{ include "weir.variable" $key }}, valueFrom: {secretKeyRef: {{ toJson $source }}}}
+{{- end }}
+
+{{- with $secret := .Values.bucket.secretName }}
+{{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+- {name: {{ . }}, valueFrom: {secretKeyRef: {name: {{ toJson $secret }}, key: {{ . }}}}}
+{{- end }}
+{{- end }}
+{{- with .Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,43 @@
+{{- /* A Service for the bootstrap address, and one for each broker that the cluster can have. */}}
+{{- with $external := .Values.external }}
+{{- if .type }}
+{{- $name := $.Release.Name }}
+{{- $ports := dict $name .firstPort }}
+{{- range until (int $.Values.replicas) }}
+{{- $_ := set $ports (printf "%s-%d" $name .) (add $external.firstPort 1 .) }}
+{{- end }}
+{{- if eq $.Values.mode "serverless" }}
+{{- range until (sub $.Values.serverless.maxBrokers $.Values.replicas | int) }}
+{{- $_ := set $ports (printf "%s-added-%d" $name .) (add $external.firstPort 100 .) }}
+{{- end }}
+{{- end }}
+{{- range $host, $port := $ports }}
+{{- $annotations := deepCopy $external.annotations }}
+{{- if $external.domain }}
+{{- $_ := set $annotations "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $host $external.domain) }}
+{{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $host }}-external
+  labels: {{ include "weir.labels" $ }}
+  annotations: {{ toJson $annotations }}
+spec:
+  type: {{ $external.type }}
+  {{- if eq $host $name }}
+  selector: {app.kubernetes.io/name: {{ quote $name }}}
+  {{- else }}
+  selector: {statefulset.kubernetes.io/pod-name: {{ $host }}}
+  # A broker leads partitions before all its replicas have caught up, and while it waits to stop.
+  publishNotReadyAddresses: true
+  {{- end }}
+  {{- if eq $external.type "NodePort" }}
+  ports: [{name: external, port: 9094, nodePort: {{ int $port }}}]
+  {{- else }}
+  ports: [{name: external, port: 9094}]
+  loadBalancerSourceRanges: {{ toJson $external.sourceRanges }}
+  {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}

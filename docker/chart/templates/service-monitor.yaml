@@ -1,0 +1,15 @@
+{{- if .Values.serviceMonitor.enabled -}}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ quote .Release.Name }}
+  labels: {{ merge (include "weir.labels" . | fromYaml) .Values.serviceMonitor.labels | toJson }}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/part-of: {{ quote .Release.Name }}, app.kubernetes.io/component: nodes}
+  endpoints:
+    - port: metrics
+      interval: {{ .Values.serviceMonitor.interval }}
+      # The alert rules take each job whose name has "weir" for one cluster.
+      relabelings: [{action: replace, targetLabel: job, replacement: weir/{{ .Release.Namespace }}/{{ .Release.Name }}}]
+{{- end }}

@@ -1,0 +1,112 @@
+# docs/kubernetes.md is the manual.
+
+# Build the image with docker/build, and push it to a registry of yours. It must be of the chart's release, or later.
+image: weir:latest
+imagePullPolicy: IfNotPresent
+# Names of Secrets.
+imagePullSecrets: []
+
+# fixed: the cluster has `replicas` brokers. serverless: it adds more as the load asks, and removes them again.
+mode: fixed
+# The nodes that always run. Their ids begin at 1.
+replicas: 3
+# How many of them are controllers too: 1, 3 or 5. This cannot change after the install.
+controllers: 3
+# Lets an upgrade lower `replicas`. Set it once `weir cluster drain` has emptied the brokers that go.
+drained: false
+
+serverless:
+  # The fewest and the most brokers, `replicas` included.
+  minBrokers: 1
+  maxBrokers: 16
+
+# Settings of every node by their keys, such as `log.retention.hours: 72`. A change restarts the brokers, one at a time.
+settings: {}
+# Settings whose values lie in Secrets, such as `delegation.token.secret.key: {name: weir-tokens, key: secret}`.
+secretSettings: {}
+
+# The volume of each broker. Neither value can change after the install.
+storage:
+  size: 20Gi
+  # Empty: the default class.
+  className: ""
+
+# Of each pod. Brokers read through the page cache, which counts against a limit of memory.
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+
+# Each broker takes the zone of its Kubernetes node. That needs a ClusterRole which may get nodes.
+zoneFromNode: true
+# What the scheduler does with a pod that cannot be spread evenly: ScheduleAnyway or DoNotSchedule.
+spread:
+  nodes: ScheduleAnyway
+  zones: ScheduleAnyway
+
+restarts:
+  # The pause between a node that has caught up and the restart of the next.
+  pauseSeconds: 5
+  # The longest wait of a pod that is deleted while the cluster cannot spare it.
+  waitSeconds: 30
+  # The time that a broker then has to hand its partitions over and flush its logs.
+  stopSeconds: 60
+
+# TLS on all listeners. Set one of the two.
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt.
+  secretName: ""
+  # An issuer of cert-manager that writes ca.crt, such as {name: company-ca, kind: ClusterIssuer}.
+  issuerRef: {}
+
+# Logins by SCRAM-SHA-512, and ACLs.
+users:
+  # A Secret whose keys are names of users, and whose values are their passwords. Nodes log in as `node`.
+  secretName: ""
+  # The users that a new cluster gets. Administrators may do everything; the others need ACLs.
+  admins: [admin]
+  others: []
+
+bucket:
+  # s3://name/prefix
+  url: ""
+  region: ""
+  # For a store other than Amazon S3.
+  endpoint: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without one, the service account needs a role.
+  secretName: ""
+
+serviceAccount:
+  # Such as eks.amazonaws.com/role-arn.
+  annotations: {}
+
+# Clients outside Kubernetes. Every broker gets a Service of its own.
+external:
+  # LoadBalancer or NodePort; empty for none.
+  type: ""
+  # Clients begin at RELEASE.DOMAIN, and find each broker at POD.DOMAIN. NodePort without a domain uses the nodes' addresses.
+  domain: ""
+  # NodePort: the bootstrap port. The nodes take the next ones, and added brokers those from 100 above it.
+  firstPort: 31000
+  # Of each of these Services.
+  annotations: {}
+  # LoadBalancer: the ranges of addresses that may connect; empty for all.
+  sourceRanges: []
+  # Allows such clients without `tls` or without `users`.
+  allowUnsecured: false
+
+# For the Prometheus operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+# These go into every pod as they are.
+podAnnotations: {}
+podLabels: {}
+podSecurityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
+priorityClassName: ""
+nodeSelector: {}
+affinity: {}
+tolerations: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

@@ -1,0 +1,209 @@
+"""The cases. Each gets an empty namespace and starts a load, which is verified after it."""
+
+import json
+import time
+from pathlib import Path
+
+from container import address_of
+from kubelet import MISSING_IMAGE
+from load import TOPIC
+from machine import MANIFEST, certify, expect, until
+from release import FIRST_NODES, Release
+
+from bucket import KEYS, Bucket
+
+ADDED = ["weir-added-0", "weir-added-1"]
+
+
+def install_five(release: Release, **values: object) -> None:
+    """A serverless cluster of three nodes and two added brokers, all with replicas, under load."""
+    release.deploy(mode="serverless", serverless={"minBrokers": 5, "maxBrokers": 5}, **values)
+    release.settles(added=2)
+    release.start_load()
+    expect({5000, 5001} <= holders(release), "the added brokers have no replicas")
+
+
+def holders(release: Release) -> set[int]:
+    return {broker for partition in release.partitions() for broker in partition["replicas"]}
+
+
+def install_grow_and_shrink(release: Release) -> None:
+    release.deploy(mode="serverless", serverless={"maxBrokers": 5})
+    release.settles()
+    release.start_load()
+    release.weir("config", "set", "brokers", "serverless.broker.bytes.in=150000")
+    release.settles(added=2)
+    until("the added brokers have replicas", lambda: {5000, 5001} <= holders(release))
+    release.weir("config", "set", "brokers", "serverless.brokers.max=3", "serverless.broker.bytes.in=50000000")
+    release.settles()
+    until("the claims of added brokers are gone", lambda: release.claims().keys() == {f"data-{it}" for it in FIRST_NODES})
+
+
+def upgrade_and_roll_back(release: Release) -> None:
+    install_five(release)
+    release.kubelet.start_seconds = 1
+    changes = {"weir:2": lambda: release.deploy(image="weir:2"), "weir:latest": lambda: release.helm("rollback", "weir")}
+    for image, change in changes.items():
+        with release.one_at_a_time() as stopped:
+            change()
+            release.runs(image)
+            release.settles(added=2)
+        expect(stopped == FIRST_NODES[::-1] + ADDED[::-1], f"the pods have stopped in this order: {stopped}")
+
+
+def upgrade_to_an_image_that_never_starts(release: Release) -> None:
+    install_five(release)
+    with release.one_at_a_time() as stopped:
+        release.deploy(image=MISSING_IMAGE)
+        until("a pod has the image", lambda: any(it.container["image"] == MISSING_IMAGE for it in release.kubelet.pods().values()))
+        release.load.goes_on()
+        release.helm("rollback", "weir")
+        release.runs("weir:latest")
+        release.settles(added=2)
+    expect(stopped == ["weir-2"], f"these pods have stopped: {stopped}")
+
+
+def drain_a_node(release: Release) -> None:
+    install_five(release)
+    release.kubelet.start_seconds = 1
+    release.cleanup.callback(release.kubectl, "uncordon", "node-a")
+    with release.one_at_a_time() as stopped:
+        release.kubectl("drain", "node-a", "--pod-selector", "app.kubernetes.io/part-of=weir")
+        release.settles(added=2)
+    expect(sorted(stopped) == ["weir-0", "weir-added-0"], f"these pods have stopped: {stopped}")
+
+
+def a_deleted_pod_waits_until_it_can_be_spared(release: Release) -> None:
+    release.deploy()
+    release.settles()
+    load = release.start_load()
+    release.kubelet.is_unschedulable = lambda name: name == "weir-0"
+    with release.one_at_a_time() as stopped:
+        release.kubectl("delete", "pod", "weir-0")
+        release.kubectl("delete", "pod", "weir-1", "--wait=false")
+        until("the kubelet ends weir-1", release.kubelet.pods()["weir-1"].deleted.is_set)
+        load.goes_on()
+        release.kubelet.is_unschedulable = lambda _: False
+        release.settles()
+    expect(stopped == ["weir-0", "weir-1"], f"these pods have stopped: {stopped}")
+
+
+def pods_that_never_start(release: Release) -> None:
+    release.kubelet.is_unschedulable = lambda name: "added" in name
+    release.deploy(mode="serverless", serverless={"maxBrokers": 5}, settings={"serverless.broker.lost.ms": 2000})
+    release.settles()
+    release.start_load()
+    release.weir("config", "set", "brokers", "serverless.brokers.min=5")
+    until("two pods are pending", lambda: sorted(release.uids("pods")) == FIRST_NODES + ADDED)
+    # Their brokers count as lost after 2 s, and must not be replaced then.
+    pods, end = release.uids("pods"), time.monotonic() + 10
+    while time.monotonic() < end:
+        release.load.goes_on()
+        expect(release.uids("pods") == pods, f"the pods are {sorted(release.uids('pods'))}")
+    release.kubelet.is_unschedulable = lambda _: False
+    release.settles(added=2)
+
+
+def replace_the_sets(release: Release) -> None:
+    install_five(release)
+    claims = release.claims()
+    for replace in (
+        lambda: release.deploy("--force-replace", "--server-side=false"),
+        lambda: release.kubectl("replace", "--filename", "-", stdin=release.helm("get", "manifest", "weir")),
+    ):
+        before = release.uids("pods")["weir-added-1"]
+        replace()
+        until("the lower scale has taken a pod", lambda uid=before: uid not in release.uids("pods").values())
+        release.settles(added=2)
+        expect(release.claims() == claims, "the claims have changed")
+
+
+def uninstall_and_install_again(release: Release) -> None:
+    install_five(release, restarts={"waitSeconds": 5})
+    release.refuses("Added brokers may have replicas", mode="fixed")
+    claims = release.claims()
+    release.helm("uninstall", "weir")
+    until("all pods are gone", lambda: not release.uids("pods"))
+    release.deploy()
+    release.settles(added=2)
+    expect(release.claims() == claims, "the claims have changed")
+
+
+def a_fixed_cluster_in_zones(release: Release) -> None:
+    text = 'a "text": $(POD_NAME) $$ ${x} \\n {{ . }}'
+    release.deploy(settings={"log.retention.ms": 604_800_000, "ssl.provider": text})
+    release.settles()
+    release.start_load()
+    shown = json.dumps(release.ask("config", "get", "broker", 1))
+    expect('"604800000"' in shown and json.dumps(text) in shown, f"the settings have changed on their way: {shown}")
+    release.refuses("set controllers=3", controllers=1)
+    release.refuses("uninstall and install again", tls={"secretName": "tls"})
+    pods = release.uids("pods")
+    release.deploy(replicas=4)
+    release.settles(nodes=4)
+    zones = {id: broker["rack"] for id, broker in release.brokers().items()}
+    expect(zones == {1: "a", 2: "b", 3: "c", 4: None}, f"the zones are {zones}")
+    release.weir("partition", "move", f"{TOPIC}-0=4,2,3")
+    release.refuses("weir cluster drain", replicas=3)
+    release.weir("cluster", "drain", 4)
+    release.deploy(replicas=3, drained=True)
+    until("the broker is unregistered", lambda: "weir-3" not in release.uids("pods") and release.weir("cluster", "unregister", 4))
+    release.settles()
+    expect(release.uids("pods") == pods, "a change of replicas has restarted pods")
+    expect("data-weir-3" in release.claims(), "the claim is gone")
+
+
+def tls_users_and_a_bucket(release: Release) -> None:
+    bucket, tls = Bucket(release.folder / "bucket", release.cleanup), release.folder / "tls"
+    certify(tls, [address_of(pod) for pod in FIRST_NODES + ADDED])
+    passwords = {"node": "of the nodes", "admin": "a,b]c;$(POD_NAME)", "app": "of-the-app"}
+    (release.folder / "password").write_text(passwords["admin"])
+    release.create_secret("tls", {name: (tls / name).read_text() for name in ("ca.crt", "tls.crt", "tls.key")})
+    release.create_secret("users", passwords)
+    release.create_secret("bucket", KEYS)
+    release.options = ["--tls-ca", tls / "ca.crt", "--user", "admin", "--password-file", release.folder / "password"]
+    release.client = {"security.protocol": "SASL_SSL", "ssl.ca.location": str(tls / "ca.crt"), "sasl.mechanism": "SCRAM-SHA-512"}
+    release.client |= {"sasl.username": "app", "sasl.password": passwords["app"]}
+    release.deploy(
+        mode="serverless",
+        serverless={"minBrokers": 4, "maxBrokers": 4},
+        tls={"secretName": "tls"},
+        users={"secretName": "users", "others": ["app"]},
+        bucket={"url": "s3://weir/cluster", "region": "us-east-1", "endpoint": bucket.endpoint, "secretName": "bucket"},
+        external={"type": "LoadBalancer", "domain": "kafka.example"},
+        settings={"bucket.upload.interval.ms": 2000},
+    )
+    release.settles(added=1)
+    release.weir("acl", "allow", "app", "--producer", "--consumer", "--topic", TOPIC, "--group", "reader")
+    release.start_load(port=9094)
+    until("records are in the bucket", lambda: all((it["tiers"] or {}).get("bucket_end_offset") for it in release.partitions()))
+
+
+def apply_the_manifest_over_the_earlier_one(release: Release) -> None:
+    release.kubectl("apply", "--filename", Path(__file__).with_name("earlier.yaml"))
+    release.settles()
+    release.weir("config", "set", "brokers", "serverless.brokers.min=4")
+    release.settles(added=1)
+    release.start_load()
+    claims, pods = release.claims(), set(release.uids("pods").values())
+    release.restrict()
+    with release.one_at_a_time():
+        release.kubectl("apply", "--filename", MANIFEST)
+        until("all pods are new", lambda: pods.isdisjoint(release.uids("pods").values()), 240)
+        release.settles(added=1)
+    expect(release.claims() == claims, "the claims have changed")
+
+
+CASES = [
+    install_grow_and_shrink,
+    upgrade_and_roll_back,
+    upgrade_to_an_image_that_never_starts,
+    drain_a_node,
+    a_deleted_pod_waits_until_it_can_be_spared,
+    pods_that_never_start,
+    replace_the_sets,
+    uninstall_and_install_again,
+    a_fixed_cluster_in_zones,
+    tls_users_and_a_bucket,
+    apply_the_manifest_over_the_earlier_one,
+]

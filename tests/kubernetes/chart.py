@@ -1,0 +1,144 @@
+"""Lints and renders the chart, with Helm alone, and compares docker/kubernetes.yaml with its output.
+
+Usage: chart.py [--write]. With --write, that file is written first.
+"""
+
+import json
+import re
+import sys
+import tempfile
+from collections.abc import Callable
+from functools import partial
+
+from machine import CHART, MANIFEST, PROGRAMS, ROOT, Failure, expect, run
+
+HEAD = """\
+# Serverless mode in Kubernetes 1.27 or later. Name your image in both sets, then: kubectl apply -f docker/kubernetes.yaml
+#
+# This is the output of docker/chart with mode=serverless and zoneFromNode=false, and fits any namespace. Clients use
+# weir.NAMESPACE.svc:9092. See docs/kubernetes.md. After a change of the chart: python3 tests/kubernetes/chart.py --write
+"""
+SECURED = {"tls": {"issuerRef": {"name": "ca"}}, "users": {"secretName": "users"}}
+TEXT = 'a: "b" #c\n- {{ d }} $(E)'
+
+# Values, and what the output must have.
+RENDERED = {
+    "the defaults": ({}, ["kind: PodDisruptionBudget", "WEIR_BROKER_RACK_KUBERNETES_NODE", "cpu: 500m"]),
+    "one node": ({"replicas": 1, "controllers": 1}, ['"1@weir-0.weir-nodes:9093"']),
+    "five controllers": ({"replicas": 7, "controllers": 5}, ['5@weir-4.weir-nodes:9093"', "-lt 5", "replicas: 7"]),
+    "a certificate for the names of all pods": (
+        SECURED | {"external": {"type": "LoadBalancer", "domain": "kafka.example"}},
+        ['"*.weir-nodes.streams.svc"', "1@weir-0.weir-nodes.$(POD_NAMESPACE).svc:9093", '"*.kafka.example"', "weir-2.kafka.example"],
+    ),
+    "TLS without users": ({"tls": {"secretName": "tls"}}, ['CONTROLLER_SSL_CLIENT_AUTH, value: "required"']),
+    "a node port for each broker": (
+        {"mode": "serverless", "external": {"type": "NodePort", "allowUnsecured": True}},
+        ["nodePort: 31003", "$((31001 + ordinal))", "nodePort: 31112", "$((31100 + ordinal))", "status.hostIP"],
+    ),
+    "a bucket by a role": (
+        {"bucket": {"url": "s3://name/prefix"}, "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn:x"}}},
+        ['WEIR_BUCKET_URL, value: "s3://name/prefix"', "eks.amazonaws.com/role-arn: arn:x"],
+    ),
+    "a monitor": ({"serviceMonitor": {"enabled": True, "labels": {"release": "stack"}}}, ["weir/streams/weir", '"release":"stack"']),
+    "settings as they were written": (
+        {"settings": {"a.b-c_d": TEXT, "large": 604_800_000_000, "flag": False}, "secretSettings": {"s": {"name": "n", "key": "k"}}},
+        [f"WEIR_A_B___C__D, value: {json.dumps(TEXT.replace('$', '$$'))}", '"604800000000"', 'FLAG, value: "false"', '"key":"k"'],
+    ),
+    "additions to pods": (
+        {
+            "imagePullSecrets": ["registry"],
+            "podLabels": {"team": "true"},
+            "podAnnotations": {"note": TEXT},
+            "podSecurityContext": {"runAsUser": None},
+            "nodeSelector": {"disk": "fast"},
+            "tolerations": [{"operator": "Exists"}],
+            "extraEnv": [{"name": "WEIR_LOG", "value": "debug"}],
+            "extraVolumes": [{"name": "keys", "secret": {"secretName": "keys"}}],
+            "extraVolumeMounts": [{"name": "keys", "mountPath": "/etc/weir/keys"}],
+        },
+        ['name: "registry"', 'team: "true"', "disk: fast", "operator: Exists", "WEIR_LOG", "secretName: keys", "/etc/weir/keys"],
+    ),
+}
+
+# Values, and a word of their refusal.
+REFUSED = [
+    ({"replica": 5}, "replica"),
+    ({"mode": "elastic"}, "serverless"),
+    ({"controllers": 2}, "controllers"),
+    ({"replicas": 2}, "controllers=1"),
+    ({"mode": "serverless", "serverless": {"maxBrokers": 2}}, "counts all brokers"),
+    ({"tls": {"secretName": "tls", "issuerRef": {"name": "ca"}}}, "either"),
+    ({"tls": {"issuerRef": {"kind": "Issuer"}}}, "name of an issuer"),
+    ({"users": {"others": ["node"]}}, "node is taken"),
+    ({"users": {"admins": ["a,b"]}}, "admins"),
+    ({"bucket": {"url": "/var/lib/weir/bucket"}}, "s3://"),
+    ({"bucket": {"secretName": "keys"}}, "need bucket.url"),
+    ({"external": {"type": "NodePort"}}, "allowUnsecured"),
+    (SECURED | {"external": {"type": "NodePort"}}, "set external.domain"),
+    ({"external": {"domain": "a.b; true"}}, "domain"),
+    ({"settings": {"log.dirs": "/tmp"}}, "would be lost"),
+    ({"settings": {"controller.quorum.voters": "1@a:1"}}, "derives"),
+    ({"settings": {"log": {"retention": {"ms": 1}}}}, "settings"),
+    ({"podLabels": {"app.kubernetes.io/name": "other"}}, "podLabels"),
+]
+
+
+def helm(*arguments: object, values: object) -> str:
+    with tempfile.TemporaryDirectory() as home:
+        return run([PROGRAMS / "helm", *arguments, "--namespace", "streams", "--values", "-"], {"HOME": home}, json.dumps(values))
+
+
+def render(values: object) -> str:
+    return helm("template", "weir", CHART, values=values)
+
+
+def manifest() -> str:
+    output = render({"mode": "serverless", "zoneFromNode": False})
+    return HEAD + re.sub(r"^(# Source: .*)?\n", "", output, flags=re.MULTILINE)
+
+
+def renders(values: object, parts: list[str]) -> None:
+    helm("lint", "--strict", CHART, values=values)
+    output = render(values)
+    missing = [part for part in parts if part not in output]
+    expect(not missing, f"the output lacks {missing}")
+
+
+def is_refused(values: object, word: str) -> None:
+    try:
+        render(values)
+    except Failure as refusal:
+        expect(word in str(refusal).partition("Error:")[2], f"the refusal lacks `{word}`: {refusal}")
+    else:
+        raise Failure("the values are taken")
+
+
+def manifest_is_the_output() -> None:
+    expect(MANIFEST.read_text() == manifest(), "run python3 tests/kubernetes/chart.py --write")
+    expect("streams" not in manifest(), "it names a namespace")
+
+
+def version_is_that_of_the_release() -> None:
+    version = re.search(r'^version = "(.*)"', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
+    expect(f'version: {version}\nappVersion: "{version}"' in (CHART / "Chart.yaml").read_text(), f"Chart.yaml needs {version}")
+
+
+def main() -> int:
+    if sys.argv[1:] == ["--write"]:
+        MANIFEST.write_text(manifest())
+    checks: dict[str, Callable[[], None]] = {"the manifest": manifest_is_the_output, "the version": version_is_that_of_the_release}
+    checks |= {name: partial(renders, *case) for name, case in RENDERED.items()}
+    checks |= {f"refusal of {values}": partial(is_refused, values, word) for values, word in REFUSED}
+    failed = 0
+    for name, check in checks.items():
+        try:
+            check()
+        except Failure as failure:
+            print(f"FAILED {name}: {failure}")
+            failed += 1
+    print(f"chart: {len(checks) - failed} passed, {failed} failed")
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
