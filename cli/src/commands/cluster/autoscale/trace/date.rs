@@ -1,4 +1,4 @@
-//! Dates as spreadsheets and consoles write them: `2026/03/02 08:00`, `3/2/26 8:00 AM`, `02.03.2026 08:00`, `2 Mar 2026`.
+//! Dates as spreadsheets write them: `2026/03/02 08:00`, `3/2/26 8:00 AM`, `02.03.2026 08:00`, `2 Mar 2026`.
 //!
 //! Each is rewritten for [`timestamp::parse`], which knows the calendar and the offsets.
 

@@ -99,7 +99,7 @@ fn rows(text: &str, separator: u8) -> impl Iterator<Item = Row> {
 
 /// The index of the first row below the title and the headings.
 fn first_sample(rows: &[Row]) -> Option<usize> {
-    let is_figure = |cell: &str| cell.starts_with(|it: char| it.is_ascii_digit() || it == '-');
+    let is_figure = |cell: &str| cell.trim_start_matches('-').starts_with(|it: char| it.is_ascii_digit());
     let has_cells = |row: &Row| row.filled().count() > 1;
     let names_time = |row: &Row| has_cells(row) && row.filled().any(|cell| Heading::new(cell).is_time());
     (0..rows.len()).find(|&index| {
@@ -125,8 +125,9 @@ fn headings(top: &[Row], table: &mut Table, notes: &mut Notes) -> Option<Vec<Str
         (1..labels.cells.len()).for_each(|index| cloudwatch::note_status(statuses.get(index), &heading(index), notes));
         return Some(["time".to_owned()].into_iter().chain((1..labels.cells.len()).map(heading)).collect());
     }
-    let is_unit = |cell: &str| cell.is_empty() || Unit::parse(cell.trim_matches(['(', ')', '[', ']'])).is_some();
-    let mut candidates = top.iter().filter(|row| row.filled().count() > 1 || row.get(0).is_empty());
+    let is_unit = |cell: &str| number::is_gap(cell) || Unit::parse(cell.trim_matches(['(', ')', '[', ']'])).is_some();
+    let is_comment = |row: &Row| row.get(0).starts_with("# ") && !Heading::new(row.get(0)).is_time();
+    let mut candidates = top.iter().filter(|it| !is_comment(it) && (it.filled().count() > 1 || it.get(0).is_empty()));
     let last = candidates.next_back();
     let (names, units) = match candidates.next_back() {
         Some(names) if last.is_some_and(|row| row.cells.iter().skip(1).all(is_unit)) => (Some(names), last),
@@ -168,6 +169,8 @@ fn is_index(columns: &[Column]) -> bool {
         let seconds_since_1970 = second.cells.iter().map(|it| it.parse::<u64>().ok().filter(|it| *it > 1_500_000_000));
         is_counting && seconds_since_1970.is_sorted_by(|a, b| a.is_some() && a < b)
     } else {
-        is_counting && matches!(&*first.heading.to_lowercase(), "" | "unnamed: 0" | "index" | "#")
+        // The index of a filtered frame has holes.
+        let is_beside_times = Heading::new(&second.heading).is_time() && first.first().parse::<u32>().is_ok();
+        (is_counting || is_beside_times) && matches!(&*first.heading.to_lowercase(), "" | "unnamed: 0" | "index" | "#")
     }
 }

@@ -33,7 +33,7 @@ pub(super) enum Fault {
     TimeUnit { cell: String },
     #[error("{cell} is earlier than the time before it, and has no date")]
     Midnight { cell: String },
-    #[error("{cell} is the same second as in {earlier}, with another value")]
+    #[error("{cell} is the same second as in {earlier}")]
     Repeated { cell: String, earlier: String },
     #[error("{cell} is not a rate of bytes")]
     Rate { cell: String },

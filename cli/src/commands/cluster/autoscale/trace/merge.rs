@@ -2,6 +2,7 @@
 //!
 //! A series keeps its value through a short gap. In a long gap, and outside its own span, it adds nothing: its broker
 //! was away, and the other series have its load. Where all series of a direction have a gap, their sum lasts through it.
+//! A direction that begins a little after the other has its first load from the start.
 
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ const SHORT_GAP_S: u64 = 300;
 /// The points of the trace: two at least, over 31 days at most.
 pub(super) fn points(series: &mut [Series], notes: &mut Notes) -> Result<Vec<TracePoint>, Fault> {
     trim_overlaps(series, notes);
-    let sums = Direction::BOTH.map(|side| sum(series.iter().filter(|it| it.direction == side), notes));
+    let mut sums = Direction::BOTH.map(|side| sum(series.iter().filter(|it| it.direction == side), notes));
     let mut times: Vec<u64> = sums.iter().flatten().map(|(time_s, _)| *time_s).collect();
     times.sort_unstable();
     times.dedup();
@@ -27,8 +28,15 @@ pub(super) fn points(series: &mut [Series], notes: &mut Notes) -> Result<Vec<Tra
     if last - first > MAX_TRACE_SECONDS {
         return Err(Fault::Long { first: summary::time(first), last: summary::time(last) });
     }
-    for (sum, name) in sums.iter().zip(["in", "out"]) {
-        note_gaps(sum, name, [first, last], notes);
+    for (sum, name) in sums.iter_mut().zip(["in", "out"]) {
+        if let Some(&(start_s, rate)) = sum.first()
+            && (1..=SHORT_GAP_S).contains(&(start_s - first))
+        {
+            note_gaps(sum, name, [start_s, last], notes);
+            sum.insert(0, (first, rate));
+        } else {
+            note_gaps(sum, name, [first, last], notes);
+        }
     }
     let point = |time_s| {
         let latest =
@@ -91,7 +99,7 @@ fn note_gaps(sum: &[(u64, u64)], name: &str, [first_s, last_s]: [u64; 2], notes:
     let Some(&(start_s, _)) = sum.first() else { return };
     let times = sum.iter().map(|(time_s, _)| *time_s);
     let step_s = step_s(times.clone());
-    if start_s - first_s >= step_s {
+    if start_s > first_s {
         notes.about(&format!("counted as 0 before {}", summary::time(start_s)), name.to_owned());
     }
     let gaps = times.clone().zip(times.skip(1).chain([last_s])).map(|(from_s, to_s)| (to_s - from_s, from_s));

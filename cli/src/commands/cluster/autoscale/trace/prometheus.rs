@@ -1,4 +1,4 @@
-//! The result of a range query: the JSON of Prometheus' `/api/v1/query_range`, and both outputs of `promtool query range`.
+//! The result of a range query: the JSON of `/api/v1/query_range`, and both outputs of `promtool query range`.
 //!
 //! Each series becomes a table with the heading `name{label="value"}`.
 

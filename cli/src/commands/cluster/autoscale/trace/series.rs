@@ -111,17 +111,18 @@ fn cells(
         let (number, suffix) = numbers.read(column, row)?.ok_or_else(no_rate)?;
         let (number, unit) = match unit::multiple(suffix) {
             Some(multiple) => (number * multiple, given.clone().ok_or_else(|| Fault::Unit(column.name()))?),
-            None => (number, Unit::parse(suffix).ok_or_else(no_rate)?),
+            None => (number, Unit::of_cell(suffix).ok_or_else(no_rate)?),
         };
-        let value = number * unit.factor;
+        if cells.samples.last().is_none_or(|last| last.time_s < time_s) {
+            cells.samples.push(Sample { time_s, value: number * unit.factor });
+        } else if table.columns.iter().all(|it| it.cells[row] == it.cells[last_row]) {
+            notes.add("a repeated line counts once");
+        } else {
+            return Err(Fault::Repeated { cell: table.cell(&table.time, row), earlier: table.row(last_row) });
+        }
         cells.is_rate |= unit.is_rate;
-        cells.units.insert(if unit.is_rate { unit.name } else { format!("{}/s", unit.name) });
-        match cells.samples.last().filter(|last| last.time_s == time_s) {
-            None => cells.samples.push(Sample { time_s, value }),
-            Some(last) if last.value == value => notes.add("samples that repeat a time and its value count once"),
-            Some(_) => {
-                return Err(Fault::Repeated { cell: table.cell(&table.time, row), earlier: table.row(last_row) });
-            }
+        if number > 0.0 || cells.units.is_empty() {
+            cells.units.insert(if unit.is_rate { unit.name } else { format!("{}/s", unit.name) });
         }
         last_row = row;
     }
@@ -148,20 +149,19 @@ fn kind(table: &Table, column: &Column, cells: &Cells, notes: &mut Notes) -> Res
     let falls = cells.samples.windows(2).filter(|pair| pair[0].value > pair[1].value).count();
     let keeps_rising = rises > falls * COUNTER_RISES;
     let is_huge = cells.samples.iter().any(|it| it.value >= LEAST_COUNTER_BYTES);
-    // Grafana keeps the name of a counter above its rate, so only the values can confirm the name.
-    if heading.is_counter() && (keeps_rising || (falls == 0 && !cells.is_rate && heading.has_labels())) {
-        return Ok(Values::Counters);
-    }
-    if heading.has("increase") {
-        return Err(Fault::Statistic(column.name()));
-    }
-    if heading.is_counter() && !is_rate {
-        if heading.has_labels() || is_huge {
+    let is_sure = is_huge || heading.has_labels() || rises >= COUNTER_RISES;
+    // The name of a counter may stand above its rate, and `in_total` may be that of all brokers: the values must agree.
+    if heading.is_counter() && !cells.is_rate {
+        if is_sure && (keeps_rising || (falls == 0 && heading.has_labels())) {
+            return Ok(Values::Counters);
+        }
+        if keeps_rising || is_huge || heading.has_labels() {
             return Err(Fault::Counter(column.name()));
         }
         notes.about("taken as rates, because they do not keep rising (--values)", column.name());
-    }
-    if keeps_rising && !is_rate {
+    } else if heading.has("increase") {
+        return Err(Fault::Statistic(column.name()));
+    } else if keeps_rising && (!is_rate || heading.is_counter()) {
         if is_huge || (heading.has_labels() && rises >= COUNTER_RISES) || heading.has("counter cumulative") {
             return Err(Fault::Counter(column.name()));
         }

@@ -50,7 +50,7 @@ impl Table {
     /// The place and the text of a cell: `line 3, column 2 (in): "12 apples"`.
     pub(super) fn cell(&self, column: &Column, row: usize) -> String {
         let text: String = column.cells[row].chars().take(MAX_SHOWN).collect();
-        let place = if self.lines.is_empty() || column.heading.is_empty() || column.number == 0 {
+        let place = if self.lines.is_empty() || column.heading.is_empty() {
             column.name()
         } else {
             format!("column {} ({})", column.number, column.heading)

@@ -91,6 +91,8 @@ fn the_rest_of_the_file_settles_a_reading() {
         ("0;950,000\n60;1,5", &[[0, 950, 0], [60, 2, 0]]),
         ("03/02/2026 08:00,1\n03/03/2026 08:00,2", &[[START_S, 1, 0], [START_S + 86_400, 2, 0]]),
         ("02/03/2026 08:00,1\n13/03/2026 08:00,2", &[[START_S, 1, 0], [START_S + 11 * 86_400, 2, 0]]),
+        ("t,in,out\n-,-,-\n# by day, in March\n0,12Mb,1\n60,1,1", &[[0, 12_000_000, 1], [60, 1, 1]]),
+        (",time,in\n5,0,1\n9,60,2", &[[0, 1, 0], [60, 2, 0]]),
         ("hour,in\n0,1\n1.5,2", &[[0, 1, 0], [5400, 2, 0]]),
         ("23:00,1\n25:00,2", &[[82_800, 1, 0], [90_000, 2, 0]]),
         ("40000,1\n43600,2", &[[40_000, 1, 0], [43_600, 2, 0]]),
@@ -122,6 +124,7 @@ fn what_stays_ambiguous_is_refused_with_the_option_that_settles_it() {
         ("t,messages in\n0,1\n60,1", "--in messages* --unit kB/s", [0, 1000, 0]),
         ("t,in (mb/s)\n0,1\n60,1", "--unit MB/s", [0, 1_000_000, 0]),
         ("t,in\n0,50000000000\n60,50000000600", "--values counters", [0, 10, 0]),
+        ("t,in_total\n0,10\n60,30", "--values rates", [0, 10, 0]),
         ("x_in_total =>\n600 @[0]\n120 @[60]", "--values counters", [0, 2, 0]),
         ("t,increase(bytes_in_total[1m])\n0,600\n60,60", "--values sums", [0, 10, 0]),
         (metric_data, "--values rates", [0, 5, 0]),
@@ -142,6 +145,8 @@ fn a_refusal_names_the_cell_or_the_cause() {
         ("time,in,out\noops,1,2\n0,1,2\n60,1,2", "line 2, column 1 (time): \"oops\" is not a time"),
         ("13/03/2026,1\n03/14/2026,1", "line 2, column 1: \"03/14/2026\" is not a time"),
         ("60,1\n60,2", "line 2, column 1: \"60\" is the same second as in line 1"),
+        ("t,id,in\n0,1,5\n0,2,5\n60,1,5", "line 3, column 1 (t): \"0\" is the same second as in line 2"),
+        ("202603020800,1\n202603020900,1", "line 1, column 1: \"202603020800\" is not a time"),
         ("23:00,1\n00:00,1", "line 2, column 1: \"00:00\" is earlier"),
         ("t,in\n0,950,000\n60,1", "line 2 has more cells"),
         (",in,out\n0,1,2\n1,1,2", "no column has the times"),
@@ -165,6 +170,8 @@ fn a_refusal_names_the_cell_or_the_cause() {
 fn a_gap_keeps_the_load_but_a_broker_that_is_away_counts_once() {
     let produced = |text| points(read_one("", text)).unwrap().iter().map(|it| it[1]).collect::<Vec<_>>();
     assert_eq!(produced("t,in,out\n0,5,1\n60,,1\n120,NaN,1\n180,7,1"), [5, 5, 5, 7]);
+    assert_eq!(produced("t,in,out\n0,,1\n60,5,1"), [5, 5]);
+    assert_eq!(produced("t,in,out\n0,,1\n3600,5,1"), [0, 5]);
     assert_eq!(produced("t,in 1,in 2\n0,5,1\n60,null,1\n120,5,1"), [6, 6, 6]);
     assert_eq!(produced("t,in 1,in 2\n0,5,\n60,5,\n120,,5\n180,,5"), [5, 5, 5, 5]);
     assert_eq!(produced("t,in 1,in 2\n0,5,5\n600,5,5\n1200,,10\n1800,,10\n2400,5,5"), [10; 5]);

@@ -93,6 +93,9 @@ fn from_numbers(
         _ => Err(no_time(table, row)),
     };
     let times = (0..table.time.cells.len()).map(read).collect::<Result<Vec<f64>, Fault>>()?;
+    if option.is_none() && table.time.cells.iter().all(is_compact_date) {
+        return Err(no_time(table, 0));
+    }
     let least = times.iter().copied().fold(f64::INFINITY, f64::min);
     // The size of a time since 1970 tells nanoseconds, microseconds, milliseconds and seconds apart.
     let per_second = [1e9, 1e6, 1e3, 1.0].into_iter().find(|per_second| least >= 1e8 * per_second);
@@ -118,6 +121,12 @@ fn from_numbers(
     }
     let (.., seconds) = TIME_UNITS[unit as usize];
     Ok(times.iter().map(|time| (time - start) * seconds).collect())
+}
+
+/// Whether digits such as `202603020800` are a date, which would pass for a time since 1970.
+fn is_compact_date(cell: &str) -> bool {
+    let fits = matches!(cell.len(), 8 | 12 | 14) && cell.starts_with("20") && cell.is_ascii();
+    fits && date::is_date(&format!("{}-{}-{}", &cell[..4], &cell[4..6], &cell[6..8]))
 }
 
 /// The seconds of each cell, or the first row that `parse_ms` cannot read.

@@ -53,6 +53,11 @@ impl Unit {
         Some(Self { name: text.to_owned(), factor: bytes / period.unwrap_or(1.0), is_rate: period.is_some() })
     }
 
+    /// The unit after a number. A size without a time is bytes in any case of its letters, as everywhere in `weir`.
+    pub(super) fn of_cell(text: &str) -> Option<Self> {
+        Self::parse(text).or_else(|| Self::parse(&format!("{}B", text.strip_suffix('b')?)))
+    }
+
     /// The unit in a heading: `in (MB/s)`, `out_kib_per_minute`, `BytesInPerSec`. It is a byte if the heading has
     /// none, and `None` if it has one that is not clear.
     pub(super) fn of_heading(heading: &Heading<'_>) -> Option<Self> {
