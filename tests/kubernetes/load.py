@@ -40,8 +40,9 @@ class Load:
             for partition in range(PARTITIONS):
                 self._producer.produce(TOPIC, bytes(RECORD_BYTES), str(number), partition, on_delivery=self._note)
                 number += 1
-            time.sleep(PAUSE_SECONDS)
-            self._producer.poll(0)
+            end = time.monotonic() + PAUSE_SECONDS
+            while (left := end - time.monotonic()) > 0:
+                self._producer.poll(max(left, 0.001))
 
     def _note(self, error: KafkaError | None, message: Message) -> None:
         if error:
@@ -59,10 +60,11 @@ class Load:
         self._stopped.set()
         self._thread.join()
 
-    def abandon(self) -> None:
+    def close(self) -> None:
+        """The next case has the same addresses, and must not hear of this producer."""
         self.stop()
         self._producer.purge()
-        self._producer.flush(0)
+        self._producer.close()
 
     def verify(self) -> None:
         self.goes_on()

@@ -91,7 +91,7 @@ class Release:
     def start_load(self, port: int = 9092) -> Load:
         self.weir("topic", "create", TOPIC, "--partitions", PARTITIONS, "--replication-factor", 3)
         self.load = Load(self.client | {"bootstrap.servers": bootstrap(port)})
-        self.cleanup.callback(self.load.abandon)
+        self.cleanup.callback(self.load.close)
         self.load.goes_on()
         return self.load
 

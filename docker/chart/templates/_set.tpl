@@ -86,7 +86,6 @@ template:
         securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
         volumeMounts:
           - {name: data, mountPath: /var/lib/weir}
-          - {name: tmp, mountPath: /tmp}
           {{- if $tls }}
           - {name: tls, mountPath: /etc/weir/tls, readOnly: true}
           {{- end }}
@@ -94,8 +93,9 @@ template:
           - {name: users, mountPath: /etc/weir/users, readOnly: true}
           {{- end }}
           {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 10 }}{{ end }}
+    {{- /* No emptyDir: `kubectl drain` refuses to evict a pod that has one. */}}
+    {{- if or $tls .Values.users.secretName .Values.extraVolumes }}
     volumes:
-      - {name: tmp, emptyDir: {}}
       {{- with $tls }}
       - {name: tls, secret: {secretName: {{ toJson . }}, defaultMode: 288}}
       {{- end }}
@@ -103,6 +103,7 @@ template:
       - {name: users, secret: {secretName: {{ toJson . }}, defaultMode: 288}}
       {{- end }}
       {{- with .Values.extraVolumes }}{{ toYaml . | nindent 6 }}{{ end }}
+    {{- end }}
 volumeClaimTemplates:
   - metadata: {name: data}
     spec:
