@@ -15,7 +15,9 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
     let mut config = TopicConfig::new(layers, set);
     config.log.internal = is_internal(topic);
     config.min_insync_replicas = adapted_min_insync_replicas(config.min_insync_replicas, (layers, set), image, topic);
-    if let Some(shortest_ms) = shortest_retention_ms(set).filter(|_| short_of_disk(layers.cluster).contains(&id)) {
+    // A shorter retention of a tiered topic would empty the bucket, and not the disk.
+    let gives_way = || config.log.local_retention.is_none() && short_of_disk(layers.cluster).contains(&id);
+    if let Some(shortest_ms) = shortest_retention_ms(set).filter(|_| gives_way()) {
         // -1 is no limit.
         let usual_ms = Some(config.log.retention_ms).filter(|usual_ms| *usual_ms >= 0);
         config.log.retention_ms = usual_ms.map_or(shortest_ms, |usual_ms| usual_ms.min(shortest_ms));
@@ -83,6 +85,7 @@ mod tests {
         assert_eq!([1, 2].map(|broker| retention_ms(broker, &allowing("900"))), [900, 50]);
         assert_eq!([retention_ms(5000, &allowing("-1")), retention_ms(5000, &allowing("10"))], [50, 10]);
         assert_eq!(retention_ms(2, &[("retention.ms", "900")]), 900);
+        assert_eq!(retention_ms(2, &[&allowing("900")[..], &[("remote.storage.enable", "true")]].concat()), 900);
         assert_eq!(retention_ms(2, &[("retention.ms", "900"), ("serverless.retention.min.ms", "-1")]), 900);
     }
 }

@@ -69,7 +69,7 @@ impl Driver {
         let mut troubles = ScalingTroubles::new(self.node.troubles.clone());
         // The broker that the call under way starts, if it has replicas.
         let mut awaited = None;
-        let mut next_tiering = start;
+        let (mut is_listing, mut next_tiering) = (false, start);
         loop {
             let (began, image) = (Instant::now(), controller.image());
             let mut policy = self.policy(&image);
@@ -95,6 +95,7 @@ impl Driver {
                     Some(permit) => matches!(controller.submit(permit.into()).await, Ok(NoteFleet(Ok(())))),
                     None => true,
                 };
+                is_listing = call == ProvisionerCall::List;
                 awaited = match call {
                     ProvisionerCall::Start(broker, _) => has_replicas(&image, broker).then_some(broker),
                     ProvisionerCall::List | ProvisionerCall::Remove(_) | ProvisionerCall::Restart(_) => None,
@@ -119,6 +120,7 @@ impl Driver {
                     let outcome = outcome.unwrap_or_else(|error| Err(error.to_string()));
                     troubles.on_warning(self.provisioner.warning());
                     match (awaited, &outcome) {
+                        (_, Ok(instances)) if is_listing => troubles.on_list(instances),
                         (Some(broker), Err(error)) => troubles.on_failed_start(broker, error),
                         _ => troubles.clear(|broker| awaited == Some(broker)),
                     }

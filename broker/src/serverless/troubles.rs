@@ -1,10 +1,10 @@
-//! The troubles of scaling that `weir health` shows: brokers with replicas that are not started, and a set-up that can
-//! lose records. `weir cluster autoscale` has all other problems.
+//! The troubles of scaling that `weir health` shows: brokers with replicas that are not started, brokers that wait for
+//! a restart, and a set-up that can lose records. `weir cluster autoscale` has all other problems.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use weir_controller::autoscale::Fleet;
+use weir_controller::autoscale::{Fleet, Instance};
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::MetadataPublisher;
 use weir_protocol::ids::BrokerId;
@@ -13,6 +13,7 @@ use weir_protocol::troubles::{Severity, Trouble};
 use crate::process::troubles::Troubles;
 
 const SET_UP: &str = "serverless.provisioner";
+const OUTDATED: &str = "serverless.outdated";
 const MODE: &str = "serverless.mode";
 
 /// The troubles of an active controller. Dropping it clears them, because the next controller raises its own.
@@ -33,6 +34,24 @@ impl ScalingTroubles {
             Some(trouble) => self.troubles.raise(SET_UP, trouble),
             None => self.troubles.clear(SET_UP),
         }
+    }
+
+    /// Takes the provisioner's list. An outdated broker is a problem, so that a rolling restart waits for its turn too.
+    pub(super) fn on_list(&self, instances: &[Instance]) {
+        let outdated: Vec<_> = instances.iter().filter(|it| it.is_outdated).map(|it| it.broker.to_string()).collect();
+        if outdated.is_empty() {
+            return self.troubles.clear(OUTDATED);
+        }
+        let trouble = Trouble {
+            severity: Severity::Problem,
+            what: format!(
+                "added brokers wait for a restart with the present program and settings: {}",
+                outdated.join(", ")
+            ),
+            effect: "The cluster restarts one at a time, while every replica is in sync.".to_owned(),
+            next: "wait, and stop no other node meanwhile".to_owned(),
+        };
+        self.troubles.raise_unlogged(OUTDATED, trouble);
     }
 
     /// Takes the failure to start a broker that has replicas. A provisioner's error is a cause, a semicolon and a way out.
@@ -59,6 +78,7 @@ impl ScalingTroubles {
 impl Drop for ScalingTroubles {
     fn drop(&mut self) {
         self.on_warning(None);
+        self.on_list(&[]);
         self.clear(|_| true);
     }
 }

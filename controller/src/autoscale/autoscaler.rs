@@ -17,8 +17,11 @@ use super::spreading::Spreading;
 use super::target::{Bounds, History, Target};
 use super::traffic::Traffic;
 use super::{BrokerLoad, Decision, Measure, Outcome, Policy, ProvisionerCall, Stage, Status, staffing, status};
-use crate::decide::{ControllerRequest, CreatePartitionsRequest, NoteFleetRequest, UnregisterBrokerRequest};
-use crate::image::MetadataImage;
+use crate::decide::{
+    ConfigOperation, ConfigOperationType, ControllerRequest, CreatePartitionsRequest, IncrementalAlterConfigsRequest,
+    NoteFleetRequest, ResourceConfigOperations, UnregisterBrokerRequest,
+};
+use crate::image::{ConfigResource, MetadataImage};
 
 /// Interval between samples of the load.
 pub const SAMPLE_INTERVAL_MS: i64 = 1_000;
@@ -165,8 +168,10 @@ impl Autoscaler {
     /// Makes brokers and replicas follow the fleet, as the metadata have `noted` it.
     fn carry_out(&mut self, census: &Census<'_>, reports: &Reports, noted: NoteFleetRequest, steps: &mut Steps) {
         let gone = census.fleet.in_stage(Stage::Retired).filter(|id| self.provisioning.is_gone(census, *id));
-        let registered = gone.filter(|id| census.image.broker(*id).is_some());
-        steps.requests.extend(registered.map(|broker| UnregisterBrokerRequest { broker }.into()));
+        for broker in gone.filter(|id| census.image.broker(*id).is_some()) {
+            steps.requests.extend(uncordon(census.image, broker));
+            steps.requests.push(UnregisterBrokerRequest { broker }.into());
+        }
         steps.requests.extend(self.spreading.next(census, reports, &self.traffic));
         steps.call = self.provisioning.next_call(census);
         steps.permit = matches!(steps.call, Some(ProvisionerCall::Remove(_))).then_some(noted);
@@ -220,6 +225,15 @@ impl Autoscaler {
             decisions: self.decisions.iter().cloned().collect(),
         }
     }
+}
+
+/// The request that ends the cordon of a drained broker. It would otherwise hold for the next broker with that id.
+fn uncordon(image: &MetadataImage, broker: BrokerId) -> Option<ControllerRequest> {
+    let (resource, key) = (ConfigResource::broker(broker), "cordoned.log.dirs");
+    image.configs(&resource)?.get(key)?;
+    let operations = vec![ConfigOperation { key: key.into(), operation: ConfigOperationType::Delete, value: None }];
+    let resources = vec![ResourceConfigOperations { resource, operations }];
+    Some(IncrementalAlterConfigsRequest { resources, validate_only: false }.into())
 }
 
 /// The reason why no broker may begin to leave now, if there is one.

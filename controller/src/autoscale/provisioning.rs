@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use weir_protocol::ids::BrokerId;
+use weir_protocol::ids::{BrokerEpoch, BrokerId};
 
 use super::census::Census;
 use super::words::span;
@@ -113,8 +113,8 @@ pub(super) struct Provisioning {
     listing: Option<Listing>,
     /// The time of the next list, unless the brokers change before.
     list_ms: i64,
-    /// The registered brokers at the last list.
-    registered: Vec<BrokerId>,
+    /// The registrations of brokers at the last list.
+    registered: Vec<(BrokerId, BrokerEpoch)>,
     /// Since when the cluster could do without any one broker.
     whole_ms: Option<i64>,
 }
@@ -174,7 +174,7 @@ impl Provisioning {
         let errand = errand.filter(|_| self.under_way.is_none())?;
         let call = match errand {
             Errand::List => {
-                self.registered = census.image.brokers().map(|broker| broker.id).collect();
+                self.registered = census.image.brokers().map(|broker| (broker.id, broker.epoch)).collect();
                 ProvisionerCall::List
             }
             Errand::Start(id) => {
@@ -203,7 +203,7 @@ impl Provisioning {
             }
             (Stage::Retired, _) => Some(Errand::List),
         };
-        let has_news = census.image.brokers().any(|broker| !self.registered.contains(&broker.id));
+        let has_news = census.image.brokers().any(|broker| !self.registered.contains(&(broker.id, broker.epoch)));
         let list = (census.now_ms >= self.list_ms || self.listing.is_none() || has_news).then_some(Errand::List);
         let is_fresh = self.listing.as_ref().is_some_and(|it| census.now_ms - it.time_ms < MIN_LIST_PAUSE_MS);
         let errands = census.fleet.0.iter().filter_map(errand).chain(list);

@@ -1,6 +1,7 @@
 //! The stages and zones of added brokers.
 
 use weir_controller::autoscale::ProvisionerCall;
+use weir_controller::image::ConfigResource;
 use weir_protocol::ids::BrokerId;
 
 use crate::autoscale::rig::{Rig, is_removal, is_start};
@@ -125,6 +126,9 @@ fn a_drained_broker_gets_a_successor() {
     let mut drained = registration(5000, None, false);
     drained.cordoned_log_dirs = Some(drained.log_dirs.clone());
     rig.cluster.apply(drained);
+    let own = ConfigResource::broker(BrokerId(5000));
+    rig.cluster = rig.cluster.with_config(own.clone(), "cordoned.log.dirs", "*");
     assert_eq!((rig.run(10).fleet(), rig.replicas(0)), ("5001=serving".to_owned(), vec![1, 5001]));
     assert!(rig.autoscaler.status().decisions.iter().any(|it| it.reason == "an operator has drained it"));
+    assert!(rig.cluster.image.configs(&own).is_none_or(|set| set.is_empty()), "its id is free of the cordon");
 }

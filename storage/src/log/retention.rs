@@ -15,6 +15,9 @@ use crate::context::PendingDeletion;
 use crate::faults::{self, Operation};
 use crate::segment::SealedSegment;
 
+/// The size from which an active segment is sealed to make room on its disk.
+const LEAST_ROLLED_BYTES: u32 = 1 << 20;
+
 impl Log {
     /// Moves the log start up to `offset`, for DeleteRecords or on a follower that learns it from its leader. The next
     /// retention deletes the segments below. Fails if `offset` is above the high watermark; the log start never moves
@@ -62,18 +65,21 @@ impl Log {
                 front.segment.segment.last_write_ms(&front.dir).is_ok_and(|written_ms| written_ms < oldest_ms)
                     || self.is_older_than(oldest_ms, &front.segment, &front.dir)
             };
-            is_tight || front.is_beyond(local.bytes, log_bytes) || (local.ms >= 0 && is_old())
+            front.is_beyond(local.bytes, log_bytes) || (local.ms >= 0 && is_old())
         };
         let file_delete_delay_ms = if is_tight { 0 } else { config.file_delete_delay_ms };
         let deleting = LogConfig { file_delete_delay_ms, ..LogConfig::clone(&config) };
         let deleted = self.delete_front(&deleting, now_ms, |front, _, log_bytes| {
-            Ok(front.end_offset <= end && is_surplus(front, log_bytes))
+            Ok(front.end_offset <= end && (is_tight || is_surplus(front, log_bytes)))
         })?;
         // Uploads never reach the end of an active segment that grows steadily. Once sealed, it goes after the next one.
         let state = self.lock_answering()?;
         let active = (state.sealed.is_empty() && state.active.size > 0).then(|| Front::first(&state));
         drop(state);
-        let is_due = |active: Front| active.segment.base_offset() < end && is_surplus(&active, active.size.into());
+        let is_due = |active: Front| {
+            let makes_room = is_tight && active.size >= LEAST_ROLLED_BYTES;
+            active.segment.base_offset() < end && (makes_room || is_surplus(&active, active.size.into()))
+        };
         if active.is_some_and(is_due) {
             self.roll(now_ms)?;
         }

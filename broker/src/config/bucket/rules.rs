@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use weir_controller::decide::common_bucket;
-use weir_controller::image::{BUCKET_VERSION_FEATURE, MetadataImage, ResourceConfigs};
-use weir_controller::record::ConfigResourceType;
+use weir_controller::image::{BUCKET_VERSION_FEATURE, MetadataImage, ResourceConfigs, Topic};
+use weir_controller::record::{ConfigResourceType, RestoreStage};
 use weir_coordinator::is_internal;
 
 use super::SYSTEM_ENABLE;
@@ -147,6 +147,16 @@ pub(crate) fn implied_tiering(
     configs: &ResourceConfigs,
 ) -> Option<(Arc<str>, Arc<str>)> {
     if !layers.settings.flag(key!("serverless.enable")) || configs.contains_key(ENABLE) {
+        return None;
+    }
+    // Switching tiering on would end the pointers from which a restore fills the replicas.
+    let has_pointer =
+        |topic: &Topic| topic.partitions().any(|(index, _)| image.bucket().pointer(topic.id, index).is_some());
+    let is_restored = || {
+        image.bucket().state().restore != RestoreStage::None
+            || image.topic_by_name(name).is_some_and(|it| has_pointer(it))
+    };
+    if !image.is_tiered(name) && is_restored() {
         return None;
     }
     let (key, value): (Arc<str>, Arc<str>) = (ENABLE.into(), "true".into());

@@ -205,7 +205,10 @@ impl Provisioner for Processes {
     }
 
     fn close(&self) {
-        let mut children: Vec<_> = std::mem::take(&mut *self.children.lock()).into_values().map(|it| it.0).collect();
+        let (mut children, starters): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut *self.children.lock()).into_values().unzip();
+        // The locks last until this process ends, so that no broker is restarted while this node is still stopping.
+        std::mem::forget(starters);
         if self.tether.as_ref().is_some_and(|tether| !tether.release()) {
             return;
         }

@@ -75,7 +75,7 @@ impl Rolling {
         let brokers = self.nodes.iter().filter(|(node, _)| node.config.roles.broker).count();
         let advice = match self.nodes.iter().find_map(|(node, _)| node.provisioner())? {
             "process" => {
-                "Added brokers need no step: they stop with their node, and return with its new settings.".to_owned()
+                "Added brokers need no step: the cluster restarts them with the new settings, and `weir health` waits for that.".to_owned()
             }
             _ => format!(
                 "Added brokers keep their settings, so have none during the steps: run\n\
