@@ -92,7 +92,10 @@ class Release:
         self.weir("topic", "create", TOPIC, "--partitions", PARTITIONS, "--replication-factor", 3)
         self.load = Load(self.client | {"bootstrap.servers": bootstrap(port)})
         self.cleanup.callback(self.load.close)
+        # The first writes wait for the producer's id, which says nothing about the case.
         self.load.goes_on()
+        self.load.goes_on()
+        self.load.longest_wait = 0.0
         return self.load
 
     def runs(self, image: str) -> None:
