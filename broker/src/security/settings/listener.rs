@@ -160,7 +160,11 @@ fn mechanism(name: &str) -> Result<Mechanism, String> {
 }
 
 /// The keys of the mechanism with which nodes log in at `listener`.
-fn dialled_keys<'a>(settings: &'a Settings, listener: &'a str, dialled: Dialled) -> Result<Keys<'a>, ConfigError> {
+pub(super) fn dialled_keys<'a>(
+    settings: &'a Settings,
+    listener: &'a str,
+    dialled: Dialled,
+) -> Result<Keys<'a>, ConfigError> {
     let key = dialled.mechanism_key();
     let mechanism = mechanism(settings.text(key).trim()).map_err(|reason| wrong(settings, &key, reason))?;
     Ok(Keys { settings, listener, mechanism: Some(mechanism) })

@@ -66,7 +66,7 @@ pub(crate) fn security(
             settings.number(key!("connection.failed.authentication.delay.ms")).unsigned_abs(),
         ),
     };
-    unused_jaas::warnings(settings, &logins).iter().for_each(|warning| tracing::warn!("{warning}"));
+    unused_jaas::warnings(config, &logins).iter().for_each(|warning| tracing::warn!("{warning}"));
     let authoriser = authoriser::read(config, troubles)?;
     let (audit, events) = audit(config)?;
     Ok((Security { authoriser, logins, audit, counters: Default::default() }, events))

@@ -218,7 +218,7 @@ fn every_jaas_line_and_user_that_no_listener_takes_has_a_warning() {
     let warnings = |pairs: &[&str]| {
         let config = configured(&[&[SASL, "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256"], pairs].concat());
         let (security, _) = security(&config, &Troubles::default()).unwrap();
-        let warnings = unused_jaas::warnings(&config.settings, &security.logins).join("\n");
+        let warnings = unused_jaas::warnings(&config, &security.logins).join("\n");
         assert!(!warnings.contains("hunter2"), "{warnings}");
         warnings
     };
@@ -242,6 +242,32 @@ fn every_jaas_line_and_user_that_no_listener_takes_has_a_warning() {
     std::fs::write(&file, section("KafkaServer", "Own") + &section("SASL_PLAINTEXT.KafkaServer", "Plain")).unwrap();
     let both = warnings(&[&location]);
     assert!(both.contains("not in a PlainLoginModule") && both.contains("SASL_PLAINTEXT.KafkaServer"), "{both}");
+}
+
+#[test]
+fn the_login_of_a_broker_at_the_controllers_has_no_warning() {
+    let warnings = |login: &str| {
+        let config = configured(&[
+            "process.roles=broker",
+            "node.id=2",
+            "listeners=PLAINTEXT://127.0.0.1:9092",
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+            "controller.listener.names=CONTROLLER",
+            "controller.quorum.voters=1@127.0.0.1:9093",
+            "sasl.mechanism.controller.protocol=SCRAM-SHA-512",
+            login,
+        ]);
+        let (security, _) = security(&config, &Troubles::default()).unwrap();
+        unused_jaas::warnings(&config, &security.logins).join("\n")
+    };
+    let module = "a.ScramLoginModule required username=node password=hunter2;";
+    let line = |mechanism| format!("listener.name.controller.{mechanism}.sasl.jaas.config={module}");
+    assert_eq!(warnings(&line("scram-sha-512")), "");
+    assert!(warnings(&line("plain")).contains("reads listener.name.controller.scram-sha-512."));
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, format!("KafkaServer {{ {module} }};")).unwrap();
+    assert_eq!(warnings(&format!("sasl.jaas.location={}", file.path().display())), "");
 }
 
 #[test]

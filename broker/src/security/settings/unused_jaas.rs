@@ -1,4 +1,4 @@
-//! Finds the JAAS lines, and the users in JAAS files, that no listener takes.
+//! Finds the JAAS lines, and the users in JAAS files, that no listener takes and that this node does not log in with.
 //!
 //! Without a warning, such a user would only be told "no such user". No warning quotes a line or a file.
 
@@ -8,20 +8,24 @@ use weir_protocol::sasl::Mechanism;
 use weir_protocol::sasl::jaas::{self, LoginModule};
 
 use super::keys::{JAAS, JAAS_FILE, Keys, read_jaas_file};
+use super::listener::{Dialled, dialled_keys};
 use super::{jaas_file, non_empty};
-use crate::config::Settings;
+use crate::config::BrokerConfig;
 use crate::security::sasl::Logins;
 
 const ONLY_PLAIN: &str = "only PLAIN takes users from options user_NAME, and SCRAM's come from `weir user` or \
                           sasl.scram.first.credentials";
 
 /// One warning for each line or section that is not used.
-pub(super) fn warnings(settings: &Settings, logins: &Logins) -> Vec<String> {
-    let mut readers = Vec::new();
+pub(super) fn warnings(config: &BrokerConfig, logins: &Logins) -> Vec<String> {
+    let (settings, mut readers) = (&config.settings, Vec::new());
     for (listener, offered) in &logins.listeners {
         let mechanisms = offered.mechanisms.iter();
         readers.extend(mechanisms.map(|(mechanism, _)| Keys { settings, listener, mechanism: Some(*mechanism) }));
     }
+    // A node that is only a broker dials the controllers' listener without serving it.
+    let dialled = Dialled::Controllers.listener(config).filter(|(_, protocol)| protocol.uses_sasl());
+    readers.extend(dialled.and_then(|(listener, _)| dialled_keys(settings, listener, Dialled::Controllers).ok()));
     let set = |name: &'static str| {
         settings
             .keys()
