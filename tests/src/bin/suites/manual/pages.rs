@@ -14,7 +14,7 @@ use weir_tests::process::output_of;
 use super::transcript::with_single_blanks;
 
 /// Pages whose commands are run.
-const PAGES: [&str; 15] = [
+const PAGES: [&str; 16] = [
     "README.md",
     "docs/commands.md",
     "docs/operations.md",
@@ -26,6 +26,7 @@ const PAGES: [&str; 15] = [
     "docs/transactions.md",
     "docs/quotas.md",
     "docs/serverless.md",
+    "docs/simulating.md",
     "docs/limits.md",
     "docs/inspecting.md",
     "docs/encryption.md",

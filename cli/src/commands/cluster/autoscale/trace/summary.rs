@@ -5,8 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use serde::Serialize;
-use weir_controller::autoscale::TracePoint;
-use weir_controller::balance::Resource;
+use weir_controller::autoscale::{Measure, TracePoint};
 
 use super::direction::Direction;
 use super::series::Series;
@@ -99,7 +98,7 @@ impl fmt::Display for Side {
             [only] => only.clone(),
             _ => format!("the sum of {}", some(&quoted)),
         };
-        let peak = Resource::WriteRate.figure(self.peak_bytes_per_s as f64);
+        let peak = Measure::Writes.figure(self.peak_bytes_per_s as f64);
         write!(f, "peak {peak} at {}, from {columns}, read in {}", time(self.peak_time_s), some(&self.units))
     }
 }

@@ -196,7 +196,7 @@ fn the_summary_has_the_span_the_peaks_and_all_that_was_assumed() {
     let summary = read_one("", text).unwrap().summary;
     let expected = [
         "trace  4h, from 2026-03-02T08:00:00Z to 2026-03-02T12:00:00Z, in 3 points",
-        "in     peak 5.0 MiB/s at 2026-03-02T09:00:00Z, from the sum of \"in 1 (MiB/s)\", \"in 2 (MiB/s)\", read in MiB/s",
+        "in     peak 5.2 MB/s at 2026-03-02T09:00:00Z, from the sum of \"in 1 (MiB/s)\", \"in 2 (MiB/s)\", read in MiB/s",
         "out    no column, taken as 0",
         "note   a load lasts through gaps, the longest of 3h after 2026-03-02T09:00:00Z: in",
         "note   left out, as a title: line 1",
