@@ -1,5 +1,7 @@
 //! Serverless mode at real nodes: growth for a topic's replicas, topics in the bucket, and processes of several nodes.
 
+use std::process::Command;
+
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
@@ -7,10 +9,10 @@ use kafka_protocol::messages::{AlterConfigsRequest, CreateTopicsRequest, TopicNa
 use tempfile::TempDir;
 use weir_protocol::error_code::ErrorCode;
 use weir_tests::cluster::Cluster;
-use weir_tests::ports;
 use weir_tests::scaling::Scaling;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::Wire;
+use weir_tests::{paths, ports};
 
 use crate::limits::{PATIENCE, produce, wait_until, weir};
 
@@ -118,30 +120,52 @@ fn a_resize_copies_nothing_that_is_in_the_bucket() {
     node.stop().unwrap();
 }
 
+fn wait_for_four_brokers(scaling: &Scaling) {
+    let status = scaling.wait_for(PATIENCE, |it| it.brokers.iter().filter(|it| it.in_service).count() == 4).unwrap();
+    assert_eq!(status.brokers.len(), 4, "no broker is added in the place of a node that starts late");
+}
+
+/// Also returns the place of the node that has started the added broker.
+fn three_nodes_and_an_added_broker(dir: &TempDir) -> (Cluster, Scaling, usize) {
+    let settings = [Scaling::settings(dir.path()), vec!["serverless.brokers.min=4".to_owned()]].concat();
+    let cluster = Cluster::start(dir.path(), 3, &settings).unwrap();
+    let scaling = Scaling::new(&cluster.bootstrap(), dir.path());
+    wait_for_four_brokers(&scaling);
+    let status = std::fs::read_to_string(format!("/proc/{}/status", scaling.pids()[&5000])).unwrap();
+    let starter = cluster.pids().iter().position(|pid| status.contains(&format!("PPid:\t{pid}\n"))).unwrap();
+    (cluster, scaling, starter)
+}
+
 #[test]
 fn added_processes_outlive_one_of_three_nodes_are_restarted_afterwards_and_end_with_the_last() {
     let dir = TempDir::new().unwrap();
-    let settings = [Scaling::settings(dir.path()), vec!["serverless.brokers.min=4".to_owned()]].concat();
-    let mut cluster = Cluster::start(dir.path(), 3, &settings).unwrap();
-    let scaling = Scaling::new(&cluster.bootstrap(), dir.path());
-    let all_serve =
-        || scaling.wait_for(PATIENCE, |it| it.brokers.iter().filter(|it| it.in_service).count() == 4).unwrap();
-    assert_eq!(all_serve().brokers.len(), 4, "no broker is added in the place of a node that starts late");
+    let (mut cluster, scaling, starter) = three_nodes_and_an_added_broker(&dir);
     let (first, watch) = (scaling.pids(), cluster.watch());
     assert_eq!(first.len(), 1);
-
-    let starter = std::fs::read_to_string(format!("/proc/{}/status", first[&5000])).unwrap();
-    let starter =
-        (0..3).find(|place| starter.contains(&format!("PPid:\t{}\n", cluster.node(*place).pid().unwrap()))).unwrap();
     cluster.node(starter).kill().unwrap();
     watch.wait_for(PATIENCE, || scaling.status()).unwrap();
     assert_eq!(scaling.pids(), first);
 
     cluster.node(starter).start(PATIENCE).unwrap();
     wait_until("the added broker is restarted", || scaling.pids().get(&5000).is_some_and(|pid| *pid != first[&5000]));
-    all_serve();
+    wait_for_four_brokers(&scaling);
     for place in 0..3 {
         cluster.node(place).kill().unwrap();
     }
     wait_until("the added broker has ended", || scaling.pids().is_empty());
+}
+
+#[test]
+fn health_names_an_added_broker_until_it_is_restarted_with_the_present_settings() {
+    let dir = TempDir::new().unwrap();
+    let (mut cluster, scaling, starter) = three_nodes_and_an_added_broker(&dir);
+    let (first, bootstrap) = (scaling.pids(), cluster.bootstrap());
+    cluster.node(starter).kill().unwrap();
+    wait_until("health names the added broker", || {
+        let health = Command::new(paths::weir_binary()).args(["health", "--bootstrap", &bootstrap]).output().unwrap();
+        String::from_utf8_lossy(&health.stdout).contains("with the present program and settings: 5000")
+    });
+    cluster.node(starter).start(PATIENCE).unwrap();
+    wait_until("health ends well", || weir(&bootstrap, "health").is_ok());
+    assert_ne!(scaling.pids(), first);
 }

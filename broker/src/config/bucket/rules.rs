@@ -139,7 +139,8 @@ pub(in crate::config) fn check_topic(
     if is_true(configs, "remote.log.copy.disable") { values.check_without_copies() } else { Ok(()) }
 }
 
-/// In serverless mode, the key that tiers a topic, if the topic can be tiered and does not say whether it is.
+/// In serverless mode, the key that tiers a topic, if the topic can be tiered and does not say whether it is. A topic
+/// that stops being compacted gets `false` instead: once tiered, it could not take that change back.
 pub(crate) fn implied_tiering(
     image: &MetadataImage,
     layers: Layers<'_>,
@@ -149,6 +150,8 @@ pub(crate) fn implied_tiering(
     if !layers.settings.flag(key!("serverless.enable")) || configs.contains_key(ENABLE) {
         return None;
     }
+    let set = image.topic_configs(name).map_or(&NOTHING_SET, |set| set);
+    let was_compacted = image.topic_by_name(name).is_some() && Values { layers, set, prefix: "" }.is_compacted();
     // Switching tiering on would end the pointers from which a restore fills the replicas.
     let has_pointer =
         |topic: &Topic| topic.partitions().any(|(index, _)| image.bucket().pointer(topic.id, index).is_some());
@@ -156,13 +159,13 @@ pub(crate) fn implied_tiering(
         image.bucket().state().restore != RestoreStage::None
             || image.topic_by_name(name).is_some_and(|it| has_pointer(it))
     };
-    if !image.is_tiered(name) && is_restored() {
+    if !was_compacted && !image.is_tiered(name) && is_restored() {
         return None;
     }
-    let (key, value): (Arc<str>, Arc<str>) = (ENABLE.into(), "true".into());
     let mut tiered = configs.clone();
-    tiered.insert(key.clone(), value.clone());
-    check_topic(image, layers, name, &tiered).is_ok().then_some((key, value))
+    tiered.insert(ENABLE.into(), "true".into());
+    let value = if was_compacted { "false" } else { "true" };
+    check_topic(image, layers, name, &tiered).is_ok().then(|| (ENABLE.into(), value.into()))
 }
 
 /// Checks the defaults of a node that starts. Kafka starts with any lag, because topics may set their own.

@@ -6,8 +6,11 @@ use uuid::Uuid;
 use weir_bucket::{Authorization, CredentialSource};
 use weir_controller::decide::{ConfigCatalog, bucket_feature};
 use weir_controller::image::{BUCKET_VERSION_FEATURE, ConfigResource, MetadataImage};
-use weir_controller::record::{ConfigRecord, FeatureLevelRecord, RegisterBrokerRecord};
-use weir_protocol::ids::{BrokerEpoch, BrokerId};
+use weir_controller::record::{
+    BucketPointer, BucketPointerRecord, BucketStateRecord, ConfigRecord, FeatureLevelRecord, LeaderRecoveryState,
+    PartitionRecord, PointerEnd, PointerStart, RegisterBrokerRecord, RestoreStage, TopicRecord,
+};
+use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex};
 
 use super::*;
 use crate::config::SettingsWarning;
@@ -17,6 +20,7 @@ const KEYS: &str = "AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=hunter2";
 const WEB_IDENTITY: &str = "AWS_WEB_IDENTITY_TOKEN_FILE=/token AWS_ROLE_ARN=role";
 const PLUGIN: &str = "remote.log.storage.system.enable=true rsm.config.storage.s3.bucket.name=b rsm.config.key.prefix=p/ \
     rsm.config.storage.aws.access.key.id=id rsm.config.storage.aws.secret.access.key=hunter2";
+const TOPIC_ID: Uuid = Uuid::from_u128(500);
 
 fn pairs(text: &str) -> impl Iterator<Item = (&str, &str)> {
     text.split_whitespace().map(|pair| pair.split_once('=').unwrap())
@@ -277,6 +281,60 @@ fn tiering_ends_only_with_leave_to_delete_and_no_default_makes_a_tiered_topic_co
             assert_refused(judge("", &image, &brokers, set), words);
             judge("", &cluster(&[None], 1, ""), &brokers, set).unwrap();
         }
+    }
+}
+
+/// A broker with a bucket, and the topic `t` with one partition and the keys `set`.
+fn with_topic(set: &str) -> MetadataImage {
+    let mut image = cluster(&[Some("s3://a")], 1, set);
+    image.apply(&TopicRecord { name: "t".into(), topic_id: TOPIC_ID }.into()).unwrap();
+    let partition = PartitionRecord {
+        partition: PartitionIndex(0),
+        topic_id: TOPIC_ID,
+        replicas: vec![BrokerId(1)],
+        isr: vec![BrokerId(1)],
+        removing_replicas: Vec::new(),
+        adding_replicas: Vec::new(),
+        leader: BrokerId(1),
+        leader_epoch: LeaderEpoch(0),
+        partition_epoch: PartitionEpoch(0),
+        directories: Vec::new(),
+        leader_recovery_state: LeaderRecoveryState::Recovered,
+        eligible_leader_replicas: None,
+        last_known_elr: None,
+    };
+    image.apply(&partition.into()).unwrap();
+    image
+}
+
+/// The value of `remote.storage.enable` that serverless mode adds when `t` gets the keys `set`.
+fn implied(image: &MetadataImage, set: &str) -> Option<String> {
+    let configs = pairs(set).map(|(key, value)| (key.into(), value.into())).collect();
+    Catalog::new(load("serverless.enable=true").0).implied(image, "t", &configs).map(|(_, value)| value.to_string())
+}
+
+#[test]
+fn serverless_mode_tiers_no_topic_during_a_restore_nor_one_whose_replicas_start_from_a_pointer() {
+    let (mut restoring, mut restored) = (with_topic(""), with_topic(""));
+    assert_eq!(implied(&restoring, "").as_deref(), Some("true"));
+    restoring.apply(&BucketStateRecord { restore: RestoreStage::Begun, ..Default::default() }.into()).unwrap();
+    assert_eq!(implied(&restoring, ""), None);
+
+    let (offset, epoch) = (Offset(7), LeaderEpoch(0));
+    let pointer = Some(BucketPointer {
+        start: PointerStart { offset, epoch, bytes: 0, oldest_ms: 0 },
+        end: PointerEnd { offset, epoch, bytes: 0, newest_ms: 0, manifest: None },
+    });
+    restored.apply(&BucketPointerRecord { topic_id: TOPIC_ID, partition: PartitionIndex(0), pointer }.into()).unwrap();
+    assert_eq!(implied(&restored, ""), None);
+}
+
+#[test]
+fn serverless_mode_keeps_a_topic_on_the_disks_that_stops_being_compacted() {
+    let compacted = with_topic("cleanup.policy=compact");
+    assert_eq!(implied(&compacted, "cleanup.policy=compact,delete"), None);
+    for set in ["cleanup.policy=delete", ""] {
+        assert_eq!(implied(&compacted, set).as_deref(), Some("false"));
     }
 }
 
