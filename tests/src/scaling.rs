@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use rand::Rng;
+use rand::seq::IteratorRandom;
+use rustix::process::{Pid, Signal, kill_process};
 use weir_controller::autoscale::Status;
 use weir_controller::decide::ApiError;
 use weir_protocol::private_api::{self, PrivateApi};
@@ -89,6 +92,12 @@ impl Scaling {
             (fs::read_link(format!("/proc/{pid}/fd/1")).ok()? == lock).then_some((id, pid))
         };
         self.folders().into_iter().filter_map(pid).collect()
+    }
+
+    /// Kills an added broker, if one runs, and returns its id.
+    pub fn kill_any(&self, random: &mut impl Rng) -> Option<i32> {
+        let (id, pid) = self.pids().into_iter().choose(random)?;
+        kill_process(Pid::from_raw(pid as i32)?, Signal::KILL).ok().map(|()| id)
     }
 
     /// Lines in the logs of the present added brokers that contain one of `not_well`.

@@ -1,5 +1,6 @@
 //! Reads a cluster's state over the wire: leaders, in-sync replicas, the active controller.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -78,6 +79,12 @@ impl Watch {
     /// The partitions of a topic, as the first node that answers has them.
     pub fn partitions(&self, topic: &str) -> io::Result<Vec<PartitionState>> {
         self.ask(|wire| wire.metadata().map(|metadata| partitions_of(&metadata, |name| name == topic)))
+    }
+
+    /// `host:port` of each broker in service, by its id.
+    pub fn brokers(&self) -> io::Result<BTreeMap<i32, String>> {
+        let brokers = self.ask(Wire::metadata)?.brokers.into_iter();
+        Ok(brokers.map(|broker| (broker.node_id.0, format!("{}:{}", broker.host.as_str(), broker.port))).collect())
     }
 
     /// `host:port` of the leader of a partition.

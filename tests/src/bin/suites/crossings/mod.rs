@@ -7,16 +7,18 @@
 //!
 //! - `operations`: the list. A new operation is a function and a row there.
 //! - `schedule`: the moments of a round; `run`: the rounds of one cluster; `checks`: the rules after each round.
-//! - `stage`: the cluster as operations see it; `site`: one of its nodes; `commands`: the `weir` commands;
-//!   `loads`: topics and clients; `journal`: what happened when.
+//! - `stage`: the cluster as operations see it; `site`: one of its nodes; `fleet`: the brokers that it adds;
+//!   `commands`: the `weir` commands; `loads`: topics and clients; `journal`: what happened when.
 //!
 //! A cluster with a bucket is encrypted, tiers half of its topics, and ends with two restores: from a
-//! copy of the bucket that was taken in a round, and from the bucket after the load has ended.
+//! copy of the bucket that was taken in a round, and from the bucket after the load has ended. A cluster in
+//! serverless mode has a bucket too, and ends with the second restore alone.
 //!
 //! The seed decides the schedule and the random numbers of each operation. It does not decide the nodes' timing.
 
 mod checks;
 mod commands;
+mod fleet;
 mod journal;
 mod loads;
 mod operations;
@@ -37,6 +39,7 @@ use weir_tests::verdict::Verdict;
 
 use operations::{OPERATIONS, Operation};
 use run::Run;
+use stage::Mode;
 
 /// How long anything may take that must happen, on a machine that others use too. Only a failure waits this long.
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -58,6 +61,9 @@ struct Options {
     /// Only clusters that are plain, or only encrypted ones with a bucket. By default the sizes take turns at both.
     #[arg(long, value_parser = ["plain", "bucket"])]
     storage: Option<String>,
+    /// Only clusters in this mode. A serverless one has a bucket and three nodes, unless other options say otherwise.
+    #[arg(long)]
+    mode: Option<Mode>,
     /// Only these operations.
     #[arg(long, value_delimiter = ',', value_parser = names())]
     only: Vec<String>,
@@ -81,22 +87,27 @@ pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
         let is_in = |names: &[String]| names.iter().any(|it| it == name);
         (options.only.is_empty() || is_in(&options.only)) && !is_in(&options.without)
     };
-    // The numbers of nodes, and their shares of the time.
-    let mut sizes = vec![(1_usize, 1_u32), (3, 2)];
-    sizes.retain(|(nodes, _)| options.nodes.as_ref().is_none_or(|only| *only == nodes.to_string()));
-    let share = Duration::from_secs(60) * options.minutes / sizes.iter().map(|(_, shares)| shares).sum::<u32>();
+    let only_nodes = options.nodes.as_deref().map(str::parse::<usize>).transpose()?;
+    // The numbers of nodes, their mode, and their shares of the time.
+    let mut sizes = vec![(1, Mode::Fixed, 1_u32), (3, Mode::Fixed, 2), (only_nodes.unwrap_or(3), Mode::Serverless, 1)];
+    sizes.retain(|(nodes, mode, _)| {
+        only_nodes.is_none_or(|it| it == *nodes) && options.mode.is_none_or(|it| it == *mode)
+    });
+    let share = Duration::from_secs(60) * options.minutes / sizes.iter().map(|(.., shares)| shares).sum::<u32>();
     let lives = (share * 2).as_secs().div_ceil(LIFE_MAX.as_secs()).max(1) as u32;
 
     let mut verdict = Verdict::new("crossings");
     for life in 0..lives {
-        for &(nodes, shares) in &sizes {
-            let has_bucket =
-                options.storage.as_ref().map_or((nodes > 1) == life.is_multiple_of(2), |it| it == "bucket");
-            let fits = |it: &Operation| it.least_nodes <= nodes && (has_bucket || !it.needs_bucket);
+        for &(nodes, mode, shares) in &sizes {
+            let has_turn = mode == Mode::Serverless || (nodes > 1) == life.is_multiple_of(2);
+            let has_bucket = options.storage.as_ref().map_or(has_turn, |it| it == "bucket");
+            let fits = |it: &Operation| {
+                it.least_nodes <= nodes && (has_bucket || !it.needs_bucket) && it.mode.is_none_or(|it| it == mode)
+            };
             let operations = OPERATIONS.iter().filter(|it| fits(it) && is_chosen(it.name)).collect();
             let storage = if has_bucket { Storage::Bucket } else { Storage::Plain };
             let (seed, time) = (first_seed.wrapping_add(life), share * shares / lives);
-            let run = Run { nodes, storage, seed, time, operations, is_keyed_only: options.keyed_only };
+            let run = Run { nodes, storage, mode, seed, time, operations, is_keyed_only: options.keyed_only };
             run.carry_out(&mut verdict)?;
         }
     }

@@ -13,11 +13,12 @@ use weir_tests::bucket::Storage;
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
 
-use crate::crossings::checks;
+use crate::crossings::fleet::Fleet;
 use crate::crossings::operations::{Effect, Operation};
 use crate::crossings::schedule::{self, Start};
 use crate::crossings::site::held;
-use crate::crossings::stage::Stage;
+use crate::crossings::stage::{Mode, Stage, eventually, require};
+use crate::crossings::{PATIENCE, checks};
 
 /// How often an operation that has never taken effect is repeated after its round.
 const REPETITIONS_MAX: usize = 8;
@@ -26,6 +27,7 @@ const REPETITIONS_MAX: usize = 8;
 pub(crate) struct Run {
     pub(crate) nodes: usize,
     pub(crate) storage: Storage,
+    pub(crate) mode: Mode,
     pub(crate) seed: u32,
     pub(crate) time: Duration,
     pub(crate) operations: Vec<&'static Operation>,
@@ -39,12 +41,10 @@ impl Run {
         let outcome = self.live(dir.path(), verdict);
         verdict.check("the suite can do its work", &Vec::from_iter(outcome.err().map(|error| error.to_string())));
         if verdict.failed() > failed_before {
-            let Run { nodes, storage, seed, time, .. } = self;
-            let storage = format!("{storage:?}").to_lowercase();
+            let Run { nodes, storage, mode, seed, time, .. } = self;
+            let kind = format!("--storage {storage:?} --mode {mode:?}").to_lowercase();
             let minutes = time.as_secs().div_ceil(60);
-            println!(
-                "crossings: to repeat this schedule: crossings {minutes} --nodes {nodes} --storage {storage} --seed {seed}"
-            );
+            println!("crossings: to repeat this schedule: crossings {minutes} --nodes {nodes} {kind} --seed {seed}");
             println!("crossings: everything is kept in {}", dir.keep().display());
         }
         Ok(())
@@ -53,7 +53,7 @@ impl Run {
     fn live(&self, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
         let (began, failed_before) = (Instant::now(), verdict.failed());
         let mut random = StdRng::seed_from_u64(self.seed.into());
-        let (stage, loads) = Stage::set(dir, self.nodes, self.storage, self.is_keyed_only, random.random())?;
+        let (stage, loads) = Stage::set(dir, self.nodes, self.storage, self.mode, self.is_keyed_only, random.random())?;
         let mut without_effect: BTreeSet<&str> = self.operations.iter().map(|operation| operation.name).collect();
         let mut rounds = 0;
         loop {
@@ -66,7 +66,10 @@ impl Run {
             checks::after_round(&stage, rounds, verdict);
             let lines = stage.journal.take();
             let (round, checked) = (
-                format!("{} nodes, {:?}, seed {}, round {rounds}", self.nodes, self.storage, self.seed),
+                format!(
+                    "{} nodes, {:?}, {:?}, seed {}, round {rounds}",
+                    self.nodes, self.storage, self.mode, self.seed
+                ),
                 round_began.elapsed() - played,
             );
             println!("crossings: {round}: {} operations in {played:.1?}, checks in {checked:.1?}", starts.len());
@@ -99,10 +102,17 @@ fn lose_and_restore(mut stage: Stage, verdict: &mut Verdict) -> Result<(), AnyEr
     let Some(tiering) = &stage.tiering else { return Ok(()) };
     let lose = || {
         stage.sites.iter().try_for_each(|site| held(&site.node).kill())?;
-        Ok(stage.sites.iter().flat_map(|site| site.log_dirs.clone()).collect())
+        let mut dirs: Vec<_> = stage.sites.iter().flat_map(|site| site.log_dirs.clone()).collect();
+        if let Some(Fleet { scaling, .. }) = &stage.fleet {
+            eventually(PATIENCE, || {
+                require(scaling.pids().is_empty(), || "added brokers outlive the nodes".to_owned())
+            })?;
+            dirs.extend(scaling.folders().into_values().map(|folder| folder.join("data")));
+        }
+        Ok(dirs)
     };
     // One node comes back as three, and three as one.
-    tiering.lose_and_restore(&stage.bootstrap(), lose, 4 - stage.sites.len(), verdict)
+    tiering.lose_and_restore(&stage.addresses()?.join(","), lose, 4 - stage.sites.len(), verdict)
 }
 
 /// Plays a round. Others may keep an operation from taking effect, so it is repeated until it has done so once in the

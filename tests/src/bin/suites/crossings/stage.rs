@@ -6,6 +6,7 @@ use std::sync::{Mutex, RwLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use clap::ValueEnum;
 use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -19,6 +20,7 @@ use weir_tests::transactions;
 
 use crate::crossings::PATIENCE;
 use crate::crossings::commands::Commands;
+use crate::crossings::fleet::Fleet;
 use crate::crossings::journal::Journal;
 use crate::crossings::loads::{self, Loads};
 use crate::crossings::site::{Prepared, Site};
@@ -42,6 +44,13 @@ const SETTINGS: [&str; 11] = [
     "broker.session.timeout.ms=4000",
 ];
 
+/// Whether a cluster adds and removes brokers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Mode {
+    Fixed,
+    Serverless,
+}
+
 /// A running cluster.
 pub(crate) struct Stage {
     // Dropped before the nodes, because its writers end with a request.
@@ -59,6 +68,7 @@ pub(crate) struct Stage {
     /// Held while a topic is deleted and created again.
     pub(crate) deletion: Mutex<()>,
     pub(crate) tiering: Option<Tiering>,
+    pub(crate) fleet: Option<Fleet>,
     /// The last copy of the bucket.
     pub(crate) disaster: Mutex<Option<Disaster>>,
 }
@@ -82,6 +92,7 @@ impl Stage {
         dir: &Path,
         count: usize,
         storage: Storage,
+        mode: Mode,
         is_keyed_only: bool,
         seed: u64,
     ) -> Result<(Stage, Option<Loads>), AnyError> {
@@ -90,6 +101,10 @@ impl Stage {
         settings.push(format!("min.insync.replicas={}", count.min(2)));
         let tiering = storage.tiering(dir)?;
         settings.extend(tiering.iter().flat_map(Tiering::settings));
+        let is_serverless = mode == Mode::Serverless;
+        if is_serverless {
+            settings.extend(Fleet::settings(dir));
+        }
         let (mut nodes, authority) = (NodeOptions::combined(dir, count, &settings)?, Authority::new("crossings")?);
         let mut prepared = Vec::new();
         for node in &mut nodes {
@@ -98,34 +113,38 @@ impl Stage {
             prepared.push(Prepared::new(node, &authority)?);
         }
         let cluster = Cluster::of(nodes)?;
+        let fleet = is_serverless.then(|| Fleet::follow(dir, &cluster.bootstrap(), count)).transpose()?;
         let loads = Loads::begin(&cluster, !is_keyed_only, seed)?;
         let plain_partitions = if loads.is_some() { loads::PLAIN.partitions } else { 0 };
         let keyed = loads::begin_keyed(&cluster, tiering.is_some(), seed)?;
         if let Some(tiering) = &tiering {
             let of_transactions = transactions::topics().filter(|_| loads.is_some());
-            // The plain topic stays on disk, or none of its moves would last long enough to be crossed.
+            // The plain topic stays on disk, or none of its moves would last long enough to be crossed. Serverless mode
+            // tiers it by itself.
             let others = [loads::STREAM, loads::SWITCHED].map(|topic| topic.name);
             tiering.switch_on(&cluster.bootstrap(), of_transactions.chain(others))?;
         }
         let (watch, commands) = (cluster.watch(), Commands::new(dir, cluster.bootstrap())?);
         let sites = prepared.into_iter().zip(cluster.into_nodes()).map(|(site, node)| site.with(node)).collect();
         let (journal, (outage, deletion, disaster)) = (Journal::create(&dir.join("journal.log"))?, Default::default());
-        Ok((
-            Stage {
-                keyed,
-                plain_partitions,
-                sites,
-                watch,
-                authority,
-                commands,
-                journal,
-                outage,
-                deletion,
-                tiering,
-                disaster,
-            },
-            loads,
-        ))
+        let stage = Stage {
+            keyed,
+            plain_partitions,
+            sites,
+            watch,
+            authority,
+            commands,
+            journal,
+            outage,
+            deletion,
+            tiering,
+            fleet,
+            disaster,
+        };
+        if let Some(fleet) = &stage.fleet {
+            stage.insist(&fleet.usual_bounds())?;
+        }
+        Ok((stage, loads))
     }
 
     /// Every node's `host:port`, as `bootstrap.servers` takes them.
@@ -136,6 +155,23 @@ impl Stage {
     /// The bucket and the master keys.
     pub(crate) fn tiering(&self) -> io::Result<&Tiering> {
         self.tiering.as_ref().ok_or_else(|| io::Error::other("the cluster has no bucket"))
+    }
+
+    /// The added brokers.
+    pub(crate) fn fleet(&self) -> io::Result<&Fleet> {
+        self.fleet.as_ref().ok_or_else(|| io::Error::other("the cluster is not in serverless mode"))
+    }
+
+    /// `host:port` of every node, and of every added broker in service.
+    pub(crate) fn addresses(&self) -> io::Result<Vec<String>> {
+        let mut brokers = self.watch.brokers()?;
+        brokers.extend(self.sites.iter().map(|site| (site.id, site.address.clone())));
+        Ok(brokers.into_values().collect())
+    }
+
+    /// `host:port` of a node, or of an added broker in service.
+    fn address(&self, id: i32) -> io::Result<String> {
+        self.site(id).map(|site| site.address.clone()).or_else(|error| self.watch.brokers()?.remove(&id).ok_or(error))
     }
 
     /// The node with this `node.id`.
@@ -173,7 +209,7 @@ impl Stage {
 
     /// The replica of a partition on one broker.
     pub(crate) fn replica<'a>(&self, topic: &'a str, state: &PartitionState, broker: i32) -> io::Result<Replica<'a>> {
-        let (address, leader) = (self.site(broker)?.address.clone(), self.site(state.leader)?.address.clone());
+        let (address, leader) = (self.address(broker)?, self.address(state.leader)?);
         Ok(Replica { topic, partition: state.partition, address, leader })
     }
 

@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 use rand::{Rng, SeedableRng};
-use rustix::process::{Pid, Signal, kill_process};
 use weir_controller::autoscale::Status;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{AnyError, Load};
@@ -98,10 +97,7 @@ fn kill_controller(cluster: &mut Cluster) -> Result<String, AnyError> {
 
 /// Kills an added broker, if one runs.
 fn kill_added(scaling: &Scaling, random: &mut StdRng) -> String {
-    let victim = scaling.pids().into_iter().choose(random);
-    let killed =
-        victim.filter(|(_, pid)| Pid::from_raw(*pid as i32).is_some_and(|pid| kill_process(pid, Signal::KILL).is_ok()));
-    killed.map_or(String::new(), |(id, _)| format!(", broker {id} killed"))
+    scaling.kill_any(random).map_or(String::new(), |id| format!(", broker {id} killed"))
 }
 
 /// A zone with two brokers more than another, or a partition that is not in every zone.

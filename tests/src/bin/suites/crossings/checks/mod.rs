@@ -5,6 +5,7 @@
 mod health;
 mod idle;
 mod replicas;
+mod size;
 
 use std::io;
 
@@ -20,17 +21,23 @@ const EXPECTED: [&str; 2] = ["the certificates stay as they are", "the disk of a
 
 /// Checks every rule.
 pub(crate) fn after_round(stage: &Stage, round: usize, verdict: &mut Verdict) {
+    if let Some(fleet) = &stage.fleet {
+        size::check(stage, fleet, verdict);
+    }
     health::check(stage, verdict);
     stage.journal.note("checking the replicas");
     replicas::check(stage, verdict);
     idle::check(stage, round, verdict);
 }
 
-/// Checks the logs of the nodes.
+/// Checks the logs of the nodes and of added brokers.
 pub(crate) fn logs(stage: &Stage, verdict: &mut Verdict) -> io::Result<()> {
     let mut complaints = Vec::new();
     for site in &stage.sites {
         complaints.extend(held(&site.node).complaints(&COMPLAINTS)?);
+    }
+    if let Some(fleet) = &stage.fleet {
+        complaints.extend(fleet.complaints(&COMPLAINTS)?);
     }
     complaints.retain(|line| !EXPECTED.iter().any(|text| line.contains(text)));
     verdict.check("no node has anything to complain of", &complaints);

@@ -12,7 +12,6 @@ use super::last_step::{BEFORE_DELETION, cross};
 use super::{Effect, Outcome, effect, linger};
 use crate::crossings::PATIENCE;
 use crate::crossings::loads::{KEYED_CONFIGS, SCRATCH};
-use crate::crossings::site::Site;
 use crate::crossings::stage::{Stage, eventually, require};
 
 const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
@@ -64,13 +63,13 @@ fn replace(stage: &Stage, begin: impl FnOnce(&str, &str) -> Outcome) -> Outcome 
 
 /// The id of the topic, or `None` if there is no such topic. Fails unless all brokers agree.
 fn common_id(stage: &Stage) -> io::Result<Option<Uuid>> {
-    let id_at = |site: &Site| {
-        let mut wire = Wire::connect_within(&site.address, ANSWER_PATIENCE)?;
+    let id_at = |address: &String| {
+        let mut wire = Wire::connect_within(address, ANSWER_PATIENCE)?;
         let exists =
             wire.metadata()?.topics.iter().any(|it| it.name.as_ref().is_some_and(|it| it.as_str() == SCRATCH.name));
         exists.then(|| wire.topic_id(SCRATCH.name)).transpose()
     };
-    let ids = stage.sites.iter().map(id_at).collect::<io::Result<Vec<_>>>()?;
+    let ids = stage.addresses()?.iter().map(id_at).collect::<io::Result<Vec<_>>>()?;
     require(ids.iter().all(|id| *id == ids[0]), || format!("the brokers know the topic as {ids:?}"))?;
     Ok(ids[0])
 }

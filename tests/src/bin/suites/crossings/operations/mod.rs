@@ -15,6 +15,7 @@ mod move_dir;
 mod move_replicas;
 mod read;
 mod restore;
+mod scaling;
 mod trim;
 
 use std::thread;
@@ -25,7 +26,7 @@ use rand::rngs::StdRng;
 
 use weir_tests::load::AnyError;
 
-use crate::crossings::stage::Stage;
+use crate::crossings::stage::{Mode, Stage};
 
 /// A row of the list.
 pub(crate) struct Operation {
@@ -36,6 +37,8 @@ pub(crate) struct Operation {
     pub(crate) times: usize,
     /// Whether the cluster must have a bucket.
     pub(crate) needs_bucket: bool,
+    /// The mode that the cluster must run in, if only one will do.
+    pub(crate) mode: Option<Mode>,
     pub(crate) run: fn(&Stage, &mut StdRng) -> Outcome,
 }
 
@@ -52,39 +55,43 @@ type Outcome = Result<Effect, AnyError>;
 /// Name, least nodes, times in a round, function.
 pub(crate) const OPERATIONS: &[Operation] = &[
     row("move-dir", 1, 3, move_dir::repeated),
-    row("move-dir-back", 1, 3, move_dir::taken_back),
-    row("move-dir-back-before-rename", 1, 1, move_dir::taken_back_before_rename),
-    row("move-dir-back-after-rename", 1, 1, move_dir::taken_back_after_rename),
-    row("move-dir-elsewhere", 3, 1, move_dir::redirected),
-    row("move-dir-overtaken", 1, 2, move_dir::overtaken),
+    fixed(row("move-dir-back", 1, 3, move_dir::taken_back)),
+    fixed(row("move-dir-back-before-rename", 1, 1, move_dir::taken_back_before_rename)),
+    fixed(row("move-dir-back-after-rename", 1, 1, move_dir::taken_back_after_rename)),
+    fixed(row("move-dir-elsewhere", 3, 1, move_dir::redirected)),
+    fixed(row("move-dir-overtaken", 1, 2, move_dir::overtaken)),
     row("move", 3, 3, move_replicas::repeated),
-    row("move-cancelled", 3, 1, move_replicas::cancelled),
-    row("move-elsewhere", 3, 1, move_replicas::redirected),
-    row("move-away-and-back", 3, 1, move_replicas::away_and_back),
+    fixed(row("move-cancelled", 3, 1, move_replicas::cancelled)),
+    fixed(row("move-elsewhere", 3, 1, move_replicas::redirected)),
+    fixed(row("move-away-and-back", 3, 1, move_replicas::away_and_back)),
     row("elect", 3, 2, move_replicas::elect),
     row("drain", 1, 1, drain::taken_back),
     row("clean", 1, 2, cleaning::forced),
-    row("clean-overtaken", 1, 2, cleaning::overtaken),
+    fixed(row("clean-overtaken", 1, 2, cleaning::overtaken)),
     row("trim", 1, 2, trim::any),
     row("policy", 1, 2, configs::policy),
     row("retention", 1, 1, configs::retention),
     row("more-partitions", 1, 1, configs::more_partitions),
     row("recreate", 1, 1, deletion::recreate),
-    row("recreate-before-rename", 1, 1, deletion::recreate_before_rename),
-    row("certificate", 1, 1, certificates::renew),
-    row("certificate-refused", 1, 1, certificates::offer_bad_one),
-    row("restore-node", 3, 1, restore::whole_node),
-    row("restore-directory", 3, 1, restore::last_directory),
-    row("restore-first-directory", 3, 1, restore::first_directory),
+    fixed(row("recreate-before-rename", 1, 1, deletion::recreate_before_rename)),
+    fixed(row("certificate", 1, 1, certificates::renew)),
+    fixed(row("certificate-refused", 1, 1, certificates::offer_bad_one)),
+    fixed(row("restore-node", 3, 1, restore::whole_node)),
+    fixed(row("restore-directory", 3, 1, restore::last_directory)),
+    fixed(row("restore-first-directory", 3, 1, restore::first_directory)),
     row("kill", 1, 1, kill::any_time),
-    row("kill-in-last-step", 1, 1, kill::in_last_step),
+    fixed(row("kill-in-last-step", 1, 1, kill::in_last_step)),
     row("read", 1, 8, read::leader),
     with_bucket("tiering-off", 2, bucket::off_and_on),
     with_bucket("stop-copying", 1, bucket::stop_copying),
     with_bucket("local-retention", 2, bucket::local_retention),
     with_bucket("trim-in-bucket", 2, bucket::trim),
     with_bucket("master-key", 1, bucket::master_key),
-    with_bucket("disaster", 1, bucket::disaster),
+    fixed(with_bucket("disaster", 1, bucket::disaster)),
+    serverless("resize", 3, scaling::resize),
+    serverless("wide-topic", 1, scaling::wide_topic),
+    serverless("drain-added", 1, scaling::drain),
+    serverless("kill-added", 2, scaling::kill),
 ];
 
 const fn row(
@@ -93,11 +100,20 @@ const fn row(
     times: usize,
     run: fn(&Stage, &mut StdRng) -> Outcome,
 ) -> Operation {
-    Operation { name, least_nodes, times, needs_bucket: false, run }
+    Operation { name, least_nodes, times, needs_bucket: false, mode: None, run }
 }
 
 const fn with_bucket(name: &'static str, times: usize, run: fn(&Stage, &mut StdRng) -> Outcome) -> Operation {
     Operation { needs_bucket: true, ..row(name, 1, times, run) }
+}
+
+const fn serverless(name: &'static str, times: usize, run: fn(&Stage, &mut StdRng) -> Outcome) -> Operation {
+    Operation { mode: Some(Mode::Serverless), ..row(name, 1, times, run) }
+}
+
+/// For an operation that needs every broker to be a node of the suite, or replicas to stay where it has put them.
+const fn fixed(operation: Operation) -> Operation {
+    Operation { mode: Some(Mode::Fixed), ..operation }
 }
 
 /// The outcome of an operation that had no error.

@@ -1,0 +1,29 @@
+//! A cluster in serverless mode comes to rest at the size that its floor and its topics ask for.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use weir_tests::scaling::has_settled;
+use weir_tests::verdict::Verdict;
+
+use super::violations;
+use crate::crossings::PATIENCE;
+use crate::crossings::fleet::Fleet;
+use crate::crossings::stage::{Stage, eventually, require};
+
+pub(super) fn check(stage: &Stage, fleet: &Fleet, verdict: &mut Verdict) {
+    // A command that gave up during the round may have been carried out after the one that took it back.
+    let rest = stage.insist(&fleet.usual_bounds()).and_then(|()| eventually(PATIENCE, || is_at_rest(stage, fleet)));
+    verdict.check("the cluster ends with the brokers that it needs, and with no other disk", &violations(rest));
+}
+
+fn is_at_rest(stage: &Stage, fleet: &Fleet) -> io::Result<()> {
+    let (status, partitions) = (fleet.scaling.status()?, stage.watch.all_partitions()?);
+    let needed = partitions.iter().map(|(_, state)| state.replicas.len()).fold(fleet.floor, usize::max);
+    // A request for a topic that has timed out keeps its brokers for two minutes.
+    let is_needed = status.target == needed || status.reason.starts_with("a new topic asks");
+    require(is_needed && has_settled(&status), || format!("{needed} brokers are needed: {status:?}"))?;
+    let added: BTreeSet<_> = status.brokers.iter().filter(|it| it.stage != "fixed").map(|it| it.broker.get()).collect();
+    let folders: BTreeSet<_> = fleet.scaling.folders().into_keys().collect();
+    require(added == folders, || format!("brokers {added:?} are added, and {folders:?} have folders"))
+}
