@@ -53,7 +53,7 @@ impl Fleet {
 
     /// The command that takes back every resize.
     pub(crate) fn usual_bounds(&self) -> String {
-        format!("config set brokers serverless.brokers.min={} serverless.brokers.max={}", self.floor, self.ceiling)
+        bounds(self.floor, self.ceiling)
     }
 
     /// Lines that contain one of `not_well`, in the logs of all brokers that were ever added.
@@ -67,4 +67,9 @@ impl Fleet {
         }
         Ok(found)
     }
+}
+
+/// The command that sets the floor and the ceiling.
+pub(crate) fn bounds(floor: usize, ceiling: usize) -> String {
+    format!("config set brokers serverless.brokers.min={floor} serverless.brokers.max={ceiling}")
 }

@@ -89,12 +89,13 @@ pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
     };
     let only_nodes = options.nodes.as_deref().map(str::parse::<usize>).transpose()?;
     // The numbers of nodes, their mode, and their shares of the time.
-    let mut sizes = vec![(1, Mode::Fixed, 1_u32), (3, Mode::Fixed, 2), (only_nodes.unwrap_or(3), Mode::Serverless, 1)];
+    let mut sizes = vec![(1, Mode::Fixed, 2_u32), (3, Mode::Fixed, 4), (only_nodes.unwrap_or(3), Mode::Serverless, 1)];
     sizes.retain(|(nodes, mode, _)| {
         only_nodes.is_none_or(|it| it == *nodes) && options.mode.is_none_or(|it| it == *mode)
     });
     let share = Duration::from_secs(60) * options.minutes / sizes.iter().map(|(.., shares)| shares).sum::<u32>();
-    let lives = (share * 2).as_secs().div_ceil(LIFE_MAX.as_secs()).max(1) as u32;
+    let longest = sizes.iter().map(|(.., shares)| share * *shares).max().unwrap_or_default();
+    let lives = longest.as_secs().div_ceil(LIFE_MAX.as_secs()).max(1) as u32;
 
     let mut verdict = Verdict::new("crossings");
     for life in 0..lives {

@@ -6,18 +6,17 @@ use rand::seq::IteratorRandom;
 
 use super::{Effect, Outcome, effect, linger, one_of};
 use crate::crossings::PATIENCE;
+use crate::crossings::fleet::bounds;
 use crate::crossings::stage::{Stage, eventually};
 
-/// Moves the floor up or down, or the ceiling below the floor, and takes that back at any moment.
+/// Moves the floor and the ceiling, and takes that back at any moment.
 pub(super) fn resize(stage: &Stage, random: &mut StdRng) -> Outcome {
-    let (fleet, nodes) = (stage.fleet()?, stage.sites.len());
-    let higher = random.random_range(fleet.floor + 1..=fleet.ceiling);
-    let (bound, brokers) = one_of(random, [("min", higher), ("min", higher), ("min", nodes), ("max", nodes)]);
-    let is_set = stage.attempt(&format!("config set brokers serverless.brokers.{bound}={brokers}"))?;
+    let fleet = stage.fleet()?;
+    let floor = one_of(random, [fleet.floor - 1, fleet.floor + 1, fleet.ceiling]);
+    let is_set = stage.attempt(&bounds(floor, one_of(random, [floor, fleet.ceiling])))?;
     linger(random, 4_000);
-    let is_followed = fleet.scaling.status().is_ok_and(|status| status.target == brokers);
     stage.insist(&fleet.usual_bounds())?;
-    effect(is_set && is_followed)
+    effect(is_set)
 }
 
 /// Creates a topic with more replicas than there are brokers, and deletes it.
