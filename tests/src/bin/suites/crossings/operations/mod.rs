@@ -64,7 +64,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     fixed(row("move-cancelled", 3, 1, move_replicas::cancelled)),
     fixed(row("move-elsewhere", 3, 1, move_replicas::redirected)),
     fixed(row("move-away-and-back", 3, 1, move_replicas::away_and_back)),
-    row("elect", 3, 2, move_replicas::elect),
+    fixed(row("elect", 3, 2, move_replicas::elect)),
     row("drain", 1, 1, drain::taken_back),
     row("clean", 1, 2, cleaning::forced),
     fixed(row("clean-overtaken", 1, 2, cleaning::overtaken)),
