@@ -1,6 +1,7 @@
 //! Serverless mode at real nodes: growth for a topic's replicas, topics in the bucket, and processes of several nodes.
 
 use std::process::Command;
+use std::thread;
 
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -117,6 +118,23 @@ fn a_resize_copies_nothing_that_is_in_the_bucket() {
     assert!(copied < BATCH_BYTES as u64, "{copied} bytes");
     let read = weir(&node.bootstrap(), "consume orders --from earliest --exit-at-end").unwrap();
     assert_eq!(read.lines().count(), 2);
+    node.stop().unwrap();
+}
+
+#[test]
+fn commands_that_move_replicas_outlast_a_broker_that_the_cluster_removes() {
+    let dir = TempDir::new().unwrap();
+    let (node, scaling) = start(&dir, &["serverless.scale.in.after.ms=1000".to_owned()]);
+    let bootstrap = node.bootstrap();
+    assert_eq!(create(&node, "orders", 1, false).error_code, 0);
+    scaling.set("serverless.brokers.min", 2).unwrap();
+    scaling.wait_for_size(PATIENCE, |brokers| brokers == 2).unwrap();
+    thread::scope(|scope| {
+        // It asks every broker twice, and the drained one is gone in between.
+        let balance = scope.spawn(|| weir(&bootstrap, "cluster balance --dry-run --sample 3"));
+        weir(&bootstrap, "cluster drain 5000 --throttle 1MB").unwrap();
+        balance.join().unwrap().unwrap();
+    });
     node.stop().unwrap();
 }
 

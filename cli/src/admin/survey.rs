@@ -13,12 +13,33 @@ use crate::error::CommandError;
 pub(crate) const CORDONED: &str = "cordoned.log.dirs";
 /// The value of [`CORDONED`] that stands for all of a broker's directories.
 pub(crate) const ALL_DIRECTORIES: &str = "*";
+/// Most surveys in a row that the departure of a broker may spoil.
+const MAX_REPETITIONS: usize = 5;
 
 /// The load of the cluster. The write rate of a partition is what it grows by during `sample`; 0 if that is zero.
 pub(crate) async fn survey(admin: &Admin, sample: Duration) -> Result<ClusterLoad, CommandError> {
-    // The three requests below go to the broker that answers this one, because another broker may lag behind it.
-    let found = admin.client().refresh(Some(&[]), false).await;
-    found.map_err(|error| CommandError::client("ask for the brokers", error))?;
+    let mut repetitions = 0;
+    loop {
+        // The next three requests go to the broker that answers this one, because another broker may lag behind it.
+        let found = admin.client().refresh(Some(&[]), false).await;
+        let found = found.map_err(|error| CommandError::client("ask for the brokers", error))?;
+        match survey_once(admin, sample).await {
+            // Serverless mode stops a broker as soon as it is empty.
+            Err(_) if repetitions < MAX_REPETITIONS && any_has_left(admin, found.brokers.keys()).await => {
+                repetitions += 1
+            }
+            outcome => return outcome,
+        }
+    }
+}
+
+/// Whether one of these brokers is no longer in service; `false` if the cluster does not tell.
+pub(super) async fn any_has_left(admin: &Admin, brokers: impl IntoIterator<Item = &BrokerId>) -> bool {
+    let now = admin.client().refresh(Some(&[]), false).await;
+    now.is_ok_and(|now| brokers.into_iter().any(|id| !now.brokers.contains_key(id)))
+}
+
+async fn survey_once(admin: &Admin, sample: Duration) -> Result<ClusterLoad, CommandError> {
     // Asked before the topics and after them: a partition that moved at either time may be listed with its old and its
     // new replicas together, which no plan may take for the final ones.
     let mut removing = removing(admin).await?;

@@ -4,6 +4,7 @@ use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottleChange, ThrottledResource};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
+use crate::admin::survey::any_has_left;
 use crate::error::CommandError;
 
 /// `config_source` of a config that is set on its broker at run time (Kafka: `DYNAMIC_BROKER_CONFIG`).
@@ -56,5 +57,11 @@ async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<()
     let value = |value: &Option<String>| value.clone().map_or(ConfigChange::Delete, ConfigChange::Set);
     let changes = change.configs.each_ref().map(|(key, new)| ((*key).to_owned(), value(new)));
     let done = admin.alter_configs(&resource, &changes, false).await;
+    if done.is_err()
+        && let ThrottledResource::Broker(id) = &change.resource
+        && any_has_left(admin, [id]).await
+    {
+        return Ok(());
+    }
     done.map_err(|error| CommandError::client(format!("{doing} the replicas of {resource}"), error))
 }
