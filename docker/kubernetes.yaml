@@ -71,7 +71,11 @@ kind: StatefulSet
 metadata:
   name: "weir"
   labels: {app.kubernetes.io/part-of: "weir"}
-  annotations: {weir.controllers: "3", weir.protocol: PLAINTEXT}
+  annotations:
+    weir.controllers: "3"
+    weir.owner: weir/weir
+    weir.protocol: PLAINTEXT
+    weir.storage.size: 20Gi
 spec:
   replicas: 3
   updateStrategy: {type: RollingUpdate}

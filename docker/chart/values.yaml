@@ -1,5 +1,8 @@
 # docs/kubernetes.md is the manual.
 
+# The name of the cluster's objects, if not the release's. It cannot change after the install.
+fullnameOverride: ""
+
 # Build the image with docker/build, and push it to a registry of yours. It must be of the chart's release, or later.
 image: weir:latest
 imagePullPolicy: IfNotPresent
@@ -56,6 +59,8 @@ tls:
   secretName: ""
   # An issuer of cert-manager that writes ca.crt, such as {name: company-ca, kind: ClusterIssuer}.
   issuerRef: {}
+  # The DNS domain of Kubernetes. A certificate from the issuer also covers the names that end in it.
+  clusterDomain: cluster.local
 
 # Logins by SCRAM-SHA-512, and ACLs.
 users:
@@ -82,7 +87,7 @@ serviceAccount:
 external:
   # LoadBalancer or NodePort; empty for none.
   type: ""
-  # Clients begin at RELEASE.DOMAIN, and find each broker at POD.DOMAIN. NodePort without a domain uses the nodes' addresses.
+  # Clients begin at NAME.DOMAIN, and find each broker at POD.DOMAIN. NodePort without a domain uses the nodes' addresses.
   domain: ""
   # NodePort: the bootstrap port. The nodes take the next ones, and added brokers those from 100 above it.
   firstPort: 31000

@@ -137,6 +137,8 @@ def a_fixed_cluster_in_zones(release: Release) -> None:
     shown = json.dumps(release.ask("config", "get", "broker", 1))
     expect('"604800000"' in shown and json.dumps(text) in shown, f"the settings have changed on their way: {shown}")
     release.refuses("set controllers=3", controllers=1)
+    release.refuses("set storage.size=20Gi", storage={"size": "40Gi"})
+    release.refuses("set fullnameOverride=weir", fullnameOverride="other")
     release.refuses("uninstall and install again", tls={"secretName": "tls"})
     pods = release.uids("pods")
     release.deploy(replicas=4)
@@ -179,6 +181,25 @@ def tls_users_and_a_bucket(release: Release) -> None:
     until("records are in the bucket", lambda: all((it["tiers"] or {}).get("bucket_end_offset") for it in release.partitions()))
 
 
+def a_password_with_a_line_end(release: Release) -> None:
+    release.create_secret("users", {"node": "of-the-nodes", "admin": "secret\n"})
+    release.deploy(users={"secretName": "users"})
+    for log in (release.folder / f"{pod}.log" for pod in FIRST_NODES):
+        until("the pod names the password", lambda log=log: "the password of admin has a line end" in log.read_text())
+    release.kubectl("patch", "secret", "users", "--patch", json.dumps({"stringData": {"admin": "secret"}}))
+    (release.folder / "password").write_text("secret")
+    release.options = ["--user", "admin", "--password-file", release.folder / "password"]
+    release.client = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-512"}
+    release.client |= {"sasl.username": "admin", "sasl.password": "secret"}
+    release.settles()
+    release.kubelet.faults.clear()
+    release.start_load()
+    # Once the users exist, such a password keeps no node from starting.
+    release.kubectl("patch", "secret", "users", "--patch", json.dumps({"stringData": {"admin": "secret\n"}}))
+    release.kubectl("delete", "pod", "weir-2")
+    release.settles()
+
+
 def apply_the_manifest_over_the_earlier_one(release: Release) -> None:
     release.kubectl("apply", "--filename", Path(__file__).with_name("earlier.yaml"))
     release.settles()
@@ -205,5 +226,6 @@ CASES = [
     uninstall_and_install_again,
     a_fixed_cluster_in_zones,
     tls_users_and_a_bucket,
+    a_password_with_a_line_end,
     apply_the_manifest_over_the_earlier_one,
 ]

@@ -5,10 +5,12 @@ Usage: chart.py [--write]. With --write, that file is written first.
 
 import json
 import re
+import shutil
 import sys
 import tempfile
 from collections.abc import Callable
 from functools import partial
+from pathlib import Path
 
 from machine import CHART, MANIFEST, PROGRAMS, ROOT, Failure, expect, run
 
@@ -19,6 +21,12 @@ HEAD = """\
 # weir.NAMESPACE.svc:9092. See docs/kubernetes.md. After a change of the chart: python3 tests/kubernetes/chart.py --write
 """
 SECURED = {"tls": {"issuerRef": {"name": "ca"}}, "users": {"secretName": "users"}}
+# Values with which the chart makes objects of all its kinds.
+EVERYTHING = SECURED | {
+    "mode": "serverless",
+    "external": {"type": "LoadBalancer", "domain": "kafka.example"},
+    "serviceMonitor": {"enabled": True},
+}
 TEXT = 'a: "b" #c\n- {{ d }} $(E)'
 
 # Values, and what the output must have.
@@ -29,6 +37,12 @@ RENDERED = {
     "a certificate for the names of all pods": (
         SECURED | {"external": {"type": "LoadBalancer", "domain": "kafka.example"}},
         ['"*.weir-nodes.streams.svc"', "1@weir-0.weir-nodes.$(POD_NAMESPACE).svc:9093", '"*.kafka.example"', "weir-2.kafka.example"],
+    ),
+    "a certificate for the full names too": (SECURED, ["weir.streams.svc.cluster.local", '"*.weir-nodes.streams.svc.cluster.local"']),
+    "another domain of Kubernetes": ({"tls": {"issuerRef": {"name": "ca"}, "clusterDomain": "east"}}, ["weir.streams.svc.east"]),
+    "the largest numbers": (
+        {"settings": {"exact": 2**53 - 1, "quoted": str(2**63 - 1)}},
+        ['"9007199254740991"', '"9223372036854775807"'],
     ),
     "TLS without users": ({"tls": {"secretName": "tls"}}, ['CONTROLLER_SSL_CLIENT_AUTH, value: "required"']),
     "a node port for each broker": (
@@ -63,6 +77,7 @@ RENDERED = {
 # Values, and a word of their refusal.
 REFUSED = [
     ({"replica": 5}, "replica"),
+    ({"fullnameOverride": "a" * 41}, "at most 40"),
     ({"mode": "elastic"}, "serverless"),
     ({"controllers": 2}, "controllers"),
     ({"replicas": 2}, "controllers=1"),
@@ -79,6 +94,8 @@ REFUSED = [
     ({"settings": {"log.dirs": "/tmp"}}, "would be lost"),
     ({"settings": {"controller.quorum.voters": "1@a:1"}}, "derives"),
     ({"settings": {"log": {"retention": {"ms": 1}}}}, "settings"),
+    ({"settings": {"log.flush.interval.messages": 2**63 - 1}}, "in quotes"),
+    ({"settings": {"log.retention.bytes": -(2**53) - 1}}, "in quotes"),
     ({"podLabels": {"app.kubernetes.io/name": "other"}}, "podLabels"),
 ]
 
@@ -94,7 +111,7 @@ def render(values: object) -> str:
 
 def manifest() -> str:
     output = render({"mode": "serverless", "zoneFromNode": False})
-    return HEAD + re.sub(r"^(# Source: .*)?\n", "", output, flags=re.MULTILINE)
+    return HEAD + re.sub(r'^(# Source: .*|  namespace: "streams")?\n', "", output, flags=re.MULTILINE)
 
 
 def renders(values: object, parts: list[str]) -> None:
@@ -118,6 +135,26 @@ def manifest_is_the_output() -> None:
     expect("streams" not in manifest(), "it names a namespace")
 
 
+def objects_name_their_namespace() -> None:
+    """Otherwise `helm template | kubectl apply` puts them into another one than the ClusterRoleBinding and the certificate name."""
+    for text in render(EVERYTHING).split("\n---\n"):
+        kind = re.search(r"^kind: (\w+)", text, re.MULTILINE)[1]
+        expect(('\n  namespace: "streams"\n' in text) != kind.startswith("Cluster"), f"the namespace of a {kind} is wrong")
+
+
+def is_a_dependency() -> None:
+    dependency = {"name": "weir", "version": "*", "condition": "weir.enabled"}
+    chart = {"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": [dependency]}
+    with tempfile.TemporaryDirectory() as folder:
+        parent = Path(folder)
+        shutil.copytree(CHART, parent / "charts/weir")
+        (parent / "Chart.yaml").write_text(json.dumps(chart))
+        expect(not helm("template", "shop", parent, values={"weir": {"enabled": False}}).strip(), "enabled=false has no effect")
+        output = helm("template", "shop", parent, values={"weir": EVERYTHING | {"enabled": True, "fullnameOverride": "weir"}})
+    others = re.compile(r"^(# Source|    weir.owner): .*\n", re.MULTILINE)
+    expect(others.sub("", output) == others.sub("", render(EVERYTHING)), "fullnameOverride differs from a release of that name")
+
+
 def version_is_that_of_the_release() -> None:
     version = re.search(r'^version = "(.*)"', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
     expect(f'version: {version}\nappVersion: "{version}"' in (CHART / "Chart.yaml").read_text(), f"Chart.yaml needs {version}")
@@ -127,6 +164,7 @@ def main() -> int:
     if sys.argv[1:] == ["--write"]:
         MANIFEST.write_text(manifest())
     checks: dict[str, Callable[[], None]] = {"the manifest": manifest_is_the_output, "the version": version_is_that_of_the_release}
+    checks |= {"namespaces": objects_name_their_namespace, "a dependency": is_a_dependency}
     checks |= {name: partial(renders, *case) for name, case in RENDERED.items()}
     checks |= {f"refusal of {values}": partial(is_refused, values, word) for values, word in REFUSED}
     failed = 0

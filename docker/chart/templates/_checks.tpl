@@ -1,9 +1,9 @@
 {{/* Refuses values that contradict each other. values.schema.json checks each by itself. */}}
 {{- define "weir.checkValues" -}}
-{{- $name := .Release.Name }}
+{{- $name := include "weir.name" . }}
 {{- $tls := include "weir.tlsSecret" . }}
 {{- if or (not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" $name)) (regexMatch "-(added|nodes|external)$" $name) }}
-{{- fail "The release's name must begin with a letter, have at most 40 small letters, digits and hyphens, and not end in -added, -nodes or -external" }}
+{{- fail "The release's name, or fullnameOverride, must begin with a letter, have at most 40 small letters, digits and hyphens, and not end in -added, -nodes or -external" }}
 {{- end }}
 {{- with .Values }}
 {{- if lt (int .replicas) (int .controllers) }}
@@ -46,13 +46,26 @@
 {{- fail (printf "Remove the setting %s: the chart derives it from its other values" .) }}
 {{- end }}
 {{- end }}
+
+{{- /* Helm reads the numbers of a file as floats, which are exact only below 2^53. */}}
+{{- range $key, $value := .Values.settings }}
+{{- if and (kindIs "float64" $value) (ge (maxf $value (mulf $value -1)) 9007199254740992.0) }}
+{{- fail (printf "Put the value of the setting %s in quotes: Helm rounds so large a number" $key) }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/* Refuses changes that a running cluster cannot follow. Only an install or upgrade can look at the cluster; `helm template` cannot. */}}
 {{- define "weir.checkUpgrade" -}}
 {{- $values := .Values }}
 {{- $protocol := include "weir.protocol" . }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $name := include "weir.name" . }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- if and (eq (dig "metadata" "annotations" "weir.owner" "" .) (include "weir.owner" $)) (ne .metadata.name $name) }}
+{{- fail (printf "Another name would begin an empty cluster: set fullnameOverride=%s" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $controllers := dig "metadata" "annotations" "weir.controllers" "3" . }}
 {{- if ne (int $controllers) (int $values.controllers) }}
 {{- fail (printf "The number of controllers cannot change: set controllers=%s" $controllers) }}
@@ -64,12 +77,17 @@
 {{- if and (lt (int $values.replicas) (int .spec.replicas)) (not $values.drained) }}
 {{- fail (printf "Brokers above %d may have replicas: empty them with `weir cluster drain`, then set drained=true" (int $values.replicas)) }}
 {{- end }}
+{{- /* The API server rewrites a size such as 1.5Gi, so the annotation has it as it was given. */}}
+{{- $size := dig "metadata" "annotations" "weir.storage.size" $values.storage.size . }}
+{{- if ne $size $values.storage.size }}
+{{- fail (printf "Kubernetes cannot change the size in a set: set storage.size=%s, and grow each volume by editing its claim" $size) }}
+{{- end }}
 {{- $claim := (first .spec.volumeClaimTemplates).spec }}
 {{- if ne ($claim.storageClassName | default "") $values.storage.className }}
 {{- fail (printf "Kubernetes cannot change the class of a set's volumes: set storage.className=%s" ($claim.storageClassName | default "")) }}
 {{- end }}
 {{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-added") }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-added") }}
 {{- if and (eq $values.mode "fixed") (gt (int .spec.replicas) 0) }}
 {{- fail "Added brokers may have replicas: first lower serverless.minBrokers and serverless.maxBrokers to replicas, and wait until they are gone" }}
 {{- end }}

@@ -1,8 +1,18 @@
 {{/* Names that several objects share. Selectors, and the names of sets and claims, can never change in a running cluster. */}}
 
+{{/* The name with which those of all objects begin. */}}
+{{- define "weir.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
+{{/* Tells the clusters of a namespace apart, whatever their names. A release can have this chart twice, under two aliases. */}}
+{{- define "weir.owner" -}}
+{{ .Release.Name }}/{{ .Chart.Name }}
+{{- end }}
+
 {{/* The labels of every object. */}}
 {{- define "weir.labels" -}}
-{app.kubernetes.io/part-of: {{ quote .Release.Name }}}
+{app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}}
 {{- end }}
 
 {{/* The security protocol of all listeners, which is also the name of the one for clients and brokers. */}}
@@ -12,7 +22,7 @@
 
 {{/* The Secret with the certificate; empty without TLS. */}}
 {{- define "weir.tlsSecret" -}}
-{{ if .Values.tls.issuerRef }}{{ .Release.Name }}-tls{{ else }}{{ .Values.tls.secretName }}{{ end }}
+{{ if .Values.tls.issuerRef }}{{ include "weir.name" . }}-tls{{ else }}{{ .Values.tls.secretName }}{{ end }}
 {{- end }}
 
 {{/* The variable that sets a key. */}}

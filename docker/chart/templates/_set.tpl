@@ -2,10 +2,10 @@
 {{- define "weir.set" -}}
 {{- $added := .added }}
 {{- with .root }}
-{{- $name := printf "%s%s" .Release.Name ($added | ternary "-added" "") }}
+{{- $name := printf "%s%s" (include "weir.name" .) ($added | ternary "-added" "") }}
 {{- $protocol := include "weir.protocol" . }}
 {{- $tls := include "weir.tlsSecret" . -}}
-serviceName: {{ .Release.Name }}-nodes
+serviceName: {{ include "weir.name" . }}-nodes
 podManagementPolicy: Parallel
 # With Delete, a lower scale or an uninstall would take records.
 persistentVolumeClaimRetentionPolicy: {whenScaled: Retain, whenDeleted: Retain}
@@ -15,13 +15,13 @@ template:
   metadata:
     labels:
       app.kubernetes.io/name: {{ quote $name }}
-      app.kubernetes.io/part-of: {{ quote .Release.Name }}
+      app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}
       {{- with .Values.podLabels }}{{ toYaml . | nindent 6 }}{{ end }}
     {{- with .Values.podAnnotations }}
     annotations: {{- toYaml . | nindent 6 }}
     {{- end }}
   spec:
-    serviceAccountName: {{ quote .Release.Name }}
+    serviceAccountName: {{ include "weir.name" . | quote }}
     automountServiceAccountToken: {{ or .Values.zoneFromNode (and (not $added) (eq .Values.mode "serverless")) }}
     enableServiceLinks: false
     terminationGracePeriodSeconds: {{ add .Values.restarts.waitSeconds .Values.restarts.stopSeconds }}
@@ -34,7 +34,7 @@ template:
         maxSkew: 1
         whenUnsatisfiable: {{ $rule }}
         {{- /* The first nodes are spread among themselves, because they have the votes. Added brokers fill the gaps. */}}
-        labelSelector: {matchLabels: {app.kubernetes.io/{{ $added | ternary "part-of" "name" }}: {{ quote $.root.Release.Name }}}}
+        labelSelector: {matchLabels: {app.kubernetes.io/{{ $added | ternary "part-of" "name" }}: {{ include "weir.name" $.root | quote }}}}
       {{- end }}
     {{- range $key, $value := pick .Values "affinity" "nodeSelector" "priorityClassName" "tolerations" }}
     {{- if $value }}{{ dict $key $value | toYaml | nindent 4 }}{{ end }}
@@ -55,6 +55,15 @@ template:
             ordinal=${POD_NAME##*-} roles=broker listeners={{ $protocol }}://:9092 advertised={{ $protocol }}://$POD_HOST:9092
             {{- if not $added }}
             if [ "$ordinal" -lt {{ int .Values.controllers }} ]; then roles=broker,controller listeners=$listeners,CONTROLLER://:9093; fi
+            {{- if .Values.users.secretName }}
+            # The users are created once. A line end would become part of a password, and lock its user out.
+            for user in node {{ concat .Values.users.admins .Values.users.others | join " " }}; do
+              if [ ! -e /var/lib/weir/data ] && [ "$(tr -cd '\r\n' </etc/weir/users/$user | wc -c)" -gt 0 ]; then
+                echo "weir: the password of $user has a line end: write it into the Secret without one" >&2
+                exit 1
+              fi
+            done
+            {{- end }}
             {{- end }}
             {{- if eq .Values.external.type "NodePort" }}
             case $EXTERNAL_HOST in *:*) EXTERNAL_HOST="[$EXTERNAL_HOST]" ;; esac

@@ -1,6 +1,6 @@
 {{/* The settings that follow from the values, as a map in YAML. Kubernetes expands $(NAME) in them. */}}
 {{- define "weir.ownSettings" -}}
-{{- $name := .Release.Name }}
+{{- $name := include "weir.name" . }}
 {{- $protocol := include "weir.protocol" . }}
 {{- $tls := include "weir.tlsSecret" . }}
 {{- /* A wildcard certificate covers only the long name. The short one is that of clusters which began without the chart. */}}
@@ -63,7 +63,7 @@ super.users: User:node;User:{{ join ";User:" .Values.users.admins }}
 {{- if .Values.zoneFromNode }}
 - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
 {{- end }}
-- {name: POD_HOST, value: "$(POD_NAME).{{ .Release.Name }}-nodes.$(POD_NAMESPACE).svc"}
+- {name: POD_HOST, value: "$(POD_NAME).{{ include "weir.name" . }}-nodes.$(POD_NAMESPACE).svc"}
 {{- if and .Values.external.type .Values.external.domain }}
 - {name: EXTERNAL_HOST, value: "$(POD_NAME).{{ .Values.external.domain }}"}
 {{- else if .Values.external.type }}

@@ -1,7 +1,9 @@
+{{- $name := include "weir.name" . -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ include "weir.labels" . }}
   {{- with .Values.serviceAccount.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -12,30 +14,32 @@ metadata:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ .Release.Name }}-scaler
+  name: {{ $name }}-scaler
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ include "weir.labels" . }}
 rules:
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote .Release.Name }}, {{ .Release.Name }}-added], verbs: [get]}
-  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ .Release.Name }}-added], verbs: [update]}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote $name }}, {{ $name }}-added], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ $name }}-added], verbs: [update]}
   - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list, update, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ .Release.Name }}-scaler
+  name: {{ $name }}-scaler
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ include "weir.labels" . }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Name }}-scaler}
-subjects: [{kind: ServiceAccount, name: {{ quote .Release.Name }}}]
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-scaler}
+subjects: [{kind: ServiceAccount, name: {{ quote $name }}}]
 {{- end }}
 {{- if .Values.zoneFromNode }}
-{{- $name := printf "weir:%s:%s" .Release.Namespace .Release.Name }}
+{{- $role := printf "weir:%s:%s" .Release.Namespace $name }}
 ---
 # A broker reads the zone of its node.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ quote $name }}
+  name: {{ quote $role }}
   labels: {{ include "weir.labels" . }}
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
@@ -43,8 +47,8 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ quote $name }}
+  name: {{ quote $role }}
   labels: {{ include "weir.labels" . }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $name }}}
-subjects: [{kind: ServiceAccount, name: {{ quote .Release.Name }}, namespace: {{ quote .Release.Namespace }}}]
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $role }}}
+subjects: [{kind: ServiceAccount, name: {{ quote $name }}, namespace: {{ quote .Release.Namespace }}}]
 {{- end }}

@@ -1,11 +1,12 @@
 {{- if .Values.tls.issuerRef }}
-{{- $name := .Release.Name }}
+{{- $name := include "weir.name" . }}
 {{- $namespace := .Release.Namespace -}}
 # One certificate for all nodes. They load a renewed one without a restart.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ include "weir.labels" . }}
 spec:
   secretName: {{ include "weir.tlsSecret" . }}
@@ -17,7 +18,9 @@ spec:
     - {{ quote $name }}
     - {{ $name }}.{{ $namespace }}
     - {{ $name }}.{{ $namespace }}.svc
+    - {{ $name }}.{{ $namespace }}.svc.{{ .Values.tls.clusterDomain }}
     - "*.{{ $name }}-nodes.{{ $namespace }}.svc"
+    - "*.{{ $name }}-nodes.{{ $namespace }}.svc.{{ .Values.tls.clusterDomain }}"
     {{- if .Values.external.type }}
     - "*.{{ .Values.external.domain }}"
     {{- end }}

@@ -2,12 +2,13 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ include "weir.name" . | quote }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ include "weir.labels" . }}
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
-    matchLabels: {app.kubernetes.io/part-of: {{ quote .Release.Name }}}
+    matchLabels: {app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}}
     matchExpressions:
-      - {key: app.kubernetes.io/name, operator: In, values: [{{ quote .Release.Name }}, {{ .Release.Name }}-added]}
+      - {key: app.kubernetes.io/name, operator: In, values: [{{ include "weir.name" . | quote }}, {{ include "weir.name" . }}-added]}

@@ -1,7 +1,7 @@
 {{- /* A Service for the bootstrap address, and one for each broker that the cluster can have. */}}
 {{- with $external := .Values.external }}
 {{- if .type }}
-{{- $name := $.Release.Name }}
+{{- $name := include "weir.name" $ }}
 {{- $ports := dict $name .firstPort }}
 {{- range until (int $.Values.replicas) }}
 {{- $_ := set $ports (printf "%s-%d" $name .) (add $external.firstPort 1 .) }}
@@ -21,6 +21,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $host }}-external
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{ include "weir.labels" $ }}
   annotations: {{ toJson $annotations }}
 spec:

@@ -2,14 +2,15 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ include "weir.name" . | quote }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ merge (include "weir.labels" . | fromYaml) .Values.serviceMonitor.labels | toJson }}
 spec:
   selector:
-    matchLabels: {app.kubernetes.io/part-of: {{ quote .Release.Name }}, app.kubernetes.io/component: nodes}
+    matchLabels: {app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}, app.kubernetes.io/component: nodes}
   endpoints:
     - port: metrics
       interval: {{ .Values.serviceMonitor.interval }}
       # The alert rules take each job whose name has "weir" for one cluster.
-      relabelings: [{action: replace, targetLabel: job, replacement: weir/{{ .Release.Namespace }}/{{ .Release.Name }}}]
+      relabelings: [{action: replace, targetLabel: job, replacement: weir/{{ .Release.Namespace }}/{{ include "weir.name" . }}}]
 {{- end }}

@@ -2,20 +2,22 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ include "weir.name" . | quote }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ include "weir.labels" . }}
 spec:
-  selector: {app.kubernetes.io/name: {{ quote .Release.Name }}}
+  selector: {app.kubernetes.io/name: {{ include "weir.name" . | quote }}}
   ports: [{name: kafka, port: 9092}]
 ---
 # A name for each pod, also before it is ready: nodes need each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
-  labels: {app.kubernetes.io/part-of: {{ quote .Release.Name }}, app.kubernetes.io/component: nodes}
+  name: {{ include "weir.name" . }}-nodes
+  namespace: {{ quote .Release.Namespace }}
+  labels: {app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}, app.kubernetes.io/component: nodes}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/part-of: {{ quote .Release.Name }}}
+  selector: {app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}}
   ports: [{name: kafka, port: 9092}, {name: metrics, port: 9644}]

@@ -4,9 +4,14 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ include "weir.name" . | quote }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ include "weir.labels" . }}
-  annotations: {weir.controllers: {{ int .Values.controllers | quote }}, weir.protocol: {{ include "weir.protocol" . }}}
+  annotations:
+    weir.controllers: {{ int .Values.controllers | quote }}
+    weir.owner: {{ include "weir.owner" . }}
+    weir.protocol: {{ include "weir.protocol" . }}
+    weir.storage.size: {{ .Values.storage.size }}
 spec:
   replicas: {{ int .Values.replicas }}
   updateStrategy: {type: RollingUpdate}
@@ -18,9 +23,10 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}-added
+  name: {{ include "weir.name" . }}-added
+  namespace: {{ quote .Release.Namespace }}
   labels: {{ include "weir.labels" . }}
-  annotations: {weir.restart.after: {{ quote .Release.Name }}}
+  annotations: {weir.restart.after: {{ include "weir.name" . | quote }}}
 spec:
   # Do not name `replicas` here: applying a lower number stops added brokers until the cluster has put the scale back. Without
   # it the set begins with one pod, which the cluster removes.
