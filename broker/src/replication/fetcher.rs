@@ -124,7 +124,7 @@ impl Fetcher {
     fn apply(&mut self, command: Command) -> bool {
         match command {
             Command::Follow(partition, state) => {
-                self.followed.insert(partition, state, self.lane);
+                self.followed.insert(partition, state, self.lane, &mut self.session);
                 true
             }
             Command::Unfollow(key) => {

@@ -81,13 +81,20 @@ impl FollowedPartitions {
     }
 
     /// Starts fetching a partition, or continues it in another leader epoch.
-    pub(super) fn insert(&mut self, partition: Arc<Partition>, state: FollowerState, lane: Lane) {
+    pub(super) fn insert(
+        &mut self,
+        partition: Arc<Partition>,
+        state: FollowerState,
+        lane: Lane,
+        session: &mut Session,
+    ) {
         let key = partition.key();
         let has_caught_up = lane == Lane::InSync;
         let followed = Followed::new(partition, state, has_caught_up);
-        if self.partitions.insert(key, followed).is_some_and(|before| before.sent_position.is_some()) {
-            self.session_size -= 1;
-        }
+        // Unless the next request names the partition again, the leader must drop the old position: it would refuse that at
+        // once in every answer.
+        self.remove(&key, session);
+        self.partitions.insert(key, followed);
         self.set_due(&key);
     }
 
@@ -257,7 +264,12 @@ mod tests {
         let partition = world.partition(2);
         let (key, context) = (partition.key(), Arc::clone(partition.log().unwrap().context()));
         let mut followed = FollowedPartitions::default();
-        followed.insert(partition.clone(), FollowerState::new(&partition.registration()), Lane::InSync);
+        followed.insert(
+            partition.clone(),
+            FollowerState::new(&partition.registration()),
+            Lane::InSync,
+            &mut Session::new(),
+        );
         let asked = |followed: &mut FollowedPartitions, now_ms| {
             let positions = followed.new_fetch_positions(now_ms, &mut Session::new());
             positions.iter().map(|(_, next)| next.takes_records).collect::<Vec<_>>()
@@ -269,6 +281,25 @@ mod tests {
         context.set_refuses_replicas(false);
         assert!(asked(&mut followed, 999).is_empty());
         assert_eq!(asked(&mut followed, 1_000), [true], "the disk is looked at again");
+    }
+
+    #[test]
+    fn a_partition_that_gets_a_new_epoch_and_leaves_before_the_next_request_leaves_the_session() {
+        let world = World::new();
+        let (partition, mut followed, mut session) =
+            (world.partition(2), FollowedPartitions::default(), Session::new());
+        let follow = |followed: &mut FollowedPartitions, session: &mut Session| {
+            followed.insert(partition.clone(), FollowerState::new(&partition.registration()), Lane::InSync, session);
+        };
+        follow(&mut followed, &mut session);
+        assert_eq!(followed.new_fetch_positions(0, &mut session).len(), 1);
+        session.on_answer(7);
+        follow(&mut followed, &mut session);
+        assert_eq!(followed.new_fetch_positions(0, &mut session).len(), 1);
+        assert_eq!(session.next_request().2, [], "a partition that is named again stays");
+        follow(&mut followed, &mut session);
+        followed.remove(&partition.key(), &mut session);
+        assert_eq!(session.next_request().2, [partition.key()]);
     }
 
     #[test]
