@@ -33,10 +33,20 @@ pub(crate) async fn survey(admin: &Admin, sample: Duration) -> Result<ClusterLoa
     }
 }
 
-/// Whether one of these brokers is no longer in service; `false` if the cluster does not tell.
+/// Whether one of these brokers is no longer in service; `false` if the cluster does not tell. A broker that has just stopped
+/// may be listed for a moment, so this looks several times.
 pub(super) async fn any_has_left(admin: &Admin, brokers: impl IntoIterator<Item = &BrokerId>) -> bool {
-    let now = admin.client().refresh(Some(&[]), false).await;
-    now.is_ok_and(|now| brokers.into_iter().any(|id| !now.brokers.contains_key(id)))
+    const LOOKS: u32 = 10;
+    const PAUSE: Duration = Duration::from_millis(200);
+    let brokers: Vec<_> = brokers.into_iter().collect();
+    for _ in 0..LOOKS {
+        let Ok(now) = admin.client().refresh(Some(&[]), false).await else { break };
+        if brokers.iter().any(|id| !now.brokers.contains_key(*id)) {
+            return true;
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    false
 }
 
 async fn survey_once(admin: &Admin, sample: Duration) -> Result<ClusterLoad, CommandError> {
