@@ -18,7 +18,6 @@
 //! | [`output`] | what users see: tables and JSON |
 //! | [`error`] | why a command failed, and what to do next |
 //! | [`terminal`] | colours, progress bars and hidden secrets |
-//! | [`text`] | values as text, and back |
 
 mod admin;
 mod commands;
@@ -31,7 +30,6 @@ mod output;
 mod process;
 mod registry;
 mod terminal;
-mod text;
 
 use std::process::ExitCode;
 

@@ -100,6 +100,10 @@ pub struct Peer {
 pub enum Resource<'a> {
     /// A topic, which need not exist.
     Topic(&'a str),
+    /// A group.
+    Group(&'a str),
+    /// A transactional id.
+    TransactionalId(&'a str),
     /// The cluster.
     Cluster,
 }

@@ -75,11 +75,27 @@ pub enum PrivateApi {
     Backup = 20_008,
     /// The leader of a partition reads or writes a share group's state at the group's coordinator.
     ShareState = 20_009,
+    /// The clients of one broker. The crate `insight` has the bodies of this API and of the following ones.
+    Clients = 20_010,
+    /// The last requests that one broker has refused.
+    Refusals = 20_011,
+    /// The traffic, lag and disks of one broker over the last hours.
+    History = 20_012,
+    /// The sizes and the traffic of topics at one broker.
+    Topics = 20_013,
+    /// The groups that one broker coordinates, with their lag.
+    Groups = 20_014,
+    /// The last rebalances of a group, from its coordinator.
+    Rebalances = 20_015,
+    /// One step of a search in the partitions that a broker leads.
+    Search = 20_016,
+    /// A link that signs its caller in to the console once.
+    SignIn = 20_017,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 18] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -90,6 +106,14 @@ impl PrivateApi {
         Self::ActFor,
         Self::Backup,
         Self::ShareState,
+        Self::Clients,
+        Self::Refusals,
+        Self::History,
+        Self::Topics,
+        Self::Groups,
+        Self::Rebalances,
+        Self::Search,
+        Self::SignIn,
     ];
 
     /// The API with this key.

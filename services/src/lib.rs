@@ -6,11 +6,15 @@
 //! |---|---|
 //! | `threads` | the threads of services, whose panics do not end the process |
 //! | `web` | connections, logins, the rules for browsers, requests and answers |
+//! | `pool` | the Kafka clients that act for users |
 //! | `registry` | the schema registry |
 //! | `validation` | the check of records against the registry, for the broker |
 //! | `rest` | records over HTTP |
+//! | `console` | the pages for people |
 //! | `services` | puts them together |
 
+mod console;
+mod pool;
 mod registry;
 mod rest;
 mod services;

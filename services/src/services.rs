@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use crate::console::Console;
 use crate::host::{Host, WebListener};
 use crate::registry::Registry;
 use crate::rest::Rest;
@@ -15,6 +16,7 @@ pub struct Services {
     threads: Threads,
     registry: Arc<Registry>,
     rest: Arc<Rest>,
+    console: Arc<Console>,
     server: Option<Server>,
 }
 
@@ -22,7 +24,8 @@ impl Services {
     /// Starts nothing: each service begins its work at its first use.
     pub fn new(host: Arc<dyn Host>) -> Self {
         let registry = Registry::new(host.clone());
-        Self { threads: Threads::default(), rest: Rest::new(host, registry.clone()), registry, server: None }
+        let console = Console::new(host.clone(), registry.clone());
+        Self { threads: Threads::default(), rest: Rest::new(host, registry.clone()), console, registry, server: None }
     }
 
     /// Makes the check of records for the broker.
@@ -32,7 +35,7 @@ impl Services {
 
     /// Serves `listener`, and returns its URL. The caller's runtime accepts the connections.
     pub fn listen(&mut self, listener: WebListener) -> io::Result<&str> {
-        let paths = Paths { rest: self.rest.clone(), registry: self.registry.clone() };
+        let paths = Paths { rest: self.rest.clone(), console: self.console.clone(), registry: self.registry.clone() };
         Ok(self.server.insert(Server::start(listener, paths, self.threads.clone())?).url())
     }
 
@@ -53,6 +56,7 @@ impl Drop for Services {
 /// The registry is at the root, and so gets every path that no other service has.
 struct Paths {
     rest: Arc<Rest>,
+    console: Arc<Console>,
     registry: Arc<Registry>,
 }
 
@@ -62,6 +66,8 @@ impl Routes for Paths {
         let path: Vec<&str> = segments.iter().map(AsRef::as_ref).collect();
         Ok(if path.first().is_some_and(|first| Rest::serves(first)) {
             Box::pin(self.rest.answer(request, &path, body)).await
+        } else if let ["console", rest @ ..] = &*path {
+            Box::pin(self.console.answer(request, rest, body)).await
         } else {
             Box::pin(self.registry.answer(request, &path, body)).await
         })

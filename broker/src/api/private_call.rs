@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use serde::Serialize;
+use weir_insight::{MAX_QUESTION_BYTES, Outcome, Question};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::private_api::PrivateRequest;
 
@@ -26,10 +27,36 @@ pub(super) struct PrivateCall {
 impl PrivateCall {
     /// Checks that the client may perform `operation` on the cluster. The API's row lists every such operation.
     pub(super) fn authorise(&self, operation: Operation) -> Result<(), ErrorCode> {
-        let api = self.request.api;
-        let is_listed = table::find_private(api).is_some_and(|row| row.on_cluster.contains(&operation));
-        assert!(is_listed, "the row of {api:?} does not list {operation:?}");
-        self.access().authorise(|| Some(self.node.image()), operation, Resource::Cluster)
+        self.authorise_on(operation, Resource::Cluster)
+    }
+
+    /// The same for any resource.
+    pub(super) fn authorise_on(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
+        self.assert_listed(operation, resource);
+        self.access().authorise(|| Some(self.node.image()), operation, resource)
+    }
+
+    /// Whether the client may perform `operation` on `resource`. Records nothing, so it suits the filter of a list.
+    pub(super) fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.assert_listed(operation, resource);
+        self.access().allows(|| Some(self.node.image()), operation, resource)
+    }
+
+    fn assert_listed(&self, operation: Operation, resource: Resource<'_>) {
+        let (api, right) = (self.request.api, (operation, resource.resource_type()));
+        let is_listed = table::find_private(api).is_some_and(|row| row.authorises.contains(&right));
+        assert!(is_listed, "the row of {api:?} does not list {right:?}");
+    }
+
+    /// Decodes the request. `None` if it is malformed, too large or of another version.
+    pub(super) fn question<Q: Question>(&self) -> Option<Q> {
+        let PrivateRequest { version, body, .. } = &self.request;
+        (*version == Q::VERSION && body.len() <= MAX_QUESTION_BYTES).then(|| serde_json::from_slice(body).ok())?
+    }
+
+    /// Encodes the outcome of a question.
+    pub(super) fn answer<Q: Question>(&self, outcome: Outcome<Q>) -> Response {
+        self.reply(&outcome)
     }
 
     /// This request, as the authoriser and the audit log see it.

@@ -147,25 +147,29 @@ pub(super) static TABLE: &[Api] = &[
 /// A row for an API of Weir's own.
 pub(super) struct PrivateRow {
     key: PrivateApi,
-    /// The operations on the cluster that the handler authorises.
-    pub(super) on_cluster: &'static [Operation],
+    /// The operations that the handler authorises, each with the type of its resource.
+    pub(super) authorises: &'static [(Operation, ResourceType)],
     pub(super) handler: fn(PrivateCall) -> Dispatch,
 }
 
 macro_rules! private_api {
-    ($key:ident, $file:ident::$handler:ident, [$($operation:ident),+]) => {
-        PrivateRow { key: PrivateApi::$key, on_cluster: &[$(Operation::$operation),+], handler: super::$file::$handler }
+    ($key:ident, $file:ident::$handler:ident, [$($operation:ident on $($resource:ident)|+),*]) => {
+        PrivateRow {
+            key: PrivateApi::$key,
+            authorises: &[$($((Operation::$operation, ResourceType::$resource)),+),*],
+            handler: super::$file::$handler,
+        }
     };
 }
 
 /// The APIs of Weir's own on the listeners of brokers. They are never advertised.
 static PRIVATE_TABLE: &[PrivateRow] = &[
-    private_api!(Accounts, accounts::handle, [Describe, Alter]),
-    private_api!(Autoscale, autoscale::handle, [Describe]),
-    private_api!(Usage, usage::handle, [DescribeConfigs]),
-    private_api!(ActFor, act_for::handle, [ClusterAction]),
-    private_api!(Backup, backup::handle, [ClusterAction]),
-    private_api!(ShareState, share_state::handle, [ClusterAction]),
+    private_api!(Accounts, accounts::handle, [Describe on Cluster, Alter on Cluster]),
+    private_api!(Autoscale, autoscale::handle, [Describe on Cluster]),
+    private_api!(Usage, usage::handle, [DescribeConfigs on Cluster]),
+    private_api!(ActFor, act_for::handle, [ClusterAction on Cluster]),
+    private_api!(Backup, backup::handle, [ClusterAction on Cluster]),
+    private_api!(ShareState, share_state::handle, [ClusterAction on Cluster]),
 ];
 
 /// Closes the connection of a request that the codec crate has decoded as another API's.

@@ -10,8 +10,8 @@ use weir_client::{Admin, ConfigResource};
 use weir_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
 
 use crate::error::CommandError;
-use crate::text::nearest::nearest;
-use crate::text::quantity::readable_value_of_setting;
+use weir_admin::text::nearest::nearest;
+use weir_admin::text::quantity::readable_value_of_setting;
 
 /// A setting with its effective value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

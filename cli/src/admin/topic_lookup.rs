@@ -8,7 +8,7 @@ use weir_client::{Admin, ClientError, TopicMetadata};
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
 use crate::error::{CommandError, Failure};
-use crate::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::nearest::{did_you_mean, nearest};
 
 /// Most attempts. A topic that was just created may not have reached the broker that is asked.
 const ATTEMPTS: u32 = 4;

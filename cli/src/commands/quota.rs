@@ -13,7 +13,7 @@ use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use crate::text::quantity;
+use weir_admin::text::quantity;
 
 /// The name that stands for the default of an entity type.
 const DEFAULT: &str = "*";

@@ -14,8 +14,8 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::input::name_pattern::NamePattern;
 use crate::output::{self, Format, numbers, words};
-use crate::text::quantity::rough_duration;
-use crate::text::timestamp;
+use weir_admin::text::quantity::rough_duration;
+use weir_admin::text::timestamp;
 
 /// Most partitions of a transaction that the table names.
 const MAX_NAMED_PARTITIONS: usize = 4;

@@ -24,7 +24,7 @@ use toml_edit::{DocumentMut, Item, Table};
 
 use super::Connection;
 use crate::error::Failure;
-use crate::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::nearest::{did_you_mean, nearest};
 
 /// The variable that names another file.
 const FILE_VARIABLE: &str = "WEIR_CONTEXTS_FILE";

@@ -13,7 +13,7 @@ use weir_protocol::sasl::Secret;
 
 use super::{Connection, HELP_HEADING, Properties, RegistryUrl, tls};
 use crate::error::CommandError;
-use crate::text::base64;
+use weir_admin::text::base64;
 
 /// The port of a node's `web.listener` by default.
 const DEFAULT_PORT: u16 = 9080;

@@ -11,8 +11,8 @@ use weir_protocol::acl::{ANONYMOUS, Operation, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
 
-use crate::text::acl_words::{operation_word, resource_option};
-use crate::text::shell::quoted;
+use weir_admin::text::acl_words::{operation_word, resource_option};
+use weir_admin::text::shell::quoted;
 
 /// Longest wait for the broker to answer a request about the refusal.
 const PATIENCE: Duration = Duration::from_secs(3);

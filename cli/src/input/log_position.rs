@@ -8,7 +8,7 @@ use weir_client::{Client, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 
 use crate::error::{CommandError, Failure};
-use crate::text::{quantity, timestamp};
+use weir_admin::text::{quantity, timestamp};
 
 /// A point in the log of every partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use crate::text::quantity;
+use weir_admin::text::quantity;
 
 /// A config's name and value.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use weir_client::{ClientConfig, ClientError, RetryListener};
 
 use crate::error::reason;
 use crate::output::remark;
-use crate::text::quantity;
+use weir_admin::text::quantity;
 
 /// Time after which a remark reports a wait.
 const TOLD_AFTER: Duration = Duration::from_secs(1);

@@ -1,7 +1,7 @@
 //! Durations of ISO 8601, such as `PT2H` or `P7D`, as Java's `Duration.parse` reads them.
 
 use crate::input::log_position::LogPosition;
-use crate::text::{quantity, timestamp};
+use weir_admin::text::{quantity, timestamp};
 
 /// The position in a log at this duration before now.
 pub(super) fn ago(text: &str) -> Option<LogPosition> {

@@ -10,7 +10,7 @@ use super::{ToolError, Words, parse, tab_table};
 use crate::error::CommandError;
 use crate::output;
 use crate::process;
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 /// Show the state of the metadata quorum.
 #[derive(Debug, Parser)]

@@ -9,8 +9,8 @@ use weir_schema::frame::SchemaId;
 
 use super::{Definition, FileOptions, Registry, RegistryError, Stored, code};
 use crate::error::{CommandError, Failure};
-use crate::text::nearest::{did_you_mean, nearest};
-use crate::text::shell::quoted;
+use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::shell::quoted;
 
 /// A version of a subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

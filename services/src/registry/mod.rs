@@ -46,7 +46,7 @@ use self::cache::Cache;
 use self::decide::Proposal;
 use self::names::DEFAULT_CONTEXT;
 use self::parser::CachingParser;
-use self::rights::Rights;
+pub(crate) use self::rights::Rights;
 use self::state::{Entry, Shown, State};
 use self::store::log::Log;
 use self::store::{KafkaLog, Patience, Store};

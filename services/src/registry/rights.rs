@@ -19,7 +19,7 @@ use crate::web::Refusal;
 
 /// The rights of one caller.
 #[derive(Clone, Copy)]
-pub(super) struct Rights<'a>(pub(super) &'a dyn Caller);
+pub(crate) struct Rights<'a>(pub(crate) &'a dyn Caller);
 
 impl Rights<'_> {
     /// Whether the caller may do this. Nothing is recorded.
@@ -28,14 +28,14 @@ impl Rights<'_> {
     }
 
     /// The same as a result, which the audit log learns of.
-    pub(super) fn check(self, operation: Operation, scope: &str) -> Result<(), Refusal> {
+    pub(crate) fn check(self, operation: Operation, scope: &str) -> Result<(), Refusal> {
         let resource = resource(scope);
         if self.0.authorise(self.granted(operation, resource).unwrap_or(operation), resource) {
             return Ok(());
         }
         Err(match resource {
             Resource::Topic(topic) => errors::denied(format_args!("{operation} on the topic {topic}")),
-            Resource::Cluster => errors::denied(format_args!("{operation} on the cluster")),
+            _ => errors::denied(format_args!("{operation} on the cluster")),
         })
     }
 

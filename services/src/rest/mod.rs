@@ -5,7 +5,6 @@
 //! |---|---|
 //! | `routes`, `openapi.json` | the paths, and their description |
 //! | `input`, `formats`, `refusals` | parameters and JSON bodies; the formats of keys and values; errors |
-//! | `pool` | the Kafka clients |
 //! | `topics` | the look-up of a topic, and the lists |
 //! | `produce` | writes as Confluent's REST Proxy v2 and v3 and Strimzi's bridge take them |
 //! | `unpack`, `page` | from fetched bytes to records, and from those to JSON, in bounded memory |
@@ -17,7 +16,6 @@ mod formats;
 mod fuzz;
 mod input;
 mod page;
-mod pool;
 mod produce;
 mod queue;
 mod read;
@@ -29,10 +27,10 @@ mod unpack;
 use std::sync::Arc;
 
 use crate::host::Host;
+use crate::pool::Pool;
 use crate::registry::Registry;
 use crate::web::{self, Body, Memory, Refusal, Request, Response};
 use formats::JSON;
-use pool::Pool;
 use routes::{Action, Names};
 
 const OPENAPI: &str = include_str!("openapi.json");

@@ -9,10 +9,10 @@ use weir_client::{Admin, Client, ConfigResource, Isolation, Metadata, OffsetSpec
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId, TopicPartition};
 
-use super::pool::{Lease, Purpose, RETRY_PAUSE};
 use super::refusals::{self, of_client};
 use super::{Call, formats};
 use crate::host::Resource;
+use crate::pool::{Lease, Purpose, RETRY_PAUSE};
 use crate::web::{self, Refusal, Response};
 
 /// Looks for a topic before it counts as missing. This node may not have heard yet of one that another has just created.

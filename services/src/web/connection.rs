@@ -144,7 +144,7 @@ impl<R: Routes> Connection<'_, R> {
             response.headers_mut().extend(challenges.map(|challenge| (WWW_AUTHENTICATE, challenge)));
         }
         response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
         Ok(response)
     }
 

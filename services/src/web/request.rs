@@ -34,9 +34,14 @@ impl Request {
         decoded.map_err(|_| Refusal::new(StatusCode::BAD_REQUEST, "The path is not UTF-8"))
     }
 
+    /// The query, as it was sent.
+    pub(crate) fn query(&self) -> &str {
+        self.head.uri.query().unwrap_or_default()
+    }
+
     /// The values of a parameter of the query.
     pub(crate) fn parameters<'a>(&'a self, name: &'a str) -> impl Iterator<Item = Cow<'a, str>> {
-        let pairs = form_urlencoded::parse(self.head.uri.query().unwrap_or_default().as_bytes());
+        let pairs = form_urlencoded::parse(self.query().as_bytes());
         pairs.filter(move |(key, _)| key == name).map(|(_, value)| value)
     }
 

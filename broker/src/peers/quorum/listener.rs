@@ -156,7 +156,7 @@ impl<A: Handler<State: WithSession>> ControllerListener<A> {
             }
             PrivateApi::Usage => Err("only brokers answer questions about usage".to_owned()),
             PrivateApi::ActFor => Err("only brokers take requests for a user".to_owned()),
-            PrivateApi::Backup | PrivateApi::ShareState => Err("only brokers take part in backups".to_owned()),
+            other => Err(format!("only brokers answer {other:?}")),
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
                 Ok(Dispatch::Waiting(Box::pin(

@@ -107,6 +107,8 @@ impl Caller for Visitor {
 fn of_broker(resource: host::Resource<'_>) -> Resource<'_> {
     match resource {
         host::Resource::Topic(name) => Resource::Topic(name),
+        host::Resource::Group(id) => Resource::Group(id),
+        host::Resource::TransactionalId(id) => Resource::TransactionalId(id),
         host::Resource::Cluster => Resource::Cluster,
     }
 }

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::text::quantity;
+use weir_admin::text::quantity;
 
 /// How replicas are moved.
 #[derive(Clone, Copy, Debug, Args)]

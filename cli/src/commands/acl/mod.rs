@@ -14,8 +14,8 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
 use crate::terminal;
-use crate::text::acl_words::{operation_word, resource_option, resources, sentence};
 use selection::{Selection, principal};
+use weir_admin::text::acl_words::{operation_word, resource_option, resources, sentence};
 
 /// Most ACLs that the question before a deletion spells out.
 const SHOWN_IN_QUESTION: usize = 20;

@@ -11,7 +11,7 @@ use weir_protocol::acl::{
 };
 
 use crate::connection::candidates;
-use crate::text::acl_words::{operation_word, resource_option};
+use weir_admin::text::acl_words::{operation_word, resource_option};
 
 /// Resources, operations and hosts. Each option may be given several times.
 #[derive(Debug, Default, Args)]
@@ -200,8 +200,8 @@ impl Selection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::acl_words::sentence;
     use clap::Parser;
+    use weir_admin::text::acl_words::sentence;
 
     #[derive(Parser)]
     struct Line {

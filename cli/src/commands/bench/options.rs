@@ -13,7 +13,7 @@ use super::sending::Load;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::delivery_options::DeliveryOptions;
-use crate::text::quantity;
+use weir_admin::text::quantity;
 
 /// Bytes of a run that names no end: enough to measure, and not enough to fill a disk.
 const DEFAULT_BYTES: u64 = 1_000_000_000;

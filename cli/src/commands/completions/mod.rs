@@ -21,8 +21,8 @@ use crate::connection::{ConnectionOptions, candidates};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output;
-use crate::text::shell;
 use typed_line::TypedLine;
+use weir_admin::text::shell;
 
 /// Names the shell that asks for completions. Not a name that `weir serve` could take for a setting.
 const VARIABLE: &str = "_WEIR_COMPLETE";

@@ -14,7 +14,7 @@ use weir_protocol::codec::ReadError;
 use weir_protocol::records::Record;
 use weir_storage::identity::format_uuid;
 
-use crate::text::base64;
+use weir_admin::text::base64;
 
 /// The records that are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

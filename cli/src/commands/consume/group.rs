@@ -21,7 +21,7 @@ use crate::error::{CommandError, Failure};
 use crate::input::log_position::{self, LogPosition};
 use crate::output::remark;
 use crate::process::interrupted::interrupted;
-use crate::text::shell::quoted;
+use weir_admin::text::shell::quoted;
 
 /// Longest wait for the output at the end: its reader may have paused.
 const PRINT_WITHIN: Duration = Duration::from_secs(1);

@@ -19,7 +19,7 @@ use weir_schema::frame::SchemaId;
 use super::decoder::Decoded;
 use super::record_format::RecordFormat;
 use super::record_text::RecordText;
-use crate::text::{base64, timestamp};
+use weir_admin::text::{base64, timestamp};
 
 /// Size of the output buffer, which is also flushed after the records of each poll.
 const BUFFER_BYTES: usize = 64 << 10;

@@ -21,8 +21,8 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use crate::text::quantity::rough_duration;
-use crate::text::timestamp;
+use weir_admin::text::quantity::rough_duration;
+use weir_admin::text::timestamp;
 
 /// Show a group's members, and how far it is in each partition.
 #[derive(Debug, Args)]

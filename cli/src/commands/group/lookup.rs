@@ -4,7 +4,7 @@ use weir_client::{Admin, GroupDescription, GroupMember};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};
-use crate::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::nearest::{did_you_mean, nearest};
 
 /// Most members that an error names.
 const NAMED_MEMBERS: usize = 5;

@@ -21,8 +21,8 @@ use crate::error::{CommandError, Failure, refusal};
 use crate::input::help::examples;
 use crate::input::log_position::LogPosition;
 use crate::output::{self, Format, numbers, words};
-use crate::text::nearest::did_you_mean;
-use crate::text::{quantity, timestamp};
+use weir_admin::text::nearest::did_you_mean;
+use weir_admin::text::{quantity, timestamp};
 
 /// Let a group continue from other offsets: shows them, and with --execute commits them.
 #[derive(Debug, Args)]

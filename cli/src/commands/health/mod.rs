@@ -19,8 +19,8 @@ use crate::connection::ClusterOptions;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use crate::text::quantity;
 use report::Report;
+use weir_admin::text::quantity;
 
 /// Most attempts at a request.
 const ATTEMPTS: u32 = 3;

@@ -8,7 +8,7 @@ use super::checks::{CHECKS, troubles};
 use super::survey::Survey;
 use crate::output::checked::Checked;
 use crate::output::finding::counted;
-use crate::text::quantity::rough_duration;
+use weir_admin::text::quantity::rough_duration;
 
 /// The output of `-o json`.
 #[derive(Debug, Serialize)]

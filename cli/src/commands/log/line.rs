@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::shown;
 use crate::output::Format;
 use crate::terminal;
-use crate::text::{base64, timestamp};
+use weir_admin::text::{base64, timestamp};
 
 /// The first millisecond of the year 10000. Later times are printed as numbers.
 const END_OF_CALENDAR_MS: i64 = 253_402_300_800_000;

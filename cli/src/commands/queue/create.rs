@@ -20,8 +20,8 @@ use crate::input::help::examples;
 use crate::input::log_position::{self, LogPosition};
 use crate::output::finding::counted;
 use crate::output::{self, Format};
-use crate::text::quantity;
-use crate::text::shell::quoted;
+use weir_admin::text::quantity;
+use weir_admin::text::shell::quoted;
 
 /// The brokers' key for the start of the names of dead-letter topics, and its default.
 const PREFIX_KEY: &str = "errors.deadletterqueue.topic.name.prefix";

@@ -14,7 +14,7 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::finding::counted;
 use crate::output::{self, Format, numbers, words};
-use crate::text::shell::quoted;
+use weir_admin::text::shell::quoted;
 
 /// The settings that are shown even if they are not set on the group.
 const ALWAYS_SHOWN: [&str; 2] = ["share.delivery.count.limit", "share.record.lock.duration.ms"];

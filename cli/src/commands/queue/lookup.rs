@@ -5,8 +5,8 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::dead_letters::BOOKMARK_SUFFIX;
 use crate::error::{CommandError, Failure};
-use crate::text::nearest::{did_you_mean, nearest};
-use crate::text::shell::quoted;
+use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::shell::quoted;
 
 /// Why a name is not that of a queue.
 #[derive(Debug, thiserror::Error)]

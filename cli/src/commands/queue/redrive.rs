@@ -35,7 +35,7 @@ use crate::input::patience::Patience;
 use crate::output::finding::counted;
 use crate::output::{self, Format};
 use crate::process::interrupted::{end_by, signalled};
-use crate::text::shell::quoted;
+use weir_admin::text::shell::quoted;
 
 /// Limits of a portion: the letters between two moves of the bookmark.
 const PORTION_LETTERS: usize = 1000;

@@ -12,8 +12,8 @@ use crate::admin::setting::{Setting, settings};
 use crate::admin::share_offsets::share_offsets;
 use crate::error::CommandError;
 use crate::output;
-use crate::text::quantity::rough_duration;
-use crate::text::timestamp;
+use weir_admin::text::quantity::rough_duration;
+use weir_admin::text::timestamp;
 
 /// The unfinished records of a queue or a partition. Null is unknown: Apache Kafka tells only their sum, as `waiting`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

@@ -19,7 +19,7 @@ use super::{SetupError, web};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use crate::text::shell::quoted;
+use weir_admin::text::shell::quoted;
 
 /// Settings that a new node does not take from another, beside those that it gets anew.
 const OF_ONE_NODE: [&str; 5] = ["broker.id", "broker.rack", "log.dir", "metadata.log.dir", "http.listener"];

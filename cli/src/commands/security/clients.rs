@@ -9,7 +9,7 @@ use super::folder::{Folder, Mode};
 use super::node_file::escaped;
 use crate::connection::{Bootstrap, Connection, LoginOptions, RegistryOptions, RegistryUrl};
 use crate::input::password;
-use crate::text::base64;
+use weir_admin::text::base64;
 
 /// The folder of the files for clients.
 pub(super) const CLIENTS_FOLDER: &str = "clients";

@@ -30,8 +30,8 @@ use crate::connection::{ClusterOptions, ConfigFile, Connection};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
-use crate::text::base64;
-use crate::text::shell::quoted;
+use weir_admin::text::base64;
+use weir_admin::text::shell::quoted;
 
 pub(super) const DEFAULT_DIR: &str = "secured";
 pub(super) const AUTHORITY_FOLDER: &str = "authority";

@@ -14,7 +14,7 @@ use weir_protocol::log_cleaning::{CleaningPass, LogCleaning, NextPass, Unreadabl
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use crate::output::{self, numbers, words};
-use crate::text::quantity::rough_duration;
+use weir_admin::text::quantity::rough_duration;
 
 /// The setting that has a topic compacted.
 pub(super) const CLEANUP_POLICY: &str = "cleanup.policy";

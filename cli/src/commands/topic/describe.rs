@@ -16,7 +16,7 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 /// Show a topic's partitions and configs.
 #[derive(Debug, Args)]

@@ -11,7 +11,7 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::log_position::LogPosition;
 use crate::output::{self, Format, numbers, words};
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 /// Show the first or last offset of each partition, or that of a time.
 #[derive(Debug, Args)]

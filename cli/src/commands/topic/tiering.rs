@@ -12,7 +12,7 @@ use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceR
 
 use super::compaction::size;
 use crate::output::{self, numbers, words};
-use crate::text::quantity::rough_duration;
+use weir_admin::text::quantity::rough_duration;
 
 /// The answers to one question, by partition.
 pub(super) type Listed = HashMap<PartitionIndex, ListedOffset>;

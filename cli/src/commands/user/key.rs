@@ -12,7 +12,7 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::deletions::Deletions;
 use crate::output::{self, Format, words};
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 /// Issue, list and delete access keys for AWS_MSK_IAM.
 #[derive(Debug, Args)]

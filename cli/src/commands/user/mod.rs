@@ -19,8 +19,8 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::deletions::Deletions;
 use crate::output::{self, Format, numbers, words};
-use crate::text::nearest::{did_you_mean, nearest};
-use crate::text::shell::quoted;
+use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::shell::quoted;
 
 /// Create, list and delete users, and change their passwords and access keys.
 #[derive(Debug, Args)]

@@ -12,7 +12,7 @@ use super::{UserError, unknown, user_name, users};
 use crate::error::CommandError;
 use crate::input::password;
 use crate::output::{self, Format};
-use crate::text::shell::quoted;
+use weir_admin::text::shell::quoted;
 
 /// A user and its new password.
 #[derive(Debug, Args)]

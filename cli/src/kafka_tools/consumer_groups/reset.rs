@@ -16,7 +16,7 @@ use crate::error::CommandError;
 use crate::input::log_position::LogPosition;
 use crate::kafka_tools::iso_duration;
 use crate::output;
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 const COLUMNS: [Column; 4] = [("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)];
 

@@ -16,7 +16,7 @@ use crate::error::CommandError;
 use crate::input::name_pattern::NamePattern;
 use crate::output;
 use crate::process;
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 /// Show transactions and producers, and end a transaction.
 #[derive(Debug, Parser)]

@@ -11,7 +11,7 @@ use super::super::tab_table;
 use super::or_none;
 use crate::error::CommandError;
 use crate::output;
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 const MINUTE_MS: i64 = 60_000;
 /// Most partitions in one DescribeProducers.

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::pool::Identity;
+use crate::pool::Identity;
 
 /// The most records that are written in one go.
 const MAX_RECORDS: usize = 10_000;

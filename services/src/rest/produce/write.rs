@@ -6,7 +6,7 @@
 use weir_client::{ClientError, Delivery, NewRecord};
 use weir_protocol::error_code::ErrorCode;
 
-use crate::rest::pool::Lease;
+use crate::pool::Lease;
 use crate::rest::refusals::{UNAVAILABLE, of_client, of_code};
 use crate::rest::topics::Topic;
 use crate::web::Refusal;

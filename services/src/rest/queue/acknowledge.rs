@@ -14,8 +14,8 @@ use weir_protocol::messages::{GroupId, ShareAcknowledgeRequest};
 use weir_protocol::share::{AcknowledgeType, CLOSING_EPOCH, DETACHED_TAG, OPENING_EPOCH};
 
 use super::receipt::{Origin, Receipt};
+use crate::pool::{Lease, PATIENCE, Purpose};
 use crate::rest::input::{self, List};
-use crate::rest::pool::{Lease, PATIENCE, Purpose};
 use crate::rest::refusals::{self, NOT_HELD, UNAVAILABLE, of_client};
 use crate::rest::{Call, formats};
 use crate::web::{self, Body, Refusal, Response};

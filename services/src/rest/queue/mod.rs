@@ -18,9 +18,9 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicId;
 use weir_protocol::messages::{GroupId, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, StrBytes, TopicName};
 
-use super::pool::Lease;
 use super::topics::Topic;
 use super::{Call, refusals};
+use crate::pool::Lease;
 use crate::web::Refusal;
 
 /// The longest name of a group.

@@ -20,8 +20,8 @@ use weir_protocol::share::{AcknowledgeType, Claim, DETACHED_TAG, OPENING_EPOCH, 
 use super::Subscriptions;
 use super::acknowledge::{MAX_RECEIPTS, hand_back, settle};
 use super::receipt::{Origin, Receipt};
+use crate::pool::{Lease, Purpose, RETRY_PAUSE};
 use crate::rest::page::{Page, View};
-use crate::rest::pool::{Lease, Purpose, RETRY_PAUSE};
 use crate::rest::topics::Topic;
 use crate::rest::unpack::{DAMAGED, Entry, Unpacker};
 use crate::rest::{Call, input, refusals};

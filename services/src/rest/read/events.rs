@@ -18,9 +18,9 @@ use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId};
 
 use super::fetch::{self, Fetch, Fetched, Layout};
 use super::position::{self, Positions, Start};
+use crate::pool::{Lease, Purpose, RETRY_PAUSE};
 use crate::rest::formats::EVENT_STREAM;
 use crate::rest::page::View;
-use crate::rest::pool::{Lease, Purpose, RETRY_PAUSE};
 use crate::rest::topics::Topic;
 use crate::rest::{Call, refusals};
 use crate::web::{self, Refusal, Response};

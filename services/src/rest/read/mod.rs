@@ -13,9 +13,9 @@ use weir_protocol::ids::PartitionIndex;
 
 use super::formats::EVENT_STREAM;
 use super::page::View;
-use super::pool::{PATIENCE, Purpose, RETRY_PAUSE};
 use super::topics::Topic;
 use super::{Call, input, refusals};
+use crate::pool::{PATIENCE, Purpose, RETRY_PAUSE};
 use crate::web::{self, Refusal, Request, Response};
 use fetch::{Fetch, Fetched, Layout};
 use position::Start;

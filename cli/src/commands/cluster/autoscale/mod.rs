@@ -16,7 +16,7 @@ use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, or_dash, words};
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 /// Show how many brokers a serverless cluster wants, why, and what would change that.
 #[derive(Debug, Args)]

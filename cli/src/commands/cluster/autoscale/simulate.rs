@@ -15,7 +15,7 @@ use crate::input::help::examples;
 use crate::input::name_value::NameValue;
 use crate::output::finding::counted;
 use crate::output::{self, Format, numbers, words};
-use crate::text::{quantity, timestamp};
+use weir_admin::text::{quantity, timestamp};
 
 /// The earliest time that counts as a date, in 2001. Smaller times count from the start of the trace.
 const LEAST_DATE_MS: i64 = 1_000_000_000_000;

@@ -21,7 +21,7 @@ use weir_protocol::share::AcknowledgeType;
 use crate::commands::consume::printer::headers_as_json;
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
-use crate::text::base64;
+use weir_admin::text::base64;
 
 /// The exit status that rejects a record: `EX_DATAERR` of `sysexits.h`.
 const REJECT_STATUS: i32 = 65;

@@ -28,7 +28,7 @@ use crate::admin::topic_lookup;
 use crate::error::{CommandError, reason};
 use crate::output::remark;
 use crate::process::interrupted::signalled;
-use crate::text::shell::quoted;
+use weir_admin::text::shell::quoted;
 use worker::Done;
 
 /// Longest wait of one poll, and so between two looks at the lag for `--exit-at-end`.

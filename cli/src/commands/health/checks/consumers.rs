@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::commands::health::survey::{Reader, Survey};
 use crate::output::finding::{Finding, Outcome, Severity, counted};
-use crate::text::quantity::rough_duration;
-use crate::text::shell::quoted;
+use weir_admin::text::quantity::rough_duration;
+use weir_admin::text::shell::quoted;
 
 /// Lag in time from which a group is far behind.
 const FAR_BEHIND: Duration = Duration::from_secs(600);

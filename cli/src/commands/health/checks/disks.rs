@@ -6,7 +6,7 @@ use weir_protocol::ids::BrokerId;
 
 use crate::commands::health::survey::{Contact, Survey};
 use crate::output::finding::{Finding, Outcome, Severity, counted};
-use crate::text::quantity::rough_duration;
+use weir_admin::text::quantity::rough_duration;
 
 /// A disk is nearly full if less than this part of it is free, ...
 const MIN_FREE_PERCENT: u64 = 10;

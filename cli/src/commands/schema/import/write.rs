@@ -15,7 +15,7 @@ use crate::output::remark;
 use crate::process::interrupted::{end_by, signalled};
 use crate::registry::{Definition, Registry, RegistryError, Route, Setting};
 use crate::terminal::progress::LateBar;
-use crate::text::shell::quoted;
+use weir_admin::text::shell::quoted;
 
 const IMPORT: &str = "IMPORT";
 

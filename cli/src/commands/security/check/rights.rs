@@ -8,7 +8,7 @@ use super::found;
 use super::survey::Survey;
 use crate::commands::security::authority::NODE_PRINCIPAL;
 use crate::output::finding::{Outcome, Severity};
-use crate::text::acl_words::{operation_word, resources};
+use weir_admin::text::acl_words::{operation_word, resources};
 
 fn allowing(acls: &[Acl]) -> impl Iterator<Item = &Acl> {
     acls.iter().filter(|acl| acl.permission == Permission::Allow)

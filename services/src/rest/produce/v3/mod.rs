@@ -24,7 +24,7 @@ use super::schemas::{Choice, Schemas};
 use super::split::Splitter;
 use super::write::{Outcome, write};
 use crate::host::Caller;
-use crate::rest::pool::Purpose;
+use crate::pool::Purpose;
 use crate::rest::{Call, Rest, formats, refusals};
 use crate::threads::compute;
 use crate::web::{self, Body, Refusal, Response};

@@ -4,7 +4,7 @@
 
 use clap::ValueEnum;
 
-use crate::text::timestamp;
+use weir_admin::text::timestamp;
 
 const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];

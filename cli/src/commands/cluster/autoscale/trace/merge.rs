@@ -12,7 +12,7 @@ use super::direction::Direction;
 use super::fault::Fault;
 use super::series::{Series, step_s};
 use super::summary::{self, Notes};
-use crate::text::quantity;
+use weir_admin::text::quantity;
 
 /// The longest gap that is short for any step. Prometheus looks back as far.
 const SHORT_GAP_S: u64 = 300;

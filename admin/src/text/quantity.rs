@@ -27,12 +27,12 @@ const LEAST_UNREADABLE: u64 = 100;
 const NO_LIMIT: u64 = i64::MAX as u64;
 
 /// `15m`, `7d` or `1h30m`. A number without a unit is refused.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+pub fn duration(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| "write a duration with its unit, such as 90s, 15m, 2h or 7d".to_owned())
 }
 
 /// A duration as its two greatest units: `7d`, `2h 3m`.
-pub(crate) fn rough_duration(duration: Duration) -> String {
+pub fn rough_duration(duration: Duration) -> String {
     const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3600), ("m", 60), ("s", 1)];
     let mut seconds = duration.as_secs();
     let mut parts = Vec::new();
@@ -46,7 +46,7 @@ pub(crate) fn rough_duration(duration: Duration) -> String {
 }
 
 /// `64MiB`, `10GB` or a plain number of bytes.
-pub(crate) fn size_bytes(text: &str) -> Result<u64, String> {
+pub fn size_bytes(text: &str) -> Result<u64, String> {
     let refused = || "write a size such as 64MiB, 10GB or 1048576".to_owned();
     let digits = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
@@ -61,7 +61,7 @@ pub(crate) fn size_bytes(text: &str) -> Result<u64, String> {
 
 /// The value that Kafka expects for the setting `name`. A duration or size with a unit becomes a number in the unit
 /// that the name ends with; every other value is returned as it is, for the cluster to judge.
-pub(crate) fn value_of_setting(name: &str, value: &str) -> String {
+pub fn value_of_setting(name: &str, value: &str) -> String {
     let converted = match unit_ms(name) {
         Some(unit_ms) => in_units_of(value, unit_ms.into()),
         None if is_size(name) => size_bytes(value).ok().map(u128::from),
@@ -71,7 +71,7 @@ pub(crate) fn value_of_setting(name: &str, value: &str) -> String {
 }
 
 /// The value of the setting `name` for people, with a readable form beside a long number: `604800000 (7d)`.
-pub(crate) fn readable_value_of_setting(name: &str, value: &str) -> String {
+pub fn readable_value_of_setting(name: &str, value: &str) -> String {
     let readable =
         value.parse::<u64>().ok().filter(|number| *number >= LEAST_UNREADABLE).and_then(|number| match unit_ms(name) {
             _ if number == NO_LIMIT => Some("no limit".to_owned()),

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use hyper::StatusCode;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -15,7 +16,6 @@ use uuid::Uuid;
 use weir_client::{Client, ClientConfig, Producer, ProducerConfig};
 use weir_protocol::messages::StrBytes;
 
-use super::refusals::UNAVAILABLE;
 use crate::host::Caller;
 use crate::web::Refusal;
 
@@ -31,15 +31,19 @@ const MAX_KNOWN_TOPICS: usize = 100;
 /// The time after which a client notices new partitions.
 const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
 /// The time for which a request waits for its turn, or for a partition's next leader.
-pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+/// The time for which a page waits for a broker.
+const PAGE_PATIENCE: Duration = Duration::from_secs(5);
 /// Pause before a broker is asked again.
-pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The work of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(crate) enum Purpose {
     /// Requests that wait for no records.
     Brief,
+    /// The same for a page of the console, which rather says that a broker is missing than waits for it.
+    Page,
     Read,
     /// A client has the share sessions of only one queue, so the limits here bound those too.
     Receive {
@@ -50,10 +54,10 @@ pub(super) enum Purpose {
 
 /// All that ACLs and quotas know of a caller.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Identity(String, IpAddr);
+pub(crate) struct Identity(String, IpAddr);
 
 impl Identity {
-    pub(super) fn of(caller: &dyn Caller) -> Self {
+    pub(crate) fn of(caller: &dyn Caller) -> Self {
         Self(caller.name().to_owned(), caller.address().ip())
     }
 }
@@ -67,15 +71,18 @@ struct Pooled {
 
 impl Pooled {
     fn new(key: (Identity, Purpose), config: ClientConfig) -> Self {
-        let client =
-            Client::new(ClientConfig { retry_for: Some(PATIENCE), metadata_max_age: METADATA_MAX_AGE, ..config });
+        let mut config = ClientConfig { retry_for: Some(PATIENCE), metadata_max_age: METADATA_MAX_AGE, ..config };
+        if key.1 == Purpose::Page {
+            (config.retry_for, config.request_timeout) = (Some(PAGE_PATIENCE), PAGE_PATIENCE);
+        }
+        let client = Client::new(config);
         let config = ProducerConfig { names_refused_records: true, ..ProducerConfig::default() };
         let member_id = StrBytes::from_string(Uuid::new_v4().to_string());
         Self { key, producer: Producer::new(client.clone(), config), client, member_id }
     }
 }
 
-pub(super) struct Pool {
+pub(crate) struct Pool {
     readers: Arc<Semaphore>,
     brief: Arc<Semaphore>,
     idle: Mutex<Idle>,
@@ -98,19 +105,19 @@ impl Idle {
 }
 
 impl Pool {
-    pub(super) fn new() -> Arc<Self> {
+    pub(crate) fn new() -> Arc<Self> {
         let [readers, brief] = [MAX_READERS, MAX_BRIEF].map(Semaphore::new).map(Arc::new);
         Arc::new(Self { readers, brief, idle: Mutex::default() })
     }
 
-    pub(super) async fn lease(self: &Arc<Self>, caller: &dyn Caller, purpose: Purpose) -> Result<Lease, Refusal> {
+    pub(crate) async fn lease(self: &Arc<Self>, caller: &dyn Caller, purpose: Purpose) -> Result<Lease, Refusal> {
         let busy = |limit, what| {
-            Refusal::coded(
-                UNAVAILABLE,
+            Refusal::new(
+                StatusCode::SERVICE_UNAVAILABLE,
                 format!("This node serves {limit} {what} already: try again, or at another node"),
             )
         };
-        let place = if purpose == Purpose::Brief {
+        let place = if matches!(purpose, Purpose::Brief | Purpose::Page) {
             let place = timeout(PATIENCE, self.brief.clone().acquire_owned()).await;
             place.ok().and_then(Result::ok).ok_or_else(|| busy(MAX_BRIEF, "requests"))?
         } else {
@@ -136,29 +143,29 @@ async fn sweep(pool: Weak<Pool>) {
 }
 
 /// A client in use.
-pub(super) struct Lease {
+pub(crate) struct Lease {
     pool: Arc<Pool>,
     pooled: Pooled,
     _place: OwnedSemaphorePermit,
 }
 
 impl Lease {
-    pub(super) fn client(&self) -> &Client {
+    pub(crate) fn client(&self) -> &Client {
         &self.pooled.client
     }
 
     /// An idempotent producer with `acks=all`.
-    pub(super) fn producer(&mut self) -> &mut Producer {
+    pub(crate) fn producer(&mut self) -> &mut Producer {
         &mut self.pooled.producer
     }
 
     /// Its name in a share group.
-    pub(super) fn member_id(&self) -> StrBytes {
+    pub(crate) fn member_id(&self) -> StrBytes {
         self.pooled.member_id.clone()
     }
 
     /// Keeps the client for a later request. It must have nothing in flight.
-    pub(super) fn give_back(self) {
+    pub(crate) fn give_back(self) {
         if self.client().metadata().topics.len() > MAX_KNOWN_TOPICS {
             return;
         }

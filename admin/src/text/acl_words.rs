@@ -3,7 +3,7 @@
 use weir_protocol::acl::{Acl, Operation, PatternType, ResourceType, WILDCARD};
 
 /// The value of `--operation`: `describe-configs` for `DescribeConfigs`.
-pub(crate) fn operation_word(operation: Operation) -> String {
+pub fn operation_word(operation: Operation) -> String {
     let mut word = String::new();
     for letter in operation.name().chars() {
         word.extend((letter.is_ascii_uppercase() && !word.is_empty()).then_some('-'));
@@ -13,7 +13,7 @@ pub(crate) fn operation_word(operation: Operation) -> String {
 }
 
 /// The option that names a resource of this type, without its dashes.
-pub(crate) fn resource_option(resource_type: ResourceType) -> &'static str {
+pub fn resource_option(resource_type: ResourceType) -> &'static str {
     match resource_type {
         ResourceType::Topic => "topic",
         ResourceType::Group => "group",
@@ -25,7 +25,7 @@ pub(crate) fn resource_option(resource_type: ResourceType) -> &'static str {
 }
 
 /// The resources of an ACL in words: `topic orders`, `topic orders (prefix)`, `cluster`.
-pub(crate) fn resources(acl: &Acl) -> String {
+pub fn resources(acl: &Acl) -> String {
     let kind = resource_option(acl.resource_type);
     match (acl.resource_type, acl.pattern_type) {
         (ResourceType::Cluster, PatternType::Literal) => kind.to_owned(),
@@ -35,7 +35,7 @@ pub(crate) fn resources(acl: &Acl) -> String {
 }
 
 /// An ACL in words: `allow User:alice read on topic orders from 192.0.2.7`.
-pub(crate) fn sentence(acl: &Acl) -> String {
+pub fn sentence(acl: &Acl) -> String {
     let permission = acl.permission.name().to_ascii_lowercase();
     let from = if *acl.host == *WILDCARD { String::new() } else { format!(" from {}", acl.host) };
     format!("{permission} {} {} on {}{from}", acl.principal, operation_word(acl.operation), resources(acl))

@@ -4,7 +4,7 @@
 const SHOWN: usize = 3;
 
 /// The known names nearest to `name`, nearest first; none that differs in more than a third of its letters.
-pub(crate) fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let allowed = (name.chars().count() / 3).max(1);
     let near =
         known.into_iter().map(|known| (distance(name, known), known)).filter(|(distance, _)| *distance <= allowed);
@@ -14,7 +14,7 @@ pub(crate) fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) 
 }
 
 /// The end of a sentence about an unknown name.
-pub(crate) fn did_you_mean(nearest: &[String]) -> String {
+pub fn did_you_mean(nearest: &[String]) -> String {
     match nearest {
         [] => String::new(),
         _ => format!("; did you mean {}?", nearest.join(" or ")),

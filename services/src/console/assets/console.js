@@ -1,0 +1,32 @@
+// The keys and the buttons of every page. Pages are made on the server, and no script parses a record.
+
+import "./charts.js";
+import "./updates.js";
+
+/** Time for which a button says that it has copied. */
+const COPIED_MS = 1500;
+
+document.addEventListener("keydown", (event) => {
+  const isTyping = document.activeElement?.matches("input, textarea, select");
+  const search = document.querySelector("input[type=search]");
+  if (event.key === "/" && !isTyping && search instanceof HTMLInputElement) {
+    event.preventDefault();
+    search.focus();
+  }
+});
+
+document.addEventListener("click", async ({ target }) => {
+  if (!(target instanceof HTMLElement && target.matches("[data-copy]") && target.previousElementSibling)) return;
+  try {
+    await navigator.clipboard.writeText(target.previousElementSibling.textContent ?? "");
+    target.textContent = "Copied";
+    setTimeout(() => (target.textContent = "Copy"), COPIED_MS);
+  } catch {
+    // Without TLS, only localhost has a clipboard.
+    getSelection()?.selectAllChildren(target.previousElementSibling);
+  }
+});
+
+// On a phone the sections are one row, which may be wider than the screen.
+const current = document.querySelector(".side [aria-current]");
+if (current instanceof HTMLElement) current.parentElement?.scrollTo(current.offsetLeft - innerWidth / 3, 0);

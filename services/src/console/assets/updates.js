@@ -1,0 +1,79 @@
+// Replaces a part of the page with the server's newer one: while the user looks at it, filters a list or fills in a form.
+
+const REFRESH_MS = 5000;
+/** Pause in the typing after which the server is asked. */
+const TYPING_MS = 150;
+
+/** Ends the request in progress, so that a late answer never replaces a newer one. */
+let request = new AbortController();
+let typing = 0;
+
+/** @param {string} text */
+function say(text) {
+  const status = document.getElementById("status");
+  if (status && status.textContent !== text) status.textContent = text;
+}
+
+/**
+ * Fetches a page, and takes over the content of its element `id`.
+ * @param {string} id @param {string} address @param {RequestInit} [options] @param {() => boolean} [isWanted]
+ */
+async function update(id, address, options = {}, isWanted = () => true) {
+  request.abort();
+  const { signal } = (request = new AbortController());
+  try {
+    const response = await fetch(address, { ...options, signal });
+    if (response.redirected || response.status === 401) return say("The session has ended. Reload the page to sign in.");
+    const newer = new DOMParser().parseFromString(await response.text(), "text/html").getElementById(id);
+    const older = document.getElementById(id);
+    say(newer ? "" : `The page is out of date: the server answers with status ${response.status}.`);
+    if (newer && older && !older.isEqualNode(newer) && isWanted()) older.replaceChildren(...newer.childNodes);
+  } catch {
+    if (!signal.aborted) say("The page is out of date: the server does not answer.");
+  }
+}
+
+/** Whether the page is visible, and a refresh would take nothing from the user. @returns {boolean} */
+function isOnlyWatched() {
+  const isUsed = document.querySelector("main :is(:focus-visible, :active, details[open], .chart svg:hover)");
+  const isScrolled = [...document.querySelectorAll(".table, .document")].some((it) => it.scrollLeft || it.scrollTop);
+  return !document.hidden && !isUsed && !isScrolled && !getSelection()?.toString();
+}
+
+async function refresh() {
+  // The header keeps an open tab from prolonging its session.
+  if (isOnlyWatched()) await update("main", location.href, { headers: { "Weir-Refresh": "1" } }, isOnlyWatched);
+  setTimeout(refresh, REFRESH_MS);
+}
+
+/** @param {HTMLFormElement} form */
+function follow(form) {
+  const fields = new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]));
+  for (const secret of form.querySelectorAll("[type=password]")) fields.delete(secret.getAttribute("name") ?? "");
+  if (form.dataset.filters) {
+    history.replaceState(null, "", `?${fields}`);
+    update(form.dataset.filters, location.href);
+  } else if (form.querySelector("#plan")) {
+    update("plan", location.pathname, { method: "POST", body: fields });
+  }
+}
+
+document.addEventListener("input", ({ target }) => {
+  const form = target instanceof Element && !target.closest("#plan") && target.closest("form");
+  if (!form) return;
+  // A confirmation holds only for the plan that the user has read.
+  const sure = form.elements.namedItem("sure");
+  if (sure instanceof HTMLInputElement) sure.checked = false;
+  clearTimeout(typing);
+  typing = setTimeout(follow, TYPING_MS, form);
+});
+
+// A double click must not write a record twice.
+document.addEventListener("submit", (event) => {
+  if (!(event.target instanceof HTMLFormElement && event.target.querySelector("#plan"))) return;
+  if (event.target.ariaBusy) event.preventDefault();
+  event.target.ariaBusy = "true";
+});
+addEventListener("pageshow", () => document.querySelector("form[aria-busy]")?.removeAttribute("aria-busy"));
+
+if (document.querySelector("[data-refreshed]")) setTimeout(refresh, REFRESH_MS);

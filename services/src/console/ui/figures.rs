@@ -1,0 +1,82 @@
+//! Numbers, sizes and times for people. Counts are exact, and times are in UTC.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use maud::{Markup, html};
+use weir_admin::text::quantity::rough_duration;
+use weir_client::timestamp;
+
+/// The content of a cell that has no value.
+pub(crate) const NONE: &str = "–";
+
+/// An integer as `1,234,567`. Offsets and ids are written without it, so that they can be copied.
+pub(crate) fn count(integer: impl Display) -> String {
+    let mut text = integer.to_string();
+    let first = usize::from(text.starts_with('-'));
+    for at in (first + 1..=text.len()).rev().step_by(3).skip(1) {
+        text.insert(at, ',');
+    }
+    text
+}
+
+/// `1 topic`, `2 topics`.
+pub(crate) fn counted(integer: impl Display, noun: &str) -> String {
+    let count = count(integer);
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
+
+/// `12.3k`.
+pub(crate) fn rough(number: f64) -> String {
+    scaled(number, ["", "k", "M", "G", "T", "P"])
+}
+
+/// `12.3 MB`.
+pub(crate) fn bytes(bytes: u64) -> String {
+    scaled(bytes as f64, [" B", " kB", " MB", " GB", " TB", " PB"])
+}
+
+/// `12.3 MB/s`.
+pub(crate) fn byte_rate(per_second: f64) -> String {
+    bytes(per_second.ceil() as u64) + "/s"
+}
+
+fn scaled(mut number: f64, [mut unit, larger @ ..]: [&str; 6]) -> String {
+    for next in larger {
+        if number.abs() >= 999.5 {
+            (number, unit) = (number / 1000.0, next);
+        }
+    }
+    let steps = if number.abs() < 100.0 { 10.0 } else { 1.0 };
+    // The sum of no numbers is -0, and adding 0 drops that sign.
+    format!("{}{unit}", (number * steps).round() / steps + 0.0)
+}
+
+/// `250ms`, `2h 3m`.
+pub(crate) fn span(ms: i64) -> String {
+    if (1..1000).contains(&ms) { format!("{ms}ms") } else { rough_duration(Duration::from_millis(ms.max(0) as u64)) }
+}
+
+/// `2026-01-02 03:04:05.678`.
+pub(crate) fn time(timestamp_ms: i64) -> Markup {
+    let exact = timestamp::format(timestamp_ms);
+    html! { time title="UTC" { (exact.trim_end_matches('Z').replace('T', " ")) } }
+}
+
+/// `2h 3m ago`, with the time under the pointer.
+pub(crate) fn ago(timestamp_ms: i64) -> Markup {
+    let (exact, age_ms) = (timestamp::format(timestamp_ms), timestamp::now_ms().saturating_sub(timestamp_ms));
+    html! { time datetime=(exact) title=(exact) { @if age_ms < 1000 { "now" } @else { (span(age_ms)) " ago" } } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_are_exact_and_sizes_have_three_digits() {
+        assert_eq!([0, -999, 1000, i64::MAX].map(count), ["0", "-999", "1,000", "9,223,372,036,854,775,807"]);
+        assert_eq!([0, 999, 12_345, 999_600].map(bytes), ["0 B", "999 B", "12.3 kB", "1 MB"]);
+        assert_eq!([-0.0, 0.25, 123_456.0].map(rough), ["0", "0.3", "123k"]);
+    }
+}
