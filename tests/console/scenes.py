@@ -1,0 +1,74 @@
+"""States of a cluster that several files need."""
+
+import json
+from urllib.parse import quote
+
+from confluent_kafka import KafkaException, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+from harness import PATIENCE_S, eventually
+
+
+def call(cluster, path, document):
+    """Posts to the registry or to the HTTP API, as the administrator."""
+    headers = {"Content-Type": "application/json", "Accept": "*/*"}
+    answer = cluster.visitor().request("POST", path, json.dumps(document), headers)
+    assert answer.status == 200, answer
+    return json.loads(answer.body)
+
+
+def register(cluster, subject, schema, kind="AVRO"):
+    """Returns the id of the schema."""
+    document = {"schema": schema if isinstance(schema, str) else json.dumps(schema), "schemaType": kind}
+    return eventually(lambda: call(cluster, f"/subjects/{quote(subject, safe='')}/versions", document))["id"]
+
+
+def commit(cluster, group, topic, offsets):
+    """Makes a group without members, with an offset for each partition."""
+    consumer = cluster.consumer(group)
+
+    def attempt():
+        try:
+            return consumer.commit(offsets=[TopicPartition(topic, *it) for it in enumerate(offsets)], asynchronous=False)
+        except KafkaException as error:
+            raise AssertionError(error) from error
+
+    eventually(attempt)
+    consumer.close()
+
+
+def receive(cluster, queue):
+    """Locks the next record of a queue, and returns its receipt."""
+    return eventually(lambda: call(cluster, f"/queues/{queue}/receive?timeout=1000", {})["records"])[0]["receipt"]
+
+
+def queue_with_dead_letters(cluster, queue, records):
+    cluster.weir("queue", "create", queue, "--lock", "1h")
+    cluster.settle()
+    cluster.produce(queue, records)
+    call(cluster, f"/queues/{queue}/acknowledge", {"reject": [receive(cluster, queue) for _ in records]})
+    eventually(lambda: len(values(cluster, f"dlq.{queue}")) >= len(records))
+
+
+def open_transaction(cluster, transaction, topic, value="{}"):
+    """Returns the producer, which has written one record."""
+    producer = cluster.producer({"transactional.id": transaction, "client.id": transaction, "transaction.timeout.ms": 900_000})
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    producer.produce(topic, value, partition=0)
+    assert producer.flush(PATIENCE_S) == 0
+    return producer
+
+
+def values(cluster, topic):
+    return cluster.weir("consume", topic, "--from", "earliest", "--exit-at-end", "--format", r"%s<end>").split("<end>")[:-1]
+
+
+def slow_move(cluster, topic):
+    """Creates a topic on the brokers 1 and 2, and begins a move to 1 and 3 that takes more than an hour."""
+    throttled = {"follower.replication.throttled.replicas": "0:3"}
+    admin = AdminClient(cluster.config())
+    admin.create_topics([NewTopic(topic, 1, replica_assignment=[[1, 2]], config=throttled)])[topic].result()
+    cluster.weir("config", "set", "broker", 3, "follower.replication.throttled.rate=1024")
+    cluster.settle()
+    cluster.produce(topic, [bytes(200_000)] * 40)
+    cluster.weir("partition", "move", f"{topic}-0=1,3")

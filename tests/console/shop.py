@@ -1,0 +1,183 @@
+"""An online shop on a secured cluster, so that every page has something to show."""
+
+import itertools
+import json
+import math
+import random
+import struct
+import time
+
+import scenes
+from harness import User
+from routes import ROUTES
+
+COMPACTED = ["cleanup.policy=compact", "segment.ms=20000", "min.cleanable.dirty.ratio=0.1"]
+TIERED = ["remote.storage.enable=true", "segment.bytes=1MiB", "local.retention.ms=20s", "retention.ms=90d"]
+# Partitions, the application that writes, its records a second, and settings.
+TOPICS = {
+    "orders": (6, "checkout", 40, ["retention.ms=30d"]),
+    "carts": (3, "storefront", 60, ["retention.ms=1d"]),
+    "page-views": (6, "storefront", 300, TIERED),
+    "searches": (3, "storefront", 45, []),
+    "payments": (3, "checkout", 30, ["schema.validation.value=payload"]),
+    "customers": (3, "checkout", 6, COMPACTED),
+    "inventory": (3, "warehouse", 25, COMPACTED),
+    "shipments": (2, "warehouse", 12, []),
+    "invoices": (1, "checkout", 4, []),
+    "returns": (1, "warehouse", 0, []),
+}
+# The group, its topics, its protocol, and the most records that this member reads in a second.
+MEMBERS = [
+    ("billing", ["orders", "payments"], "consumer", 36),
+    ("billing", ["orders", "payments"], "consumer", 36),
+    ("fulfilment", ["orders", "inventory"], "classic", 500),
+    ("analytics", ["page-views", "searches"], "classic", 240),
+    ("accounting", ["invoices"], "consumer", 100),
+]
+NAMES = {
+    "topic": "orders",
+    "partition": 0,
+    "offset": 1,
+    "group": "billing",
+    "queue": "emails",
+    "transaction": "invoicing-1",
+    "subject": "payments-value",
+    "version": 2,
+    "broker": 1,
+    "user": "checkout",
+}
+# The routes that answer with a file or a stream.
+NO_PAGES = ("topics/{topic}/export",)
+# Forms that are filled in, and other states of pages.
+VARIANTS = {
+    "topic-tiered": "topics/page-views",
+    "topic-compacted": "topics/inventory",
+    "records-avro": "topics/payments/records",
+    "records-empty": "topics/returns/records",
+    "group-lagging": "groups/analytics",
+}
+PAYMENT_FIELDS = [
+    {"name": "order_id", "type": "long"},
+    {"name": "cents", "type": "long", "doc": "The amount, with tax."},
+    {"name": "currency", "type": "string", "default": "EUR"},
+    {"name": "method", "type": "string", "default": "card"},
+]
+STEP_S = 0.5
+STEPS_PER_REBALANCE = 30
+
+
+def settings(bucket):
+    return {"bucket.url": bucket, "bucket.upload.interval.ms": 10_000, "log.retention.check.interval.ms": 10_000}
+
+
+def pages():
+    """Returns the address of every page, by a name that suits a file."""
+    spelling = str.maketrans("/", "-", "{}")
+    return {str(it).translate(spelling): it.address(NAMES) for it in ROUTES if it.path not in NO_PAGES} | VARIANTS
+
+
+def avro(value):
+    """Encodes a string, or a number that is not negative."""
+    if isinstance(value, str):
+        return avro(len(value)) + value.encode()
+    rest, encoded = value << 1, bytearray()
+    while rest > 0x7F:
+        encoded.append(rest & 0x7F | 0x80)
+        rest >>= 7
+    return bytes([*encoded, rest])
+
+
+class Shop:
+    """The shop stands still between calls of `trade`."""
+
+    def __init__(self, cluster):
+        self.cluster, self.random, self.steps = cluster, random.Random(1), itertools.count()
+        self.order_ids = itertools.count(7_341_952_068_114_300_001)
+        for topic, (partitions, _, _, config) in TOPICS.items():
+            cluster.weir("topic", "create", topic, "--partitions", partitions, *(f"--config={it}" for it in config))
+        self._register_schemas()
+        self.users = self._create_users()
+        writers = {writer for _, writer, _, _ in TOPICS.values()}
+        self.producers = {it: cluster.producer({"client.id": f"{it}-service"}, self.users[it]) for it in writers}
+        self.members = [self._join(number, *member) for number, member in enumerate(MEMBERS, 1)]
+        self._write(seconds=3)
+        self._cause_trouble()
+
+    def _register_schemas(self):
+        for count in (2, 3, 4):
+            schema = {"type": "record", "name": "Payment", "namespace": "shop", "fields": PAYMENT_FIELDS[:count]}
+            self.payment_schema = scenes.register(self.cluster, "payments-value", schema)
+        returned = 'syntax = "proto3";\nmessage Return {\n  int64 order_id = 1;\n  string reason = 2;\n}\n'
+        scenes.register(self.cluster, "returns-value", returned, "PROTOBUF")
+        scenes.register(self.cluster, "orders-value", {"type": "object", "required": ["order_id"]}, "JSON")
+
+    def _create_users(self):
+        rights = {}
+        for topic, (_, writer, _, _) in TOPICS.items():
+            rights.setdefault(writer, ["--producer"]).append(f"--topic={topic}")
+        for group, topics, _, _ in MEMBERS:
+            rights[group] = ["--consumer", f"--group={group}", *(f"--topic={it}" for it in topics)]
+        self.cluster.weir("quota", "set", "--for-user", "storefront", "producer_byte_rate=24KiB")
+        self.cluster.weir("quota", "set", "--for-user", "analytics", "consumer_byte_rate=10MiB")
+        return {name: self.cluster.user(acl, name=name) for name, acl in rights.items()}
+
+    def _join(self, number, group, topics, protocol, rate):
+        config = {"client.id": f"{group}-{number}", "group.protocol": protocol, "fetch.min.bytes": 100_000}
+        config |= {"enable.auto.commit": True, "auto.commit.interval.ms": 1000}
+        consumer = self.cluster.consumer(group, config, self.users[group])
+        consumer.subscribe(topics)
+        return consumer, rate
+
+    def _cause_trouble(self):
+        cluster = self.cluster
+        mails = [json.dumps({"to": f"customer{number}@example.com", "template": "order-shipped"}) for number in range(40)]
+        scenes.queue_with_dead_letters(cluster, "emails", mails[:4])
+        cluster.produce("emails", mails[4:])
+        scenes.receive(cluster, "emails")
+        scenes.commit(cluster, "nightly-export", "orders", [2] * 6)
+        self.invoicing = scenes.open_transaction(cluster, "invoicing-1", "invoices")
+        cluster.weir("produce", "orders", "-v", "{}", user=self.users["analytics"], check=False)
+        cluster.weir("produce", "payments", "-v", "12.50 EUR", user=self.users["checkout"], check=False)
+        cluster.weir("topic", "list", user=User("warehouse", "an old password"), check=False)
+        scenes.slow_move(cluster, "product-images")
+
+    def _record(self, topic):
+        pick, number = self.random.choice, self.random.randrange
+        order, customer, product = next(self.order_ids), f"customer-{number(1000, 1400)}", f"SKU-{number(100, 300)}"
+        city, cents = pick(["Lisbon", "Zürich", "Oslo", "Kraków", "Lyon", "Leeds"]), number(500, 40_000)
+        if topic == "payments":
+            fields = map(avro, [order, cents, "EUR", pick(["card", "transfer", "voucher"])])
+            return customer, struct.pack(">bI", 0, self.payment_schema) + b"".join(fields)
+        if topic == "inventory":
+            return product, json.dumps({"sku": product, "in_stock": number(500), "warehouse": city})
+        if topic in ("orders", "invoices", "shipments"):
+            state, items = pick(["placed", "paid", "paid", "shipped"]), [{"sku": product, "quantity": number(1, 4)}]
+            return customer, json.dumps({"order_id": order, "status": state, "total": cents / 100, "city": city, "items": items})
+        return customer, json.dumps({"customer": customer, "city": city, "path": f"/products/{product}"})
+
+    def _write(self, seconds, at_s=0):
+        for phase, (topic, (_, writer, rate, _)) in enumerate(TOPICS.items()):
+            demand = 1 + 0.35 * math.sin(at_s / 11 + phase) + 0.12 * math.sin(at_s / 3) + self.random.uniform(-0.1, 0.1)
+            for _ in range(round(rate * seconds * demand)):
+                key, value = self._record(topic)
+                self.producers[writer].produce(topic, value, key, headers={"trace-id": self.random.randbytes(8).hex()})
+            self.producers[writer].poll(0)
+
+    def trade(self, is_over):
+        """Writes and reads until `is_over()`. A third member of `billing` comes and goes."""
+        while not is_over():
+            step = next(self.steps)
+            self._write(STEP_S, step * STEP_S)
+            for consumer, rate in self.members:
+                consumer.consume(round(rate * STEP_S), 0)
+            if step % STEPS_PER_REBALANCE == 0:
+                if len(self.members) > len(MEMBERS):
+                    self.members.pop()[0].close()
+                else:
+                    self.members.append(self._join(3, *MEMBERS[0]))
+            time.sleep(STEP_S - time.monotonic() % STEP_S)
+
+    def close(self):
+        for consumer, _ in self.members:
+            consumer.close()
+        self.producers = self.invoicing = None
