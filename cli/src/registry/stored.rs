@@ -5,6 +5,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
+use weir_admin::records::payload;
+use weir_admin::schemas::reference;
 use weir_client::json_tree;
 use weir_schema::Format;
 
@@ -60,15 +62,13 @@ impl Definition {
 
     /// Whether a rule changes records as they are written, such as one that encrypts fields.
     pub(crate) fn has_write_rules(&self) -> bool {
-        let lists = self.rule_set.iter().flat_map(|set| [&set["domainRules"], &set["encodingRules"]]);
-        let mut rules = lists.filter_map(Value::as_array).flatten();
-        rules.any(|rule| rule["kind"] != "CONDITION" && rule["mode"] != "READ" && rule["disabled"] != true)
+        self.rule_set.as_ref().is_some_and(payload::has_write_rules)
     }
 }
 
 impl Reference {
     /// The version that stands for a subject's latest one.
-    pub(crate) const LATEST: i32 = -1;
+    pub(crate) const LATEST: i32 = reference::LATEST;
 
     /// The version that is meant. A subject without a context lies in that of `referrer`.
     pub(crate) fn place(&self, referrer: &str) -> Place {
@@ -82,10 +82,7 @@ impl FromStr for Reference {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parts = text.split_once('=').filter(|(name, target)| !name.is_empty() && !target.is_empty());
-        let (name, target) = parts.ok_or("write NAME=SUBJECT or NAME=SUBJECT:VERSION, such as money.proto=money:2")?;
-        let numbered = target.rsplit_once(':').and_then(|(subject, version)| Some((subject, version.parse().ok()?)));
-        let (subject, version) = numbered.unwrap_or((target.strip_suffix(":latest").unwrap_or(target), Self::LATEST));
+        let (name, subject, version) = reference::parse(text)?;
         Ok(Self { name: name.to_owned(), subject: subject.to_owned(), version })
     }
 }

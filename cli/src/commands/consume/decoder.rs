@@ -10,13 +10,13 @@ use std::collections::HashMap;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use serde::de::IgnoredAny;
 use tokio::runtime::Handle;
+use weir_admin::records::payload::{Decoded, Part};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
-use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
-use weir_schema::{Format, JsonStyle, Schema};
+use weir_schema::frame::{Frame, SchemaId};
+use weir_schema::{JsonStyle, Schema};
 
 use crate::error::CommandError;
 use crate::output::remark;
@@ -47,13 +47,6 @@ struct Known {
     asked_at: Instant,
 }
 
-/// The schemas of those parts of a record that are JSON now.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Decoded {
-    pub(super) key: Option<SchemaId>,
-    pub(super) value: Option<SchemaId>,
-}
-
 impl Decoder {
     /// Fails at a wrong address or login, before any record is taken.
     pub(super) async fn start(registry: Registry, style: JsonStyle, decodes_keys: bool) -> Result<Self, CommandError> {
@@ -68,18 +61,15 @@ impl Decoder {
     /// Replaces the key and the value by their JSON.
     pub(super) fn decode(&mut self, partition: &TopicPartition, record: &mut Record) -> Result<Decoded, CommandError> {
         let mut decoded = Decoded::default();
-        let key = self.decodes_keys.then_some(("key", KEY_HEADER, &mut record.key, &mut decoded.key));
-        for (part, header, data, id) in
-            key.into_iter().chain([("value", VALUE_HEADER, &mut record.value, &mut decoded.value)])
-        {
-            let tag = record.headers.iter().rfind(|(name, _)| name == header).and_then(|(_, tag)| tag.as_deref());
-            let Some(frame) = data.as_deref().and_then(|data| Frame::read(tag, data)) else { continue };
-            let style = self.style;
-            match self.look_up(format!("{}-{part}", partition.topic), frame.id)?.json(frame, tag.is_none(), style) {
-                Ok(json) => (*id, *data) = (Some(frame.id), Some(json)),
+        let (style, decodes_keys) = (self.style, self.decodes_keys);
+        for part in Part::BOTH.into_iter().filter(|part| decodes_keys || *part == Part::Value) {
+            let Some(Frame { id, .. }) = part.frame(record) else { continue };
+            let schema = self.look_up(part.subject(&partition.topic), id)?.schema.as_ref().map_err(String::clone);
+            match schema.and_then(|schema| part.decode(record, schema, style)) {
+                Ok(json) => decoded.replace(record, part, id, json),
                 Err(reason) => self.tell(&format!(
-                    "the {part} at offset {} of {partition} is not decoded with schema {}: {reason}",
-                    record.offset, frame.id
+                    "the {part} at offset {} of {partition} is not decoded with schema {id}: {reason}",
+                    record.offset
                 )),
             }
         }
@@ -121,21 +111,6 @@ impl Decoder {
                 "{text}{}",
                 if self.remarks == MAX_REMARKS { "\nfurther such records are not named" } else { "" }
             ));
-        }
-    }
-}
-
-impl Known {
-    fn json(&self, frame: Frame<'_>, is_prefix: bool, style: JsonStyle) -> Result<Bytes, String> {
-        let schema = self.schema.as_ref()?;
-        let framed_as = |format| {
-            let ((message, payload), mut json) = (frame.content(format)?, Vec::new());
-            schema.decode(&message, payload, style, &mut json).map(|()| json.into())
-        };
-        match framed_as(schema.format()) {
-            // The client of kafkajs writes no path of a message. A path up to three deep cannot be mistaken for a field.
-            Err(error) if is_prefix && schema.format() == Format::Protobuf => framed_as(Format::Avro).or(Err(error.0)),
-            outcome => outcome.map_err(|error| error.0),
         }
     }
 }

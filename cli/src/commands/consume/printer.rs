@@ -1,25 +1,17 @@
 //! How a record is printed: its value as it is, as the user lays it out, or all of it as one line of JSON.
-//!
-//! In JSON a key or a value is a string if it is UTF-8, null if it is absent, and otherwise `{"base64": "..."}`, so
-//! that every written value can be recovered from the output. The same holds for header values; a header's name is text
-//! by Kafka's rule. A decoded key or value is its own JSON, and a field beside it names its schema.
 
-use std::borrow::Cow;
 use std::io::{self, BufWriter, Write};
 
 use bytes::Bytes;
 use clap::ValueEnum;
-use serde::Serialize;
-use serde_json::Value;
-use serde_json::value::RawValue;
+use weir_admin::records::line;
+use weir_admin::records::payload::Decoded;
+use weir_admin::text::timestamp;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::{Header, Record, TimestampType};
-use weir_schema::frame::SchemaId;
 
-use super::decoder::Decoded;
 use super::record_format::RecordFormat;
 use super::record_text::RecordText;
-use weir_admin::text::{base64, timestamp};
 
 /// Size of the output buffer, which is also flushed after the records of each poll.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -61,45 +53,6 @@ pub(super) struct Printer<W: Write> {
     layout: Layout,
 }
 
-#[derive(Debug, Serialize)]
-struct JsonRecord<'a> {
-    topic: &'a str,
-    partition: i32,
-    offset: i64,
-    /// Milliseconds since 1970, if the record has a timestamp.
-    timestamp: Option<i64>,
-    key: Option<JsonBytes<'a>>,
-    value: Option<JsonBytes<'a>>,
-    headers: Vec<JsonHeader<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key_schema: Option<Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value_schema: Option<Value>,
-}
-
-#[derive(Debug, Serialize)]
-struct JsonHeader<'a> {
-    key: Cow<'a, str>,
-    value: Option<JsonBytes<'a>>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(untagged)]
-enum JsonBytes<'a> {
-    Text(&'a str),
-    Binary { base64: String },
-    Decoded(&'a RawValue),
-}
-
-impl<'a> From<&'a Bytes> for JsonBytes<'a> {
-    fn from(bytes: &'a Bytes) -> Self {
-        match std::str::from_utf8(bytes) {
-            Ok(text) => Self::Text(text),
-            Err(_) => Self::Binary { base64: base64::encode(bytes) },
-        }
-    }
-}
-
 impl<W: Write> Printer<W> {
     pub(super) fn new(out: W, layout: Layout) -> Self {
         Self { out: BufWriter::with_capacity(BUFFER_BYTES, out), layout }
@@ -113,7 +66,7 @@ impl<W: Write> Printer<W> {
         decoded: Decoded,
     ) -> io::Result<()> {
         match &self.layout {
-            Layout::Json => serde_json::to_writer(&mut self.out, &json(partition, record, decoded))?,
+            Layout::Json => line::write(&mut self.out, partition, record, decoded)?,
             Layout::Line(fields) => {
                 for field in fields {
                     write_field(&mut self.out, *field, partition, record)?;
@@ -158,36 +111,6 @@ pub(super) fn write_headers(out: &mut impl Write, headers: &[Header], null: &[u8
         out.write_all(value.as_deref().unwrap_or(null))?;
     }
     Ok(())
-}
-
-/// The headers as a record's line of JSON has them.
-pub(super) fn headers_as_json(headers: &[Header]) -> String {
-    serde_json::to_string(&headers.iter().map(json_header).collect::<Vec<_>>()).expect("texts are JSON")
-}
-
-fn json_header((name, value): &Header) -> JsonHeader<'_> {
-    JsonHeader { key: String::from_utf8_lossy(name), value: value.as_ref().map(JsonBytes::from) }
-}
-
-fn json<'a>(partition: &'a TopicPartition, record: &'a Record, decoded: Decoded) -> JsonRecord<'a> {
-    let part = |bytes: &'a Bytes, schema: Option<SchemaId>| {
-        schema.and_then(|_| serde_json::from_slice(bytes).ok()).map_or_else(|| bytes.into(), JsonBytes::Decoded)
-    };
-    let name = |id| match id {
-        SchemaId::Number(number) => Value::from(number),
-        SchemaId::Guid(guid) => Value::from(guid.to_string()),
-    };
-    JsonRecord {
-        topic: &partition.topic,
-        partition: partition.partition.get(),
-        offset: record.offset,
-        timestamp: Some(record.timestamp).filter(|&timestamp| timestamp >= 0),
-        key: record.key.as_ref().map(|key| part(key, decoded.key)),
-        value: record.value.as_ref().map(|value| part(value, decoded.value)),
-        headers: record.headers.iter().map(json_header).collect(),
-        key_schema: decoded.key.map(name),
-        value_schema: decoded.value.map(name),
-    }
 }
 
 #[cfg(test)]

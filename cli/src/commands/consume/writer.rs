@@ -14,10 +14,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc as threads;
 
 use tokio::sync::mpsc;
+use weir_admin::records::payload::Decoded;
 use weir_client::PolledRecords;
 
 use super::Offsets;
-use super::decoder::{Decoded, Decoder};
+use super::decoder::Decoder;
 use super::printer::Printer;
 use crate::error::CommandError;
 use crate::process::schema_thread;

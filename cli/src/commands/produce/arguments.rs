@@ -11,6 +11,7 @@ use weir_client::ProducerConfig;
 use weir_protocol::ids::PartitionIndex;
 
 use super::encoder::SchemaOptions;
+use super::import::{Import, Kept};
 use super::line::{ConsoleLine, LineFormat};
 use super::lines::LineError;
 use super::text::LineEnd;
@@ -29,6 +30,7 @@ use crate::terminal;
     "echo hello | weir produce orders",
     "weir produce orders --file lines.txt --key-separator :",
     "weir produce orders --schema latest --file orders.jsonl",
+    "weir produce orders --records --file export.jsonl",
 ])]
 pub(crate) struct Arguments {
     /// The topic.
@@ -52,6 +54,13 @@ pub(crate) struct Arguments {
     /// Each line holds a key, this text, and the value.
     #[arg(long, value_name = "TEXT", group = "keys", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     key_separator: Option<String>,
+    /// Each line is a record with key, value and headers, as `weir consume -o json` prints it and the console exports it.
+    #[arg(long, group = "keys", conflicts_with_all = ["value", "value_file", "tombstone"])]
+    records: bool,
+    /// With --records, take these fields from each line too.
+    #[arg(long, value_enum, value_name = "FIELD", value_delimiter = ',', requires = "records",
+          conflicts_with_all = ["key", "key_separator", "value", "value_file"])]
+    keep: Vec<Kept>,
     /// Keep every byte of a line but its line feed: also a carriage return before that, and a byte order mark.
     #[arg(long)]
     exact: bool,
@@ -117,6 +126,7 @@ impl Arguments {
             headers: self.headers.iter().map(|header| (header.0.clone(), header.1.clone())).collect(),
             partition: self.partition.map(PartitionIndex),
             timestamp: self.timestamp,
+            import: self.records.then(|| Import { kept: self.keep.clone(), encoded: self.schemas.parts() }),
             console: self.console.clone().unwrap_or_default(),
         }
     }

@@ -4,9 +4,10 @@
 
 use bytes::Bytes;
 use clap::{Args, ValueHint};
+use weir_admin::records::payload::{self, Part};
 use weir_client::NewRecord;
-use weir_schema::frame::{FIRST_MESSAGE, write_tag};
-use weir_schema::{JsonStyle, Schema};
+use weir_schema::Schema;
+use weir_schema::frame::FIRST_MESSAGE;
 
 use super::Arguments;
 use crate::error::{CommandError, Failure};
@@ -37,6 +38,14 @@ pub(super) struct SchemaOptions {
     /// The full name of the Protobuf message of keys.
     #[arg(long, help_heading = HELP_HEADING, value_name = "NAME", requires = "key_schema")]
     key_message: Option<String>,
+}
+
+impl SchemaOptions {
+    /// The parts that get a schema.
+    pub(super) fn parts(&self) -> Vec<Part> {
+        let key = self.key_schema.as_ref().map(|_| Part::Key);
+        key.into_iter().chain(self.schema.as_ref().map(|_| Part::Value)).collect()
+    }
 }
 
 /// A key or a value that its schema does not allow.
@@ -139,10 +148,7 @@ impl Encoding {
         // JSON has no zero byte, and UTF-16 has many.
         let json = str::from_utf8(json).ok().filter(|json| !json.contains('\0'));
         let json = json.ok_or("it is not text in UTF-8: convert it with iconv")?;
-        let mut bytes = Vec::with_capacity(json.len());
-        write_tag(self.id, self.schema.format(), &self.message, &mut bytes);
-        self.schema.encode(&self.message, json, JsonStyle::Plain, &mut bytes).map_err(|error| error.0)?;
-        Ok(bytes.into())
+        payload::encode(self.id, &self.schema, &self.message, json)
     }
 }
 

@@ -7,6 +7,7 @@ use weir_protocol::ids::PartitionIndex;
 use weir_protocol::records::Header;
 
 use super::encoder::Misfit;
+use super::import::Import;
 use super::lines::MAX_LINE_BYTES;
 use crate::error::Failure;
 
@@ -29,6 +30,9 @@ pub(super) enum InputError {
     /// A line, counted from one, that its schema does not allow.
     #[error("line {0}: {1}; the lines before it were written")]
     Misfit(u64, Misfit),
+    /// A line, counted from one, that `--records` cannot take.
+    #[error("line {0}: {1}; the lines before it were written")]
+    NoRecord(u64, String),
     /// Text whose line feeds take two bytes.
     #[error(
         "the input is in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8`; `weir produce --exact` takes any bytes"
@@ -41,7 +45,13 @@ pub(super) enum InputError {
 
 impl Failure for InputError {
     fn hint(&self) -> Option<String> {
-        if let Self::Misfit(_, misfit) = self { misfit.hint() } else { None }
+        match self {
+            Self::Misfit(_, misfit) => misfit.hint(),
+            Self::NoRecord(..) => {
+                Some(r#"--records takes one object a line, such as {"key":"a","value":"b"}"#.to_owned())
+            }
+            _ => None,
+        }
     }
 }
 
@@ -80,6 +90,8 @@ pub(super) struct LineFormat {
     pub(super) partition: Option<PartitionIndex>,
     /// The timestamp of every record.
     pub(super) timestamp: Option<i64>,
+    /// The way to read lines that are whole records, if they are.
+    pub(super) import: Option<Import>,
     /// Further parts of each line.
     pub(super) console: ConsoleLine,
 }
@@ -93,6 +105,9 @@ impl LineFormat {
             found => Ok(found),
         };
         let mut record = self.record_of(None);
+        if let Some(import) = &self.import {
+            return import.record(&line, record).map_err(|reason| InputError::NoRecord(number, reason));
+        }
         let mut rest = line;
         if let Some(separators) = &self.console.headers
             && let Some((headers, after)) = cut(&rest, &separators.end, "headers and value")?

@@ -12,6 +12,7 @@
 
 mod arguments;
 mod encoder;
+mod import;
 mod line;
 mod lines;
 mod text;
@@ -183,7 +184,7 @@ impl Sender<'_> {
                     count => format!(" ({count} records were written)"),
                 };
                 let doing = format!("write to topic {}{written}", self.arguments.topic);
-                Err(CommandError::client(doing, crate::error::refusal::of_producer(&error, &self.arguments.topic)))
+                Err(CommandError::client(doing, weir_admin::failure::of_producer(&error, &self.arguments.topic)))
             }
         }
     }

@@ -14,11 +14,11 @@ use std::thread;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::signal::unix::SignalKind;
 use tokio::task::{JoinHandle, spawn_blocking};
+use weir_admin::records::line::headers_as_json;
 use weir_client::ShareRecord;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::share::AcknowledgeType;
 
-use crate::commands::consume::printer::headers_as_json;
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
 use weir_admin::text::base64;

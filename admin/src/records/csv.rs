@@ -1,0 +1,51 @@
+//! A record as a row of CSV (RFC 4180), for spreadsheets.
+//!
+//! A text that a spreadsheet would run as a formula gets an apostrophe before it. Null is an empty cell without quotes, and
+//! bytes that are not UTF-8 are `base64:...`. So only a [line of JSON](super::line) keeps a record exactly.
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use weir_protocol::ids::TopicPartition;
+use weir_protocol::records::Record;
+
+use super::line::headers_as_json;
+use crate::text::{base64, timestamp};
+
+/// The first row. Without the byte order mark, Excel does not take a file for UTF-8.
+pub const HEADING: &str = "\u{feff}topic,partition,offset,timestamp,key,value,headers\r\n";
+
+/// Writes one row, with its end.
+pub fn write(out: &mut impl Write, partition: &TopicPartition, record: &Record) -> io::Result<()> {
+    let time = if record.timestamp < 0 { String::new() } else { timestamp::format(record.timestamp) };
+    cell(out, partition.topic.as_bytes())?;
+    write!(out, ",{},{},{time}", partition.partition, record.offset)?;
+    let headers = headers_as_json(&record.headers);
+    for bytes in [record.key.as_deref(), record.value.as_deref(), Some(headers.as_bytes())] {
+        out.write_all(b",")?;
+        bytes.map_or(Ok(()), |bytes| cell(out, bytes))?;
+    }
+    out.write_all(b"\r\n")
+}
+
+fn cell(out: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
+    let text = str::from_utf8(bytes).map_or_else(|_| format!("base64:{}", base64::encode(bytes)).into(), Cow::from);
+    write!(out, "\"{}{}\"", if is_formula(&text) { "'" } else { "" }, text.replace('"', "\"\""))
+}
+
+fn is_formula(text: &str) -> bool {
+    let start = text.trim_start_matches(|letter: char| letter.is_whitespace() || letter.is_control());
+    let is_number = text.parse().is_ok_and(f64::is_finite);
+    start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) && !is_number
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_formula_is_known_behind_blanks_and_a_negative_number_is_none() {
+        assert!(["=1+1", "+A1", "-1-1", "@SUM(A1)", "\t=1", "\0 =1", "＝1", "-inf"].into_iter().all(is_formula));
+        assert!(!["", "-12.5", "a=1"].into_iter().any(is_formula));
+    }
+}

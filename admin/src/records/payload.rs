@@ -1,0 +1,105 @@
+//! Turns a key or a value that names a schema into JSON, and JSON into the bytes that Confluent's serializers write.
+//!
+//! Both need a thread with [`weir_schema::limits::STACK_BYTES`].
+
+use std::fmt;
+
+use bytes::Bytes;
+use serde_json::Value;
+use weir_protocol::records::Record;
+use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER, write_tag};
+use weir_schema::{Format, JsonStyle, Schema};
+
+/// A part of a record that may have a schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Part {
+    /// The key.
+    Key,
+    /// The value.
+    Value,
+}
+
+impl Part {
+    /// Both parts.
+    pub const BOTH: [Self; 2] = [Self::Key, Self::Value];
+
+    /// The header that may name its schema.
+    pub fn header(self) -> &'static str {
+        [KEY_HEADER, VALUE_HEADER][self as usize]
+    }
+
+    /// Its usual subject.
+    pub fn subject(self, topic: &str) -> String {
+        format!("{topic}-{self}")
+    }
+
+    /// Its bytes; `None` if it is null.
+    pub fn of(self, record: &Record) -> Option<&Bytes> {
+        [&record.key, &record.value][self as usize].as_ref()
+    }
+
+    /// The id of its schema. Any bytes may look like one.
+    pub fn frame(self, record: &Record) -> Option<Frame<'_>> {
+        Frame::read(self.tag(record), self.of(record)?)
+    }
+
+    /// Its JSON, or the reason why it does not fit `schema`.
+    pub fn decode(self, record: &Record, schema: &Schema, style: JsonStyle) -> Result<Bytes, String> {
+        let frame = self.frame(record).ok_or("it names no schema")?;
+        let framed_as = |format| {
+            let ((message, payload), mut json) = (frame.content(format)?, Vec::new());
+            schema.decode(&message, payload, style, &mut json).map(|()| json.into())
+        };
+        match framed_as(schema.format()) {
+            // The client of kafkajs writes no path of a message. A path up to three deep cannot be mistaken for a field.
+            Err(error) if self.tag(record).is_none() && schema.format() == Format::Protobuf => {
+                framed_as(Format::Avro).or(Err(error.0))
+            }
+            outcome => outcome.map_err(|error| error.0),
+        }
+    }
+
+    fn tag(self, record: &Record) -> Option<&[u8]> {
+        record.headers.iter().rfind(|(name, _)| name == self.header())?.1.as_deref()
+    }
+}
+
+impl fmt::Display for Part {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        to.write_str(["key", "value"][*self as usize])
+    }
+}
+
+/// The schemas of those parts of a record that are JSON now.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Decoded {
+    /// The schema of the key.
+    pub key: Option<SchemaId>,
+    /// The schema of the value.
+    pub value: Option<SchemaId>,
+}
+
+impl Decoded {
+    /// Replaces a part of `record` by its JSON, and notes the schema.
+    pub fn replace(&mut self, record: &mut Record, part: Part, id: SchemaId, json: Bytes) {
+        match part {
+            Part::Key => (self.key, record.key) = (Some(id), Some(json)),
+            Part::Value => (self.value, record.value) = (Some(id), Some(json)),
+        }
+    }
+}
+
+/// The bytes of `json` as the `message` of the schema with `id`, or the reason why it does not fit.
+pub fn encode(id: i32, schema: &Schema, message: &[u32], json: &str) -> Result<Bytes, String> {
+    let mut bytes = Vec::with_capacity(json.len());
+    write_tag(id, schema.format(), message, &mut bytes);
+    schema.encode(message, json, JsonStyle::Plain, &mut bytes).map_err(|error| error.0)?;
+    Ok(bytes.into())
+}
+
+/// Whether a schema's `ruleSet` has writers change the data, as by encrypting a field. [`encode`] runs no rule.
+pub fn has_write_rules(rule_set: &Value) -> bool {
+    let lists = [&rule_set["domainRules"], &rule_set["encodingRules"]];
+    let mut rules = lists.into_iter().filter_map(Value::as_array).flatten();
+    rules.any(|rule| rule["kind"] != "CONDITION" && rule["mode"] != "READ" && rule["disabled"] != true)
+}
