@@ -10,6 +10,7 @@
 //! | `rights` | the ACLs that apply to a subject |
 //! | `proposals` | the steps of a registration, a look-up and a test |
 //! | `routes` | HTTP |
+//! | `subjects` | the calls of the console |
 //!
 //! # A registration
 //!
@@ -30,26 +31,30 @@ mod rights;
 mod routes;
 mod state;
 mod store;
+mod subjects;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use weir_admin::records::payload;
 use weir_client::json_tree as tree;
 use weir_protocol::acl::Operation;
 use weir_schema::frame::SchemaId;
 use weir_schema::{Format, Schema};
 
-use self::api::SchemaRequest;
+pub(crate) use self::api::{Reference, SchemaRequest};
 use self::cache::Cache;
 use self::decide::Proposal;
 use self::names::DEFAULT_CONTEXT;
 use self::parser::CachingParser;
 pub(crate) use self::rights::Rights;
-use self::state::{Entry, Shown, State};
+pub(crate) use self::state::{Entry, Level, Mode, name_of, named};
+use self::state::{Shown, State};
 use self::store::log::Log;
 use self::store::{KafkaLog, Patience, Store};
+pub(crate) use self::subjects::{Listed, Rules, Subject, Subjects};
 use crate::host::{Caller, Host};
 use crate::web::Refusal;
 
@@ -86,6 +91,8 @@ pub(crate) struct Registered {
     /// Its version in the subject that was asked for, if it has one there.
     pub(crate) version: Option<i32>,
     pub(crate) schema: Arc<Schema>,
+    /// Whether its rules have writers change the data, as by encrypting a field.
+    pub(crate) has_write_rules: bool,
 }
 
 /// For other services, with the rights of their caller.
@@ -156,7 +163,9 @@ impl Registry {
     }
 
     async fn registered(&self, entry: &Arc<Entry>) -> Result<Registered, Refusal> {
-        Ok(Registered { id: entry.id, version: Some(entry.version), schema: self.parser.schema(entry).await? })
+        let has_write_rules = entry.content.extras().rule_set.as_ref().is_some_and(payload::has_write_rules);
+        let schema = self.parser.schema(entry).await?;
+        Ok(Registered { id: entry.id, version: Some(entry.version), schema, has_write_rules })
     }
 
     /// An id keeps its meaning, so a hit needs no request. But a number that the subject `hint` lacks here may have just

@@ -31,7 +31,9 @@ use crate::pool::Pool;
 use crate::registry::Registry;
 use crate::web::{self, Body, Memory, Refusal, Request, Response};
 use formats::JSON;
+pub(crate) use produce::write::write;
 use routes::{Action, Names};
+pub(crate) use topics::Topic;
 
 const OPENAPI: &str = include_str!("openapi.json");
 

@@ -1,5 +1,6 @@
 //! The body of a request, bounded in size and time, and charged to the memory that all bodies share.
 
+use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -100,6 +101,11 @@ impl Memory {
         charge.ok_or_else(|| Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message))
     }
 
+    /// An empty buffer that is charged as it grows.
+    pub(crate) fn buffer(&self) -> io::Result<impl Write + AsRef<[u8]> + use<>> {
+        Ok(Charged { bytes: Vec::new(), charge: self.charge(0).map_err(|full| io::Error::other(full.message))? })
+    }
+
     /// Charges `bytes` until they have been sent.
     pub(crate) fn hold(&self, bytes: Vec<u8>) -> Result<Bytes, Refusal> {
         Ok(Bytes::from_owner(Charged { charge: self.charge(bytes.len())?, bytes }))
@@ -109,6 +115,18 @@ impl Memory {
 struct Charged {
     bytes: Vec<u8>,
     charge: OwnedSemaphorePermit,
+}
+
+impl Write for Charged {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let more = Memory(self.charge.semaphore().clone()).charge(bytes.len());
+        self.charge.merge(more.map_err(|full| io::Error::other(full.message))?);
+        self.bytes.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 impl AsRef<[u8]> for Charged {

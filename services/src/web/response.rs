@@ -1,9 +1,9 @@
 //! Answers: whole ones, streams, and refusals.
 
-use std::convert::Infallible;
+use std::io;
 
 use bytes::Bytes;
-use futures_util::stream::{BoxStream, Stream, StreamExt};
+use futures_util::stream::{BoxStream, Stream, StreamExt, iter};
 use http_body_util::{Either, Full, StreamBody};
 use hyper::StatusCode;
 use hyper::body::Frame;
@@ -12,7 +12,7 @@ use serde::Serialize;
 
 /// An answer.
 pub(crate) type Response = hyper::Response<Content>;
-type Content = Either<Full<Bytes>, StreamBody<BoxStream<'static, Result<Frame<Bytes>, Infallible>>>>;
+type Content = Either<Full<Bytes>, StreamBody<BoxStream<'static, Result<Frame<Bytes>, io::Error>>>>;
 
 /// An answer with the status 200.
 pub(crate) fn whole(content_type: &'static str, body: impl Into<Bytes>) -> Response {
@@ -27,6 +27,21 @@ pub(crate) fn json(content_type: &'static str, value: &impl Serialize) -> Respon
 /// The same, with a body that is asked for its next chunk when the client has room for it.
 pub(crate) fn stream(content_type: &'static str, chunks: impl Stream<Item = Bytes> + Send + 'static) -> Response {
     typed(content_type, Either::Right(StreamBody::new(chunks.map(|chunk| Ok(Frame::data(chunk))).boxed())))
+}
+
+/// The same for a stream that may fail. An error is its last chunk; then the connection closes without the end of the body.
+pub(crate) fn breakable_stream(
+    content_type: &'static str,
+    chunks: impl Stream<Item = Result<Bytes, Bytes>> + Send + 'static,
+) -> Response {
+    let chunks =
+        chunks.flat_map(|chunk| iter(chunk.map_or_else(|last| vec![Some(last), None], |chunk| vec![Some(chunk)])));
+    let frames = chunks.then(|chunk| async {
+        // Hyper writes when the body has nothing ready, and drops its buffer at an error.
+        tokio::task::yield_now().await;
+        chunk.map(Frame::data).ok_or_else(|| io::Error::other("the stream has failed"))
+    });
+    typed(content_type, Either::Right(StreamBody::new(frames.boxed())))
 }
 
 /// An answer with the status 204.

@@ -1,6 +1,7 @@
 // The keys and the buttons of every page. Pages are made on the server, and no script parses a record.
 
 import "./charts.js";
+import "./records.js";
 import "./updates.js";
 
 /** Time for which a button says that it has copied. */

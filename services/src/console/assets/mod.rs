@@ -16,6 +16,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("console.css", "text/css; charset=utf-8", STYLES),
     ("console.js", SCRIPT, include_str!("console.js")),
     ("charts.js", SCRIPT, include_str!("charts.js")),
+    ("records.js", SCRIPT, include_str!("records.js")),
     ("updates.js", SCRIPT, include_str!("updates.js")),
     ("icon.svg", "image/svg+xml", include_str!("icon.svg")),
 ];

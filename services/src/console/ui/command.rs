@@ -13,6 +13,7 @@ pub(crate) struct Command {
     name: &'static str,
     words: Vec<String>,
     options: Vec<String>,
+    /// The command before the pipe.
     input: Option<String>,
 }
 
@@ -47,7 +48,17 @@ impl Command {
 
     /// Pipes a line into the command.
     pub(crate) fn input(self, line: impl Display) -> Self {
-        Self { input: Some(line.to_string()), ..self }
+        Self { input: Some(format!(r"printf '%s\n' {}", shell_word(&line.to_string()))), ..self }
+    }
+
+    /// Pipes the output of `source` into the command.
+    pub(crate) fn piped_from(self, source: &Self) -> Self {
+        Self { input: Some(source.to_string()), ..self }
+    }
+
+    /// Shows `weir` with arguments that are complete and not quoted.
+    pub(crate) fn line(arguments: &[String]) -> Markup {
+        parts::command(&arguments.iter().fold("weir".to_owned(), |line, word| line + " " + &shell_word(word)))
     }
 }
 
@@ -58,8 +69,8 @@ fn shell_word(word: &str) -> String {
 
 impl Display for Command {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(line) = &self.input {
-            write!(to, r"printf '%s\n' {} | ", shell_word(line))?;
+        if let Some(source) = &self.input {
+            write!(to, "{source} | ")?;
         }
         write!(to, "weir {}", self.name)?;
         let (words, options) = (self.words.iter().map(|word| shell_word(word)), self.options.iter().cloned());

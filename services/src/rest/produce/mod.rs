@@ -11,7 +11,7 @@ mod schemas;
 mod split;
 pub(super) mod v2;
 pub(super) mod v3;
-mod write;
+pub(super) mod write;
 
 use std::collections::HashMap;
 use std::sync::Arc;

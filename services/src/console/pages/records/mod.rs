@@ -1,0 +1,31 @@
+//! The records of a topic: browse, search, follow, export, write and send again.
+//!
+//! The node keeps nothing between two requests. The position of a search is in the link to its next step, which the user or
+//! `records.js` follows.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `selection`, `reading` | the search that an address asks for; its memory and errors |
+//! | `schemas`, `content`, `hex` | the schemas that records name; a key or a value for people |
+//! | `list`, `bar`, `histogram`, `rows`, `progress` | the table of records, and its parts |
+//! | `record`, `export` | the page of one record; downloads |
+//! | `headers`, `draft`, `write` | a record in the fields of a form; the forms that write it |
+
+mod bar;
+mod content;
+mod draft;
+pub(crate) mod export;
+mod headers;
+mod hex;
+mod histogram;
+pub(crate) mod list;
+mod progress;
+mod reading;
+pub(crate) mod record;
+mod rows;
+mod schemas;
+mod selection;
+pub(crate) mod write;
+
+pub(crate) use rows::preview;
+pub(crate) use selection::link;
