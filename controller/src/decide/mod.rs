@@ -44,6 +44,7 @@ mod manual_assignment;
 mod metered;
 mod move_pointers;
 mod note_fleet;
+mod note_session_secret;
 mod note_vote;
 mod placement;
 mod preferred_leaders;
@@ -114,6 +115,7 @@ pub use move_pointers::{
     PointerChange, PointerMove, Upload,
 };
 pub use note_fleet::{NoteFleetRequest, NoteFleetResponse};
+pub use note_session_secret::{NoteSessionSecretRequest, session_secret};
 pub use note_vote::{NoteVoteRequest, NoteVoteResponse, REMOVED_VOTERS, removed_voters};
 pub use preferred_leaders::returnable_leaderships;
 pub use register_broker::{LogState, RegisterBrokerRequest, RegisterBrokerResponse};
@@ -303,6 +305,8 @@ requests! {
     NoteVote(NoteVoteRequest) -> NoteVoteResponse = note_vote::decide;
     /// Record the stages of the brokers that serverless mode has added.
     NoteFleet(NoteFleetRequest) -> NoteFleetResponse = note_fleet::decide;
+    /// Records the secret of the console's sessions.
+    NoteSessionSecret(NoteSessionSecretRequest) -> bool = note_session_secret::decide;
     /// Finalize feature levels.
     UpdateFeatures(UpdateFeaturesRequest) -> UpdateFeaturesResponse = update_features::decide;
     /// Create ACLs.

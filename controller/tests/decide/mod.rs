@@ -23,6 +23,7 @@ mod invariants;
 mod many_topics;
 mod move_pointers;
 mod note_fleet;
+mod note_session_secret;
 mod note_vote;
 mod outage;
 mod placement;
