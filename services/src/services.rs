@@ -4,19 +4,20 @@ use std::io;
 use std::sync::Arc;
 
 use crate::console::Console;
-use crate::host::{Host, WebListener};
+use crate::decoding::Schemas;
+use crate::host::{ConsoleSetup, HTTP_CLIENT_ID, Host, WebListener};
 use crate::registry::Registry;
 use crate::rest::Rest;
 use crate::threads::Threads;
 use crate::validation::Validator;
-use crate::web::{Body, Refusal, Request, Response, Routes, Server};
+use crate::web::{Body, Guest, Head, Refusal, Request, Response, Routes, Server};
 
 /// The services of one node. Dropping it ends their threads.
 pub struct Services {
     threads: Threads,
     registry: Arc<Registry>,
     rest: Arc<Rest>,
-    console: Arc<Console>,
+    host: Arc<dyn Host>,
     server: Option<Server>,
 }
 
@@ -24,8 +25,13 @@ impl Services {
     /// Starts nothing: each service begins its work at its first use.
     pub fn new(host: Arc<dyn Host>) -> Self {
         let registry = Registry::new(host.clone());
-        let console = Console::new(host.clone(), registry.clone());
-        Self { threads: Threads::default(), rest: Rest::new(host, registry.clone()), console, registry, server: None }
+        Self {
+            threads: Threads::default(),
+            rest: Rest::new(host.clone(), registry.clone()),
+            host,
+            registry,
+            server: None,
+        }
     }
 
     /// Makes the check of records for the broker.
@@ -33,9 +39,15 @@ impl Services {
         Arc::new(Validator::new(self.registry.clone(), self.threads.clone()))
     }
 
+    /// Makes the source of schemas for the broker's search.
+    pub fn schemas(&self) -> Arc<dyn weir_insight::search::Schemas> {
+        Arc::new(Schemas { registry: self.registry.clone(), threads: self.threads.clone() })
+    }
+
     /// Serves `listener`, and returns its URL. The caller's runtime accepts the connections.
-    pub fn listen(&mut self, listener: WebListener) -> io::Result<&str> {
-        let paths = Paths { rest: self.rest.clone(), console: self.console.clone(), registry: self.registry.clone() };
+    pub fn listen(&mut self, listener: WebListener, console: ConsoleSetup) -> io::Result<&str> {
+        let console = Console::new(self.host.clone(), self.registry.clone(), &listener, console);
+        let paths = Paths { rest: self.rest.clone(), console, registry: self.registry.clone() };
         Ok(self.server.insert(Server::start(listener, paths, self.threads.clone())?).url())
     }
 
@@ -56,18 +68,25 @@ impl Drop for Services {
 /// The registry is at the root, and so gets every path that no other service has.
 struct Paths {
     rest: Arc<Rest>,
-    console: Arc<Console>,
+    console: Console,
     registry: Arc<Registry>,
 }
 
 impl Routes for Paths {
-    async fn answer(&self, request: &Request, body: Body) -> Result<Response, Refusal> {
-        let segments = request.segments()?;
+    async fn answer(&self, guest: &Guest<'_>, head: Head, body: Body) -> Result<Response, Refusal> {
+        let segments: Vec<String> = head.segments()?.into_iter().map(String::from).collect();
         let path: Vec<&str> = segments.iter().map(AsRef::as_ref).collect();
+        if let Some(path) = self.console.claim(&path) {
+            return Ok(Box::pin(self.console.answer(guest, head, path, body)).await);
+        }
+        if let Some(redirect) = self.console.welcome(&head, &path) {
+            return Ok(redirect);
+        }
+        // The console's cookie counts for no other service.
+        let caller = guest.log_in(&head, HTTP_CLIENT_ID).await?;
+        let request = &Request::new(head, caller);
         Ok(if path.first().is_some_and(|first| Rest::serves(first)) {
             Box::pin(self.rest.answer(request, &path, body)).await
-        } else if let ["console", rest @ ..] = &*path {
-            Box::pin(self.console.answer(request, rest, body)).await
         } else {
             Box::pin(self.registry.answer(request, &path, body)).await
         })

@@ -12,6 +12,7 @@ pub mod catalog;
 pub(crate) mod cleaner;
 pub mod client_metrics_keys;
 pub mod connection_limits;
+pub(crate) mod console;
 pub(crate) mod consumer_intervals;
 pub mod definition;
 pub mod effective;

@@ -1,7 +1,9 @@
 //! The address of the web listener, and the Kafka listener whose security it shares.
 
 use weir_client::Address;
+use weir_client::http::Url;
 
+use super::console::{OAuthConfig, public_url};
 use super::effective::Layers;
 use super::{ConfigError, Key, ListenerConfig, Settings, Text, key};
 
@@ -17,6 +19,8 @@ pub struct WebConfig {
     pub secured_as: ListenerConfig,
     /// Whether every client must show a password, a token or a certificate.
     pub needs_login: bool,
+    pub(crate) public_url: Option<Url>,
+    pub(crate) oauth: Option<OAuthConfig>,
 }
 
 impl WebConfig {
@@ -56,7 +60,13 @@ impl WebConfig {
         if text.starts_with(':') && !secured_as.host.is_empty() {
             address.host.clone_from(&secured_as.host);
         }
-        Ok(Some(Self { address, needs_login: needs_login(secured_as), secured_as: secured_as.clone() }))
+        Ok(Some(Self {
+            address,
+            needs_login: needs_login(secured_as),
+            secured_as: secured_as.clone(),
+            public_url: public_url(settings)?,
+            oauth: OAuthConfig::read(settings)?,
+        }))
     }
 }
 

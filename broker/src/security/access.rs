@@ -4,13 +4,17 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use weir_client::host::SCHEMAS_TOPIC;
+use weir_client::host::{CONSOLE_CLIENT_ID, SCHEMAS_TOPIC};
 use weir_controller::image::MetadataImage;
+use weir_coordinator::clock::now_ms;
+use weir_insight::refusals::Standing;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::usage::USAGE_TOPIC;
 
 use crate::net::{Connection, ConnectionContext};
+use crate::security::acl_authoriser::denying;
 use crate::security::audit::{Event, Kind};
+use crate::security::refusals::{Fault, Incident};
 use crate::security::{Operation, Resource, Security, Session, WithSession};
 
 /// The most bytes of a resource's name in the log.
@@ -76,16 +80,32 @@ impl<'a> Access<'a> {
         let allows =
             |operation, resource| authoriser.allows(image.as_ref().map(|it| it.acls()), asker, operation, resource);
         // A right to write to all topics must not include the audit log or the bill.
-        let reads = || matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs);
         match resource {
-            Resource::Topic(name) if self.is_topic_of_brokers(name) && !reads() => {
+            Resource::Topic(name) if self.is_topic_of_brokers(name) && !reads(operation) => {
                 allows(Operation::ClusterAction, Resource::Cluster)
             }
             // The registry of each node keeps its state there. Users keep their rights, for a registry of their own.
-            Resource::Topic(SCHEMAS_TOPIC) if reads() || matches!(operation, Operation::Create | Operation::Write) => {
+            Resource::Topic(SCHEMAS_TOPIC)
+                if reads(operation) || matches!(operation, Operation::Create | Operation::Write) =>
+            {
                 allows(operation, resource) || allows(Operation::ClusterAction, Resource::Cluster)
             }
             _ => allows(operation, resource),
+        }
+    }
+
+    /// Decides as [`Access::allows`], and gives the reason.
+    pub(crate) fn standing(
+        &self,
+        image: &Arc<MetadataImage>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Standing {
+        let asker = self.session.asker(self.session.address(self.connection).ip());
+        match resource {
+            _ if self.allows(|| Some(image.clone()), operation, resource) => Standing::Allowed,
+            Resource::Topic(name) if self.is_topic_of_brokers(name) && !reads(operation) => Standing::Reserved,
+            _ => denying(image.acls(), asker, operation, resource).map_or(Standing::Missing, Standing::DeniedBy),
         }
     }
 
@@ -96,9 +116,10 @@ impl<'a> Access<'a> {
 
     /// Records a decision. A denial is logged once for each connection, operation and resource.
     pub(crate) fn note(&self, operation: Operation, resource: Resource<'_>, is_allowed: bool) {
-        let kind = Kind::of(operation, is_allowed);
+        let kind = self.kind_of(operation, is_allowed);
         if !is_allowed {
             self.security.counters.denials.fetch_add(1, Ordering::Relaxed);
+            self.note_refusal(Fault::Acl(operation, resource));
         } else if !self.security.audit.records(kind) {
             return;
         }
@@ -113,6 +134,25 @@ impl<'a> Access<'a> {
         }
         let (operation, resource_type) = (Some(operation.name()), Some(resource_type));
         self.record(kind, Event { is_allowed, operation, resource_type, resource: name, ..Event::default() });
+    }
+
+    /// Adds this request to the last refusals.
+    #[cold]
+    pub(crate) fn note_refusal(&self, fault: Fault<'_>) {
+        let (user, host) = (Some(self.session.principal().name()), self.session.address(self.connection).ip());
+        let incident = Incident { user, client_id: self.client_id, host, fault };
+        self.security.refusals.note(incident, format_args!("{:?}", self.api), now_ms());
+    }
+
+    fn kind_of(&self, operation: Operation, is_allowed: bool) -> Kind {
+        // Private requests have no client id, and the console is the only service that makes them for a user.
+        let is_of_console = self.session.acts_for_user() && self.client_id.is_none_or(|id| id == CONSOLE_CLIENT_ID);
+        let uses_records = is_allowed && matches!(operation, Operation::Read | Operation::Write);
+        if is_of_console && uses_records && self.security.audit.records(Kind::Console) {
+            Kind::Console
+        } else {
+            Kind::of(operation, is_allowed)
+        }
     }
 
     /// Records the content of a change that was made.
@@ -143,4 +183,8 @@ impl<'a> Access<'a> {
         };
         self.security.audit.record(kind, &event);
     }
+}
+
+fn reads(operation: Operation) -> bool {
+    matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs)
 }

@@ -143,6 +143,11 @@ impl Session {
         self.is_by_delegation_token.get()
     }
 
+    /// The time at which the client must have logged in again, if its session is limited.
+    pub(crate) fn expires_at(&self) -> Option<Instant> {
+        if let Progress::LoggedIn(Some(expiry)) = &*self.progress.borrow() { Some(expiry.at) } else { None }
+    }
+
     /// Completes a login. Returns false, and changes nothing, if an earlier one was of another principal.
     pub(crate) fn log_in(&self, principal: &Principal, is_by_delegation_token: bool, expiry: Option<Expiry>) -> bool {
         if self.principal.get_or_init(|| principal.clone()) != principal {

@@ -4,8 +4,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use weir_client::host::{Host, WebListener};
+use weir_client::host::{ConsoleSetup, Host, WebListener};
 use weir_client::validator::Validator;
+use weir_insight::search::Schemas;
 
 use super::Formatted;
 use super::Server;
@@ -16,6 +17,9 @@ use crate::backup::choose_cluster;
 use crate::config::BrokerConfig;
 use crate::process::{StartError, StartInterrupt};
 use crate::security::Security;
+
+/// The web listener with its console.
+type Web = (WebListener, ConsoleSetup);
 
 /// A running node.
 pub enum Node {
@@ -81,11 +85,11 @@ impl Node {
     }
 
     /// This node as the host of services; `None` on a controller alone. Only the first call gets the web listener.
-    pub fn host(&mut self) -> Option<(Arc<dyn Host>, Option<WebListener>)> {
+    pub fn host(&mut self) -> Option<(Arc<dyn Host>, Option<Web>)> {
         let Self::Broker(server) = self else { return None };
         let host =
             Arc::new(ServiceHost { node: server.broker.administration.clone(), clients: server.own_clients.clone() });
-        let listener = server.web.take().map(|web| web.open(&host, &server.endpoints));
+        let listener = server.web.take().map(|web| web.open(&host, &server.endpoints, &server.broker.links));
         Some((host, listener))
     }
 
@@ -93,6 +97,13 @@ impl Node {
     pub fn install_validator(&self, validator: Arc<dyn Validator>) {
         if let Self::Broker(server) = self {
             server.broker.validation.install(validator);
+        }
+    }
+
+    /// Has searches decode records with `schemas`. Until then, their clients are told to retry.
+    pub fn install_schemas(&self, schemas: Arc<dyn Schemas>) {
+        if let Self::Broker(server) = self {
+            server.broker.searches.install(schemas);
         }
     }
 

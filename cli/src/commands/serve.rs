@@ -14,6 +14,7 @@ use weir_broker::config::{BrokerConfig, RestoreOptions, serverless};
 use weir_broker::process::logging::{self, LogFormat};
 use weir_broker::process::{StartError, StartInterrupt};
 use weir_broker::server::Node;
+use weir_client::host::ConsoleMode;
 use weir_protocol::ids::BrokerId;
 use weir_services::Services;
 
@@ -167,12 +168,30 @@ fn start_services(node: &mut Node) -> Option<Services> {
     let (host, listener) = node.host()?;
     let mut services = Services::new(host);
     node.install_validator(services.validator());
-    match listener.map(|listener| services.listen(listener)) {
-        Some(Ok(url)) => tracing::info!(target: LOG_TARGET, %url, "schemas and records over HTTP are served"),
-        Some(Err(error)) => tracing::error!(target: LOG_TARGET, %error, "the web listener cannot be served"),
-        None => {}
+    node.install_schemas(services.schemas());
+    let Some((listener, console)) = listener else { return Some(services) };
+    let (console_url, mode) = (console.url.clone(), console.mode);
+    match services.listen(listener, console) {
+        Ok(url) => {
+            tracing::info!(target: LOG_TARGET, %url, "schemas and records over HTTP are served");
+            announce_console(&console_url, mode);
+        }
+        Err(error) => tracing::error!(target: LOG_TARGET, %error, "the web listener cannot be served"),
     }
     Some(services)
+}
+
+fn announce_console(url: &str, mode: ConsoleMode) {
+    match mode {
+        ConsoleMode::ReadWrite | ConsoleMode::ReadOnly => {
+            tracing::info!(target: LOG_TARGET, %url, "the console is served")
+        }
+        ConsoleMode::Withheld => tracing::info!(
+            target: LOG_TARGET,
+            "the console is off, because other machines reach it without a login: console.mode=read-write switches it on"
+        ),
+        ConsoleMode::Off => {}
+    }
 }
 
 /// Writes the words of Kafka's log for which Testcontainers and start scripts wait. They look on the standard output, and

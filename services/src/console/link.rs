@@ -65,11 +65,16 @@ impl Link {
 
     /// Sends the browser here.
     pub(super) fn redirect(&self) -> Response {
-        let mut response = web::empty();
-        *response.status_mut() = StatusCode::SEE_OTHER;
-        response.headers_mut().extend(HeaderValue::try_from(self.to_string()).map(|it| (LOCATION, it)));
-        response
+        redirect(&self.to_string())
     }
+}
+
+/// Sends the browser to any address.
+pub(super) fn redirect(address: &str) -> Response {
+    let mut response = web::empty();
+    *response.status_mut() = StatusCode::SEE_OTHER;
+    response.headers_mut().extend(HeaderValue::try_from(address).map(|it| (LOCATION, it)));
+    response
 }
 
 impl Display for Link {

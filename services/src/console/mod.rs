@@ -3,6 +3,8 @@
 //! | file | owns |
 //! |---|---|
 //! | `link`, `problem` | addresses; the reasons for which a page cannot be shown |
+//! | `site` | the console's origin, path and cookies, behind a proxy too |
+//! | `sign_in` | the user of a request, and the pages before there is one |
 //! | `visit` | one request: its user, its fields and its Kafka client |
 //! | `ui` | the parts of pages |
 //! | `assets` | style sheets, scripts and the icon |
@@ -15,21 +17,26 @@ mod pages;
 mod problem;
 mod route;
 mod routes;
+mod sign_in;
+mod site;
 mod ui;
 mod visit;
 
+use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 
 use hyper::Method;
 use hyper::header::{CONTENT_SECURITY_POLICY, HeaderValue, REFERRER_POLICY};
+use weir_protocol::acl::Operation;
 
-use crate::host::Host;
+use crate::host::{ConsoleMode, ConsoleSetup, Host, WebListener};
 use crate::pool::Pool;
 use crate::registry::Registry;
-use crate::web::{Body, Request, Response};
-use link::Link;
+use crate::web::{Body, Guest, Head, Request, Response};
 use problem::Problem;
-use route::Kind;
+use route::{Kind, Rule};
+use sign_in::{Admitted, Door};
+use site::Site;
 use ui::{Page, Reply};
 use visit::{Frame, Node, Visit};
 
@@ -40,30 +47,63 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 /// The service.
 pub(crate) struct Console {
     node: Node,
+    site: Site,
+    setup: ConsoleSetup,
 }
 
 impl Console {
     /// Starts nothing.
-    pub(crate) fn new(host: Arc<dyn Host>, registry: Arc<Registry>) -> Arc<Self> {
-        Arc::new(Self { node: Node { host, registry, pool: Pool::new() } })
+    pub(crate) fn new(
+        host: Arc<dyn Host>,
+        registry: Arc<Registry>,
+        listener: &WebListener,
+        setup: ConsoleSetup,
+    ) -> Self {
+        let site = Site::new(listener.public_url.as_ref(), listener.uses_tls, &host.cluster_id());
+        Self { node: Node { host, registry, pool: Pool::new() }, site, setup }
+    }
+
+    /// The rest of `path` below `/console`, if it leads there.
+    pub(crate) fn claim<'a>(&self, path: &'a [&'a str]) -> Option<&'a [&'a str]> {
+        self.site.below_home(path)
+    }
+
+    /// Leads a browser from the root to the console.
+    pub(crate) fn welcome(&self, head: &Head, path: &[&str]) -> Option<Response> {
+        // Java's `HttpURLConnection` asks for `text/html` by default, but never for XHTML.
+        let is_browser = || head.method() == Method::GET && head.accepted().any(|it| it == "application/xhtml+xml");
+        let is_welcome = self.site.is_root(path) && self.setup.mode != ConsoleMode::Off && is_browser();
+        is_welcome.then(|| self.site.home().redirect())
     }
 
     /// Answers a request for `path` below `/console`.
-    pub(crate) async fn answer(&self, request: &Request, path: &[&str], body: Body) -> Response {
+    pub(crate) async fn answer(&self, guest: &Guest<'_>, head: Head, path: &[&str], body: Body) -> Response {
         if let Some(asset) = assets::find(path) {
             return asset;
         }
-        let frame = Frame {
-            home: Link::home(""),
-            section: path.first().copied().unwrap_or_default().to_owned(),
-            user: Some(request.caller.name().to_owned()),
-            can_sign_out: false,
-            is_read_only: false,
+        let door = Door { site: &self.site, setup: &self.setup, guest, head: &head };
+        let mut response = match door.admit(path, body).await {
+            Continue((user, body)) => self.serve(user, head, path, body).await,
+            Break(response) => response,
         };
-        let outcome = self.visit(&frame, request, path, body).await;
-        let mut response = outcome.unwrap_or_else(|problem| Page::of_problem(&problem).response(&frame, &[]));
         response.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
         response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
+        response
+    }
+
+    async fn serve(&self, user: Admitted, head: Head, path: &[&str], body: Body) -> Response {
+        let frame = Frame {
+            home: self.site.home(),
+            section: path.first().copied().unwrap_or_default().to_owned(),
+            user: Some(user.caller.name().to_owned()),
+            can_sign_out: user.has_session,
+            is_read_only: self.setup.mode == ConsoleMode::ReadOnly,
+        };
+        let outcome = self.visit(&frame, &Request::new(head, user.caller), path, body).await;
+        let mut response = outcome.unwrap_or_else(|problem| Page::of_problem(&problem).response(&frame, &[]));
+        if let Some(renewed) = user.renewed {
+            self.site.session.set(&mut response, &renewed);
+        }
         response
     }
 
@@ -76,6 +116,11 @@ impl Console {
         }
         route.rule.check(&*request.caller, &place)?;
         let visit = Visit::begin(self.node.clone(), frame.clone(), place, request, body).await?;
+        // Before the handler, which ends early if the browser goes away. The query stays out: it may quote a record.
+        let is_action = visit.is_posted() && visit.values("do").next().is_some();
+        if is_action || matches!(route.rule, Rule::Topic(Operation::Read)) {
+            self.setup.sessions.note(&*visit.caller, &format!("{} {}", request.method(), visit.here().path()));
+        }
         let reply = (route.handler)(&visit).await;
         let gaps = visit.end(reply.is_ok());
         Ok(match reply.unwrap_or_else(|problem| Page::of_problem(&problem).into()) {

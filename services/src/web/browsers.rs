@@ -9,9 +9,11 @@ use hyper::http::request::Parts;
 use super::response::Refusal;
 
 /// Refuses a change that a page of another origin asks for. Programs send neither header, and pass.
-pub(super) fn check_origin(head: &Parts) -> Result<(), Refusal> {
+pub(super) fn check_origin(head: &Parts, public_origin: Option<&str>) -> Result<(), Refusal> {
     let is_own = || match (head.headers.get("sec-fetch-site"), head.headers.get(ORIGIN)) {
         (Some(site), _) => site == "same-origin" || site == "none",
+        // A proxy may have replaced `Host`.
+        (None, Some(origin)) if public_origin.is_some_and(|public| origin == public) => true,
         (None, Some(origin)) => {
             let authority = origin.to_str().ok().and_then(|origin| Some(origin.split_once("://")?.1));
             authority.zip(head.headers.get(HOST)).is_some_and(|(authority, host)| host == authority)
@@ -73,9 +75,13 @@ mod tests {
             (("sec-fetch-site", "cross-site"), false),
             (("origin", "http://localhost:9080"), true),
             (("origin", "http://localhost:3000"), false),
+            (("origin", "https://proxy"), true),
+            (("origin", "http://proxy"), false),
             (("origin", "null"), false),
         ] {
-            let check = |method| check_origin(&head(method, &[("host", "localhost:9080"), header])).is_ok();
+            let check = |method| {
+                check_origin(&head(method, &[("host", "localhost:9080"), header]), Some("https://proxy")).is_ok()
+            };
             assert_eq!(["GET", "POST", "PUT", "DELETE"].map(check), [true, passes, passes, passes], "{header:?}");
         }
     }

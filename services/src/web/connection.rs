@@ -1,4 +1,4 @@
-//! One connection: its TLS handshake, and the way of each request from its login to a service.
+//! One connection: its TLS handshake, and the way of each request to a service.
 
 use std::convert::Infallible;
 use std::io;
@@ -10,24 +10,23 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use hyper::StatusCode;
 use hyper::body::Incoming;
-use hyper::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
-use weir_protocol::sasl::Secret;
 
 use super::body::{Body, Memory};
 use super::browsers;
+use super::guest::Guest;
 use super::places::Place;
-use super::request::Request;
+use super::request::Head;
 use super::response::{Refusal, Response};
 use super::watched::Watched;
-use crate::host::{Caller, Entrance, Peer, Secured};
+use crate::host::{Entrance, Peer, Secured};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for the head of the next request. A load balancer must be the first to close an idle connection, and most wait 60 s.
@@ -45,8 +44,13 @@ const NOT_TLS: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: application/j
 
 /// The services behind the listener.
 pub(crate) trait Routes: Send + Sync + 'static {
-    /// Answers a request. The future is dropped if the client goes away.
-    fn answer(&self, request: &Request, body: Body) -> impl Future<Output = Result<Response, Refusal>> + Send;
+    /// Logs `guest` in, and answers its request. The future is dropped if the client goes away.
+    fn answer(
+        &self,
+        guest: &Guest<'_>,
+        head: Head,
+        body: Body,
+    ) -> impl Future<Output = Result<Response, Refusal>> + Send;
 
     /// The media type of a refusal of a request for `path`.
     fn refusal_type(&self, path: &str) -> &'static str;
@@ -60,6 +64,8 @@ pub(super) struct Site<R> {
     pub(super) schemes: Vec<&'static str>,
     /// `None` if every client logs in, and so any name will do.
     pub(super) host_names: Option<Vec<String>>,
+    /// The origin of `web.public.url`.
+    pub(super) public_origin: Option<String>,
     pub(super) memory: Memory,
 }
 
@@ -77,7 +83,8 @@ impl<R: Routes> Site<R> {
         address.set_ip(address.ip().to_canonical());
         let Secured { stream, certificate_name } = timeout(HANDSHAKE_TIMEOUT, self.secure(stream)).await??;
         let peer = Peer { address, local_address, certificate_name };
-        let connection = Connection { site: self, place, peer, login: Mutex::default() };
+        let connection =
+            Connection { site: self, place, guest: Guest::new(peer, &*self.entrance, &self.schemes, place) };
         let mut stream = Watched::new(stream, place, WRITE_TIMEOUT);
         let served = {
             let service = service_fn(|request| connection.answer(request));
@@ -120,14 +127,7 @@ async fn linger(mut stream: impl AsyncRead + Unpin) {
 struct Connection<'a, R> {
     site: &'a Site<R>,
     place: &'a Place,
-    peer: Peer,
-    login: Mutex<Option<Login>>,
-}
-
-/// The last login. A proxy sends the requests of many users over one connection, so it holds only for the same header.
-struct Login {
-    authorization: Option<Secret>,
-    caller: Arc<dyn Caller>,
+    guest: Guest<'a>,
 }
 
 impl<R: Routes> Connection<'_, R> {
@@ -138,7 +138,9 @@ impl<R: Routes> Connection<'_, R> {
             Err(Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, "The service has failed: the node's log tells where"))
         });
         let mut response = outcome.unwrap_or_else(|refusal| refusal.response(refusal_type));
-        if response.status() == StatusCode::UNAUTHORIZED {
+        // A page has its own form to sign in, which the browser's dialog for a challenge would cover.
+        let is_page = || response.headers().get(CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(b"text/html"));
+        if response.status() == StatusCode::UNAUTHORIZED && !is_page() {
             let challenges =
                 self.site.schemes.iter().flat_map(|it| HeaderValue::try_from(format!("{it} realm=\"weir\"")));
             response.headers_mut().extend(challenges.map(|challenge| (WWW_AUTHENTICATE, challenge)));
@@ -153,29 +155,7 @@ impl<R: Routes> Connection<'_, R> {
         if let Some(names) = &self.site.host_names {
             browsers::check_host(&head, names)?;
         }
-        browsers::check_origin(&head)?;
-        let caller = self.caller(head.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes)).await?;
-        self.site.routes.answer(&Request::new(head, caller), Body::new(body, self.site.memory.clone())).await
-    }
-
-    async fn caller(&self, header: Option<&[u8]>) -> Result<Arc<dyn Caller>, Refusal> {
-        let authorization = header.map(Secret::new);
-        if let Some(login) = &*self.login.lock()
-            && login.authorization == authorization
-            && login.caller.is_logged_in()
-        {
-            return Ok(login.caller.clone());
-        }
-        let Some(caller) = self.site.entrance.log_in(&self.peer, header).await else {
-            let cause = if header.is_some() { "The credentials were refused" } else { "This listener needs a login" };
-            let way_out = match &*self.site.schemes {
-                [] => "set web.security.listener.name to a listener with passwords, tokens or certificates".to_owned(),
-                schemes => format!("send a Kafka user's credentials as Authorization: {}", schemes.join(" or ")),
-            };
-            return Err(Refusal::new(StatusCode::UNAUTHORIZED, format!("{cause}: {way_out}")));
-        };
-        self.place.note_login();
-        *self.login.lock() = Some(Login { authorization, caller: caller.clone() });
-        Ok(caller)
+        browsers::check_origin(&head, self.site.public_origin.as_deref())?;
+        self.site.routes.answer(&self.guest, Head(head), Body::new(body, self.site.memory.clone())).await
     }
 }

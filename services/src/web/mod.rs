@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `server` | the loop that accepts connections, and its stop |
 //! | `places` | the limit of connections |
-//! | `connection` | one connection: TLS, the login of each request, a handler's panic |
+//! | `connection` | one connection: TLS, the rules for each request, a handler's panic |
+//! | `guest` | the login of each request |
 //! | `watched` | the end of a client that does not read |
 //! | `browsers` | the rules that keep pages of other sites out |
 //! | `request`, `body`, `response` | what handlers get and give |
@@ -12,6 +13,7 @@
 mod body;
 mod browsers;
 mod connection;
+mod guest;
 mod places;
 mod request;
 mod response;
@@ -22,6 +24,7 @@ mod watched;
 
 pub(crate) use body::{Body, MAX_BODY_BYTES, Memory};
 pub(crate) use connection::Routes;
-pub(crate) use request::Request;
-pub(crate) use response::{Refusal, Response, empty, json, stream, whole};
+pub(crate) use guest::Guest;
+pub(crate) use request::{Head, Request};
+pub(crate) use response::{Refusal, Response, breakable_stream, empty, json, stream, whole};
 pub(crate) use server::Server;

@@ -1,9 +1,10 @@
-//! The head of a request whose client has logged in.
+//! The head of a request, before and after its client has logged in.
 
 use std::borrow::Cow;
+use std::ops::Deref;
 use std::sync::Arc;
 
-use hyper::header::{ACCEPT, AsHeaderName, CONTENT_TYPE};
+use hyper::header::{ACCEPT, AUTHORIZATION, AsHeaderName, CONTENT_TYPE, COOKIE, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
@@ -11,32 +12,45 @@ use percent_encoding::percent_decode_str;
 use super::response::Refusal;
 use crate::host::Caller;
 
-/// A request without its body.
+/// A head with its sender.
 pub(crate) struct Request {
-    head: Parts,
+    head: Head,
     pub(crate) caller: Arc<dyn Caller>,
 }
 
 impl Request {
-    pub(crate) fn new(head: Parts, caller: Arc<dyn Caller>) -> Self {
+    pub(crate) fn new(head: Head, caller: Arc<dyn Caller>) -> Self {
         Self { head, caller }
     }
+}
 
+impl Deref for Request {
+    type Target = Head;
+
+    fn deref(&self) -> &Head {
+        &self.head
+    }
+}
+
+/// A request without its body.
+pub(crate) struct Head(pub(crate) Parts);
+
+impl Head {
     /// The method. HEAD counts as GET, whose body the server then leaves out.
     pub(crate) fn method(&self) -> &Method {
-        if self.head.method == Method::HEAD { &Method::GET } else { &self.head.method }
+        if self.0.method == Method::HEAD { &Method::GET } else { &self.0.method }
     }
 
     /// The decoded segments of the path, without empty ones.
     pub(crate) fn segments(&self) -> Result<Vec<Cow<'_, str>>, Refusal> {
-        let segments = self.head.uri.path().split('/').filter(|segment| !segment.is_empty());
+        let segments = self.0.uri.path().split('/').filter(|segment| !segment.is_empty());
         let decoded: Result<_, _> = segments.map(|segment| percent_decode_str(segment).decode_utf8()).collect();
         decoded.map_err(|_| Refusal::new(StatusCode::BAD_REQUEST, "The path is not UTF-8"))
     }
 
     /// The query, as it was sent.
     pub(crate) fn query(&self) -> &str {
-        self.head.uri.query().unwrap_or_default()
+        self.0.uri.query().unwrap_or_default()
     }
 
     /// The values of a parameter of the query.
@@ -57,7 +71,18 @@ impl Request {
 
     /// The first value of a header, if it is ASCII.
     pub(crate) fn header(&self, name: impl AsHeaderName) -> Option<&str> {
-        self.head.headers.get(name)?.to_str().ok()
+        self.0.headers.get(name)?.to_str().ok()
+    }
+
+    pub(crate) fn authorization(&self) -> Option<&[u8]> {
+        self.0.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes)
+    }
+
+    /// The value of a cookie. The cookies of other programs on the same host need not be ASCII.
+    pub(crate) fn cookie(&self, name: &str) -> Option<&str> {
+        let lines = self.0.headers.get_all(COOKIE).into_iter();
+        let mut pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+        pairs.find_map(|pair| str::from_utf8(pair).ok()?.trim().strip_prefix(name)?.strip_prefix('='))
     }
 
     /// The media type of the body, without parameters.
@@ -67,7 +92,7 @@ impl Request {
 
     /// The media types of `Accept` in their order, without parameters.
     pub(crate) fn accepted(&self) -> impl Iterator<Item = &str> {
-        let values = self.head.headers.get_all(ACCEPT).into_iter().filter_map(|value| value.to_str().ok());
+        let values = self.0.headers.get_all(ACCEPT).into_iter().filter_map(|value| value.to_str().ok());
         values.flat_map(|value| value.split(',')).map(media_type).filter(|name| !name.is_empty())
     }
 }

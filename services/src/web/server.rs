@@ -29,12 +29,23 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn start(listener: WebListener, routes: impl Routes, threads: Threads) -> io::Result<Self> {
-        let WebListener { socket, entrance, uses_tls, needs_login, schemes, host_names, max_connections, memory_bytes } =
-            listener;
+        let WebListener {
+            socket,
+            entrance,
+            uses_tls,
+            needs_login,
+            schemes,
+            host_names,
+            public_url,
+            max_connections,
+            memory_bytes,
+        } = listener;
         let url = format!("{}://{}", if uses_tls { "https" } else { "http" }, socket.local_addr()?);
         socket.set_nonblocking(true)?;
         let host_names = (!needs_login).then_some(host_names);
-        let site = Site { routes, entrance, uses_tls, schemes, host_names, memory: Memory::new(memory_bytes) };
+        let public_origin = public_url.map(|url| url.origin().ascii_serialization());
+        let site =
+            Site { routes, entrance, uses_tls, schemes, host_names, public_origin, memory: Memory::new(memory_bytes) };
         let (stop, stopped) = watch::channel(());
         let acceptor = Acceptor { site: Arc::new(site), places: Places::new(max_connections), threads, stop: stopped };
         tokio::spawn(acceptor.run(TcpListener::from_std(socket)?));

@@ -25,7 +25,12 @@ impl Entrance for Open {
         Box::pin(async { Ok(Secured { stream: Box::new(stream), certificate_name: None }) })
     }
 
-    fn log_in<'a>(&'a self, _: &'a Peer, _: Option<&'a [u8]>) -> BoxFuture<'a, Option<Arc<dyn Caller>>> {
+    fn log_in<'a>(
+        &'a self,
+        _: &'a Peer,
+        _: Option<&'a [u8]>,
+        _: &'static str,
+    ) -> BoxFuture<'a, Option<Arc<dyn Caller>>> {
         Box::pin(async { Some(Arc::new(Open) as _) })
     }
 }
@@ -59,8 +64,9 @@ impl Caller for Open {
 }
 
 impl Routes for Open {
-    async fn answer(&self, request: &Request, body: Body) -> Result<Response, Refusal> {
-        let fails = request.flag("fail");
+    async fn answer(&self, guest: &Guest<'_>, head: Head, body: Body) -> Result<Response, Refusal> {
+        guest.log_in(&head, "test").await?;
+        let fails = head.flag("fail");
         compute(move || assert!(!fails, "a planted fault")).await;
         Ok(json("application/json", &body.read(MAX_BYTES).await?.len()))
     }
@@ -84,6 +90,7 @@ impl Running {
             needs_login: false,
             schemes: Vec::new(),
             host_names: Vec::new(),
+            public_url: None,
             max_connections: 8,
             memory_bytes,
         };

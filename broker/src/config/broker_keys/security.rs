@@ -7,8 +7,8 @@ use super::row::{MAX_INT, MAX_LONG, key};
 
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
-    key("audit.log.events", List, Some("login,denied,change"), ReadOnly,
-        "Kinds of event that the audit log records: login, denied, change, access."),
+    key("audit.log.events", List, Some("login,denied,change,console"), ReadOnly,
+        "Kinds of event that the audit log records: login, denied, change, console, access."),
     key("audit.log.file", String, None, ReadOnly,
         "File to which audit events are appended, as lines of JSON."),
     key("audit.log.file.max.bytes", Long(4096, MAX_LONG), Some("104857600"), ReadOnly,

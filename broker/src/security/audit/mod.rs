@@ -41,12 +41,19 @@ pub(crate) enum Kind {
     Change,
     /// Any other allowed operation; once for each connection, operation and resource.
     Access,
+    /// An action in the console, or a read of records there.
+    Console,
 }
 
 impl Kind {
     /// Every kind, with its name.
-    pub(crate) const ALL: [(Self, &str); 4] =
-        [(Self::Login, "login"), (Self::Denied, "denied"), (Self::Change, "change"), (Self::Access, "access")];
+    pub(crate) const ALL: [(Self, &str); 5] = [
+        (Self::Login, "login"),
+        (Self::Denied, "denied"),
+        (Self::Change, "change"),
+        (Self::Access, "access"),
+        (Self::Console, "console"),
+    ];
 
     /// The kind of a decision about `operation`.
     pub(crate) fn of(operation: Operation, is_allowed: bool) -> Self {

@@ -45,8 +45,18 @@ impl Scheme {
                 let text = BASE64_STANDARD.decode(credentials).ok().and_then(|bytes| String::from_utf8(bytes).ok());
                 let pair = text.as_deref().and_then(|text| text.split_once(':'));
                 let (user, password) = pair.ok_or_else(|| Refusal::new("the header has no user:password in base64"))?;
-                plain::check(attempt, &format!("\0{user}\0{password}")).await
+                attempt.check_password(user, password).await
             }
         }
+    }
+}
+
+impl Attempt<'_> {
+    /// Checks the password of a header or of the console's form.
+    pub(crate) async fn check_password(&self, user: &str, password: &str) -> Result<Identity, Refusal> {
+        if !Scheme::offered(self.listener).any(|scheme| scheme == Scheme::Basic) {
+            return Err(Refusal::new("no mechanism of the listener has passwords"));
+        }
+        plain::check(self, &format!("\0{user}\0{password}")).await
     }
 }

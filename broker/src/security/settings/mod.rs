@@ -25,8 +25,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::mpsc::Receiver;
+use weir_client::TlsConfig;
 use weir_controller::decide::check_topic_name;
-use weir_protocol::sasl::Secret;
+use weir_protocol::sasl::{Mechanism, Secret};
 
 use crate::config::definition::list;
 use crate::config::{BrokerConfig, ConfigError, Settings, key, secrets};
@@ -69,7 +70,15 @@ pub(crate) fn security(
     unused_jaas::warnings(config, &logins).iter().for_each(|warning| tracing::warn!("{warning}"));
     let authoriser = authoriser::read(config, troubles)?;
     let (audit, events) = audit(config)?;
-    Ok((Security { authoriser, logins, audit, counters: Default::default() }, events))
+    Ok((Security { authoriser, logins, audit, refusals: Default::default(), counters: Default::default() }, events))
+}
+
+/// The TLS settings with which `listener` reaches its token provider; `None` if it has no provider.
+pub(crate) fn provider_tls(settings: &Settings, listener: &str) -> Option<Result<TlsConfig, ConfigError>> {
+    let keys = keys::Keys { settings, listener, mechanism: Some(Mechanism::OAuthBearer) };
+    let mut enabled = list(keys.text(key!("sasl.enabled.mechanisms"))?);
+    let takes_tokens = enabled.any(|name| name.eq_ignore_ascii_case(Mechanism::OAuthBearer.name()));
+    keys.text(tokens::KEYS_URL).filter(|_| takes_tokens).map(|_| tokens::provider_tls(&keys))
 }
 
 fn sealing_key(settings: &Settings) -> Result<Option<SealingKey>, ConfigError> {
@@ -96,7 +105,7 @@ fn audit(config: &BrokerConfig) -> Result<(Audit, Option<Receiver<Bytes>>), Conf
     let settings = &config.settings;
     let kinds = list(settings.text(key!("audit.log.events"))).map(|name| {
         let found = Kind::ALL.into_iter().find(|(_, known)| known.eq_ignore_ascii_case(name));
-        let reason = "The kinds of event are login, denied, change and access";
+        let reason = "The kinds of event are login, denied, change, console and access";
         found.map(|(kind, _)| kind).ok_or_else(|| wrong(settings, "audit.log.events", reason))
     });
     let topic = non_empty(settings, "audit.log.topic");

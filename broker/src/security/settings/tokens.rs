@@ -97,7 +97,7 @@ fn key_source(keys: &Keys<'_>) -> Result<KeySource, ConfigError> {
 
 /// Follows the `ssl.*` options of the JAAS line, as Kafka does. For a store that it does not name, the key that stands
 /// for Java's option counts, and last the system's authorities.
-fn provider_tls(keys: &Keys<'_>) -> Result<TlsConfig, ConfigError> {
+pub(super) fn provider_tls(keys: &Keys<'_>) -> Result<TlsConfig, ConfigError> {
     const TRUST_STORE: &str = "ssl.truststore.location";
     let mut options = keys.jaas()?.options;
     let stores = [

@@ -2,10 +2,14 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `entrance` | the web listener's socket, its TLS and its logins |
+//! | `bound` | the web listener's socket |
+//! | `entrance` | its TLS and its logins |
+//! | `sessions` | signing in to the console |
 //! | `visitor` | the rights of a client that has logged in there |
 
+mod bound;
 mod entrance;
+mod sessions;
 mod visitor;
 
 use std::sync::Arc;
@@ -18,7 +22,7 @@ use super::own_clients::OwnClients;
 use crate::cluster::administration::Administration;
 use crate::config::in_metadata::layers;
 use crate::config::key;
-pub(super) use entrance::BoundWeb;
+pub(super) use bound::BoundWeb;
 
 /// The parts of a broker that services use.
 pub(super) struct ServiceHost {

@@ -5,19 +5,18 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use weir_client::ClientConfig;
-use weir_client::host::{self, Caller};
+use weir_client::host::{self, Caller, Peer};
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::sasl::{ScramCredential, ScramMechanism};
 
 use super::ServiceHost;
+use crate::cluster::administration::Administration;
+use crate::config::web::LISTENER;
 use crate::net::{ConnectionContext, User};
 use crate::security::access::Access;
 use crate::security::sasl::Identity;
-use crate::security::{Operation, Principal, Resource, Session};
-
-/// The `client.id` of all requests over HTTP, for quotas and the audit log.
-const CLIENT_ID: &str = "weir-http";
+use crate::security::{Operation, Resource, Session};
 
 /// The condition under which a login holds.
 pub(super) enum Validity {
@@ -27,6 +26,8 @@ pub(super) enum Validity {
     Until(i64),
     /// While the user has these stored credentials.
     With([Option<Arc<ScramCredential>>; ScramMechanism::ALL.len()]),
+    /// While its session in the console holds.
+    While(Box<dyn Fn() -> bool + Send + Sync>),
 }
 
 impl Validity {
@@ -35,12 +36,26 @@ impl Validity {
         let stored = |mechanism| image.accounts().credential(&identity.user, mechanism).cloned();
         identity.expires_ms.map_or_else(|| Self::With(ScramMechanism::ALL.map(stored)), Self::Until)
     }
+
+    pub(super) fn holds(&self, node: &Administration, user: &str) -> bool {
+        match self {
+            Self::Lasting => true,
+            Self::While(holds) => holds(),
+            Self::Until(end_ms) => now_ms() < *end_ms,
+            Self::With(credentials) => {
+                let image = node.image();
+                let stored = ScramMechanism::ALL.map(|mechanism| image.accounts().credential(user, mechanism));
+                stored == credentials.each_ref().map(Option::as_ref)
+            }
+        }
+    }
 }
 
 /// One login on one connection.
 pub(super) struct Visitor {
     host: Arc<ServiceHost>,
     user: User,
+    client_id: &'static str,
     validity: Validity,
     connection: Mutex<(ConnectionContext, Session)>,
 }
@@ -48,19 +63,20 @@ pub(super) struct Visitor {
 impl Visitor {
     pub(super) fn new(
         host: Arc<ServiceHost>,
-        context: ConnectionContext,
-        principal: &Principal,
+        peer: &Peer,
+        name: &str,
+        client_id: &'static str,
         validity: Validity,
     ) -> Self {
-        let user = User { name: principal.name().to_owned(), address: context.peer_address };
+        let (user, context) = (User { name: name.to_owned(), address: peer.address }, context_of(peer));
         let session = Session::of(&context);
         session.act_for(&user);
-        Self { host, user, validity, connection: Mutex::new((context, session)) }
+        Self { host, user, client_id, validity, connection: Mutex::new((context, session)) }
     }
 
     fn with_access<T>(&self, ask: impl FnOnce(Access<'_>) -> T) -> T {
         let (context, session) = &*self.connection.lock();
-        ask(Access::of_session(&self.host.node.security, context, session, &format_args!("HTTP"), Some(CLIENT_ID)))
+        ask(Access::of_session(&self.host.node.security, context, session, &format_args!("HTTP"), Some(self.client_id)))
     }
 }
 
@@ -74,16 +90,7 @@ impl Caller for Visitor {
     }
 
     fn is_logged_in(&self) -> bool {
-        match &self.validity {
-            Validity::Lasting => true,
-            Validity::Until(end_ms) => now_ms() < *end_ms,
-            Validity::With(credentials) => {
-                let image = self.host.node.image();
-                let stored =
-                    ScramMechanism::ALL.map(|mechanism| image.accounts().credential(&self.user.name, mechanism));
-                stored == credentials.each_ref().map(Option::as_ref)
-            }
-        }
+        self.validity.holds(&self.host.node, &self.user.name)
     }
 
     fn may(&self, operation: Operation, resource: host::Resource<'_>) -> bool {
@@ -100,8 +107,12 @@ impl Caller for Visitor {
     }
 
     fn client(&self) -> ClientConfig {
-        self.host.clients.for_user(self.user.clone(), CLIENT_ID.to_owned())
+        self.host.clients.for_user(self.user.clone(), self.client_id.to_owned())
     }
+}
+
+pub(super) fn context_of(peer: &Peer) -> ConnectionContext {
+    ConnectionContext::outside_network(LISTENER.name(), peer.local_address, peer.address)
 }
 
 fn of_broker(resource: host::Resource<'_>) -> Resource<'_> {

@@ -17,7 +17,7 @@ use super::memory_log::MemoryLog;
 use crate::host::{Caller, Host, RegistrySettings, Resource};
 use crate::registry::Registry;
 use crate::registry::store::Patience;
-use crate::web::{Body, Request, Response};
+use crate::web::{Body, Head, Request, Response};
 
 /// A time that no test reaches, even on a busy machine.
 pub(super) const LONG: Duration = Duration::from_secs(60);
@@ -65,7 +65,8 @@ impl Node {
     pub(super) async fn respond(&self, line: &str, headers: &[(&str, &str)], body: &str) -> Response {
         let (method, uri) = line.split_once(' ').unwrap();
         let head = headers.iter().fold(hyper::Request::builder(), |head, (name, value)| head.header(*name, *value));
-        let request = Request::new(head.method(method).uri(uri).body(()).unwrap().into_parts().0, self.user.clone());
+        let request =
+            Request::new(Head(head.method(method).uri(uri).body(()).unwrap().into_parts().0), self.user.clone());
         let segments = request.segments().unwrap();
         let path: Vec<_> = segments.iter().map(AsRef::as_ref).collect();
         self.registry.answer(&request, &path, Body::of(body.to_owned())).await

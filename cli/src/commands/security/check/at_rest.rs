@@ -7,7 +7,7 @@ use weir_protocol::troubles::{IN_THE_CLEAR, REPORTED_BY, Trouble, WITHOUT_MASTER
 
 use super::found;
 use super::survey::{BrokerSettings, Survey};
-use crate::output::finding::{Outcome, Severity, named};
+use weir_admin::finding::{Outcome, Severity, named};
 
 /// A cluster without any key gets a note, because its disks may be encrypted below the file system. One that is
 /// encrypted in part has a problem.

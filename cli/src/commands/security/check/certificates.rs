@@ -4,7 +4,7 @@ use weir_protocol::troubles::{ABOUT_TLS, Severity};
 
 use super::found;
 use super::survey::Survey;
-use crate::output::finding::Outcome;
+use weir_admin::finding::Outcome;
 
 /// Certificates, trust stores and revocation lists that were not taken, or that nodes refuse. The gravest is explained.
 pub(super) fn refused(survey: &Survey) -> Outcome {

@@ -18,19 +18,21 @@ use crate::connection::ClusterOptions;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::checked::Checked;
-use crate::output::finding::{Finding, Outcome, Severity, counted};
 use crate::output::{self, Format};
 use survey::Survey;
+use weir_admin::finding::{Finding, Outcome, Severity, counted};
 
 type Check = fn(&Survey) -> Outcome;
 
 /// Every check by its name in the output, the gravest first.
-const CHECKS: [(&str, Check); 21] = [
+const CHECKS: [(&str, Check); 23] = [
     ("logins", settings::logins),
     ("encryption", settings::encryption),
     ("web-logins", web::logins),
     ("web-passwords", web::passwords),
     ("web-host-names", web::host_names),
+    ("console-logins", web::console),
+    ("console-urls", web::console_urls),
     ("certificates", certificates::refused),
     ("authoriser", settings::authoriser),
     ("super-users", settings::super_users),
@@ -145,7 +147,7 @@ mod tests {
     /// The headline of each finding. The commands of its next step are checked.
     fn findings(survey: &Survey) -> Vec<String> {
         let outcomes = CHECKS.iter().map(|(_, check)| check(survey)).filter(|it| matches!(it, Outcome::Found(_)));
-        outcomes.map(|outcome| crate::output::finding::found(outcome).headline()).collect()
+        outcomes.map(|outcome| weir_admin::finding::found(outcome).headline()).collect()
     }
 
     #[test]

@@ -7,7 +7,7 @@ use weir_protocol::acl::{self, ANONYMOUS, Acl, CLUSTER_NAME, Operation, Permissi
 use super::found;
 use super::survey::Survey;
 use crate::commands::security::authority::NODE_PRINCIPAL;
-use crate::output::finding::{Outcome, Severity};
+use weir_admin::finding::{Outcome, Severity};
 use weir_admin::text::acl_words::{operation_word, resources};
 
 fn allowing(acls: &[Acl]) -> impl Iterator<Item = &Acl> {

@@ -9,7 +9,7 @@ use weir_protocol::acl::{self, ANONYMOUS, AUTHORISERS};
 use super::found;
 use super::survey::{BrokerSettings, HIDDEN, Listener, Survey};
 use crate::commands::security::design::is_loopback;
-use crate::output::finding::{Outcome, Severity, named};
+use weir_admin::finding::{Outcome, Severity, named};
 
 const SECURE_IT: &str = "`weir security init --from-cluster` writes the steps that secure a plaintext cluster";
 

@@ -1,13 +1,14 @@
 //! Checks of the web listener. It has the logins of a Kafka listener, but may be bound to more addresses than that one.
 
 use weir_broker::config::definition::list;
+use weir_client::http::{Url, http_url};
 
 use super::found;
 use super::settings::{brokers, takes_anonymous};
 use super::survey::{BrokerSettings, Listener, Survey};
 use crate::commands::security::design::is_loopback;
 use crate::commands::security::web::{LISTENER, SECURED_AS};
-use crate::output::finding::{Outcome, Severity};
+use weir_admin::finding::{Outcome, Severity};
 
 const CLOSE_IT: &str =
     "name a listener with SASL_SSL in web.security.listener.name, or set web.listener=127.0.0.1:9080";
@@ -45,6 +46,30 @@ pub(super) fn passwords(survey: &Survey) -> Outcome {
     let open = serving(survey, |_, web| !web.is_local && web.protocol == "SASL_PLAINTEXT");
     let effect = "Every machine on the network path can read passwords, also those of SCRAM, and tokens.";
     found(Severity::Problem, "the web listener takes logins without TLS", open, effect, CLOSE_IT)
+}
+
+pub(super) fn console(survey: &Survey) -> Outcome {
+    let open = serving(survey, |settings, web| {
+        let is_reached = !web.is_local || !settings.text("web.public.url").is_empty();
+        let mode = settings.text("console.mode");
+        let is_on = mode.starts_with("read-") || mode == "auto" && web.is_local;
+        is_on && is_reached && takes_anonymous(settings, web)
+    });
+    let effect = "Every browser that reaches that port, or its proxy, uses the console as User:ANONYMOUS.";
+    let next = "name a listener with SASL_SSL in web.security.listener.name, or set console.mode=off";
+    found(Severity::Problem, "the console needs no login", open, effect, next)
+}
+
+pub(super) fn console_urls(survey: &Survey) -> Outcome {
+    let is_remote = |url: &Url| !url.host_str().is_some_and(|host| is_loopback(host.trim_matches(['[', ']'])));
+    let open = serving(survey, |settings, web| {
+        let keys = ["web.public.url", "console.oauth.authorization.endpoint.url", "console.oauth.token.endpoint.url"];
+        let mut urls = keys.into_iter().filter_map(|key| http_url(settings.text(key)));
+        !takes_anonymous(settings, web) && urls.any(|url| url.scheme() == "http" && is_remote(&url))
+    });
+    let effect = "Every machine on the network path can read passwords, tokens or cookies.";
+    let next = "use https:// in web.public.url and in the URLs of console.oauth.*";
+    found(Severity::Problem, "the console signs users in without TLS", open, effect, next)
 }
 
 pub(super) fn host_names(survey: &Survey) -> Outcome {

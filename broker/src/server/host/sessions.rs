@@ -1,0 +1,179 @@
+//! Turns a password, an OAuth code or a ticket into a session of the console, and a cookie into its user.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+use weir_client::Client;
+use weir_client::host::{CONSOLE_CLIENT_ID, Caller, Peer, Proof, Resumed, Sessions, SignInError};
+use weir_coordinator::clock::now_ms;
+use weir_insight::sign_in::{Answer, Grant, SignIn};
+use weir_insight::{Outcome, Question};
+use weir_protocol::ids::BrokerId;
+use weir_protocol::sasl::Secret;
+
+use super::entrance::WebEntrance;
+use super::visitor::{Validity, Visitor};
+use crate::config::key;
+use crate::config::web::LISTENER;
+use crate::peers::Purpose;
+use crate::security::Principal;
+use crate::security::audit::{Event, Kind};
+use crate::security::sasl::{Identity, Refusal, Scheme};
+use crate::sign_in::cookie::{Cookie, Lifetimes};
+use crate::sign_in::key::{Owner, current, obtain};
+use crate::sign_in::links::issuer_of;
+use crate::sign_in::provider::Provider;
+
+/// Time for the answer of the broker that has made a link.
+const REDEEM_TIMEOUT: Duration = Duration::from_secs(10);
+const WRONG_PASSWORD: &str = "The user or the password is wrong.";
+const NOT_OFFERED: &str = "This node does not offer that way to sign in.";
+
+pub(super) struct WebSessions {
+    entrance: Arc<WebEntrance>,
+    provider: Option<Provider>,
+    lifetimes: Lifetimes,
+    /// All tickets share its connections, because posting one needs no login.
+    client: Client,
+}
+
+/// A failed sign-in, as the operator and as the user learn of it.
+struct Failure {
+    logged: Refusal,
+    told: SignInError,
+}
+
+impl From<SignInError> for Failure {
+    fn from(told: SignInError) -> Self {
+        let (SignInError::Refused(reason) | SignInError::Unavailable(reason)) = &told;
+        Self { logged: Refusal::new(reason), told }
+    }
+}
+
+fn refused(told: &str) -> SignInError {
+    SignInError::Refused(told.to_owned())
+}
+
+impl WebSessions {
+    pub(super) fn new(entrance: Arc<WebEntrance>, provider: Option<Provider>) -> Self {
+        let settings = &entrance.host.node.settings;
+        let lifetimes = Lifetimes {
+            idle_ms: settings.number(key!("console.session.idle.ms")),
+            max_age_ms: settings.number(key!("console.session.max.age.ms")),
+        };
+        Self { client: entrance.host.clients.of_node(Purpose::Service), entrance, provider, lifetimes }
+    }
+
+    /// Returns the user and the cookie.
+    async fn sign_in(&self, peer: &Peer, proof: Proof<'_>) -> Result<(String, String), Failure> {
+        let (node, is_by_link) = (&self.entrance.host.node, matches!(proof, Proof::Ticket(_)));
+        let image = node.image();
+        let attempt = self.entrance.attempt(peer, &image).ok_or_else(|| refused(NOT_OFFERED));
+        let identity = match proof {
+            Proof::Password { user, password } => {
+                let checked = attempt?.check_password(user, password).await;
+                checked.map_err(|logged| Failure { logged, told: refused(WRONG_PASSWORD) })?
+            }
+            Proof::Code { code, verifier, redirect_uri } => {
+                let provider = self.provider.as_ref().ok_or_else(|| refused(NOT_OFFERED))?;
+                let token = provider.token(code, verifier, redirect_uri).await?;
+                Scheme::Bearer.check(&attempt?, &token).await.map_err(|logged| Failure {
+                    told: refused(&format!("The cluster does not take the provider's token: {}.", logged.reason)),
+                    logged,
+                })?
+            }
+            Proof::Ticket(ticket) => self.redeem(ticket).await?,
+        };
+        let (user, expires_ms, began_ms) = (identity.user.clone(), identity.expires_ms, now_ms());
+        let cookie = Cookie { user, is_by_link, began_ms, used_ms: began_ms, expires_ms };
+        let key =
+            obtain(node, owner(&self.entrance, &cookie)).await.map_err(|it| SignInError::Unavailable(it.message))?;
+        // The key must not follow from a password that was set while the former one was being checked.
+        if !Validity::of(&identity, &image).holds(node, &identity.user) {
+            return Err(refused("The credentials have just changed or expired. Sign in again.").into());
+        }
+        Ok((identity.user, cookie.sign(&key)))
+    }
+
+    async fn redeem(&self, ticket: &str) -> Result<Identity, SignInError> {
+        let used = || refused("This link is used up or older than a minute. Run weir console for a new one.");
+        let issuer = issuer_of(ticket).filter(|id| self.entrance.host.node.image().is_active(*id)).ok_or_else(used)?;
+        match self.ask(issuer, &SignIn::Redeem(ticket.to_owned())).await {
+            Ok(Answer::Redeemed(Some(Grant { user, expires_ms }))) => {
+                Ok(Identity { user, expires_ms, is_by_delegation_token: false })
+            }
+            Ok(_) => Err(used()),
+            Err(error) => {
+                tracing::info!(%issuer, %error, "a broker did not confirm its link to the console");
+                Err(SignInError::Unavailable(
+                    "The broker that made this link does not answer. Run weir console again.".into(),
+                ))
+            }
+        }
+    }
+
+    async fn ask(&self, broker: BrokerId, question: &SignIn) -> Result<Answer, Box<dyn Error + Send + Sync>> {
+        self.client.refresh(Some(&[]), false).await?;
+        let (body, connection) = (serde_json::to_vec(question)?, self.client.connection(broker).await?);
+        let answer = connection.call_private(SignIn::API, SignIn::VERSION, &body, REDEEM_TIMEOUT).await?;
+        Ok(serde_json::from_slice::<Outcome<SignIn>>(&answer)??)
+    }
+}
+
+impl Sessions for WebSessions {
+    fn begin<'a>(&'a self, peer: &'a Peer, proof: Proof<'a>) -> BoxFuture<'a, Result<String, SignInError>> {
+        let via = match proof {
+            Proof::Password { .. } => "ConsolePassword",
+            Proof::Code { .. } => "ConsoleOAuth",
+            Proof::Ticket(_) => "ConsoleLink",
+        };
+        Box::pin(async move {
+            let began = Instant::now();
+            let outcome = self.sign_in(peer, proof).await;
+            let user = outcome.as_ref().map(|(user, _)| user.as_str()).map_err(|failure| &failure.logged);
+            self.entrance.conclude(peer, via, began, user).await;
+            outcome.map(|(_, cookie)| cookie).map_err(|failure| failure.told)
+        })
+    }
+
+    fn resume(&self, peer: &Peer, text: &str, is_active: bool) -> Option<Resumed> {
+        let (entrance, lifetimes) = (self.entrance.clone(), self.lifetimes);
+        let (cookie, key) = Cookie::verify(text, |cookie| key_of(&entrance, cookie))?;
+        if now_ms() >= cookie.end_ms(lifetimes) {
+            return None;
+        }
+        let prolonged = cookie.renewed(lifetimes, now_ms()).filter(|_| is_active);
+        let renewed = prolonged.as_ref().map(|it| it.sign(&key));
+        let (user, cookie) = (cookie.user.clone(), prolonged.unwrap_or(cookie));
+        let holds = move || now_ms() < cookie.end_ms(lifetimes) && key_of(&entrance, &cookie).as_ref() == Some(&key);
+        let visitor =
+            Visitor::new(self.entrance.host.clone(), peer, &user, CONSOLE_CLIENT_ID, Validity::While(Box::new(holds)));
+        Some(Resumed { caller: Arc::new(visitor), renewed })
+    }
+
+    fn note(&self, caller: &dyn Caller, detail: &str) {
+        let principal = Principal::user(caller.name());
+        let event = Event {
+            is_allowed: true,
+            principal: Some(principal.as_str()),
+            client: Some(caller.address()),
+            listener: Some(LISTENER.name()),
+            client_id: Some(CONSOLE_CLIENT_ID),
+            via: Some("HTTP"),
+            detail: Some(detail),
+            ..Event::default()
+        };
+        self.entrance.host.node.security.audit.record(Kind::Console, &event);
+    }
+}
+
+fn owner<'a>(entrance: &'a WebEntrance, cookie: &'a Cookie) -> Owner<'a> {
+    Owner { listener: &entrance.listener, user: &cookie.user, is_by_link: cookie.is_by_link }
+}
+
+fn key_of(entrance: &WebEntrance, cookie: &Cookie) -> Option<Secret> {
+    current(&entrance.host.node, owner(entrance, cookie))
+}
