@@ -75,6 +75,7 @@ impl Sessions {
         controller.broker_session_opened(process.0, process.1);
         if let Some((broker, incarnation)) = before {
             controller.broker_session_closed(broker, incarnation);
+            other => Err(format!("only brokers answer {other:?}")),
         }
     }
 }
@@ -156,7 +157,6 @@ impl<A: Handler<State: WithSession>> ControllerListener<A> {
             }
             PrivateApi::Usage => Err("only brokers answer questions about usage".to_owned()),
             PrivateApi::ActFor => Err("only brokers take requests for a user".to_owned()),
-            other => Err(format!("only brokers answer {other:?}")),
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
                 Ok(Dispatch::Waiting(Box::pin(
