@@ -15,8 +15,8 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::node::{NodeOptions, data_owner};
 use crate::output::checked::Checked;
-use crate::output::finding::{Finding, Outcome, Severity, counted, some};
 use crate::output::{self, Format};
+use weir_admin::finding::{Finding, Outcome, Severity, counted, some};
 
 /// S3 refuses requests at three times this difference of the clocks.
 const MAX_CLOCK_DIFFERENCE_S: i64 = 300;

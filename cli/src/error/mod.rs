@@ -11,6 +11,9 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use weir_admin::failure::Failed;
+pub(crate) use weir_admin::failure::reason;
+use weir_admin::log_position::PositionError;
 use weir_client::{Address, ClientError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
@@ -82,6 +85,31 @@ impl<F: Failure + 'static> From<F> for CommandError {
     }
 }
 
+impl From<Failed> for CommandError {
+    fn from(Failed { doing, source }: Failed) -> Self {
+        Self::Client { doing, source }
+    }
+}
+
+impl From<PositionError> for CommandError {
+    fn from(error: PositionError) -> Self {
+        match error {
+            PositionError::Failed(failed) => failed.into(),
+            PositionError::OutOfRange { .. } => NoSuchOffset(error).into(),
+        }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+struct NoSuchOffset(PositionError);
+
+impl Failure for NoSuchOffset {
+    fn hint(&self) -> Option<String> {
+        Some("--partition chooses partitions that hold it".to_owned())
+    }
+}
+
 /// An error with another hint than its own.
 #[derive(Debug, thiserror::Error)]
 #[error("{error}")]
@@ -130,6 +158,11 @@ impl CommandError {
         }
     }
 
+    /// The same for the failures of requests.
+    pub(crate) fn all_of(failures: Vec<Failed>) -> Result<(), CommandError> {
+        Self::all(failures.into_iter().map(Self::from).collect())
+    }
+
     /// Prints the error to standard error, and returns the exit code.
     pub(crate) fn report(&self) -> ExitCode {
         match self {
@@ -162,7 +195,7 @@ impl CommandError {
     }
 }
 
-fn client_hint(error: &ClientError) -> Option<String> {
+pub(crate) fn client_hint(error: &ClientError) -> Option<String> {
     match error {
         ClientError::ToldAddress { broker, working, .. } => Some(advertised_listeners(*broker, working.as_ref())),
         ClientError::NoBroker { attempts } => attempts.iter().find_map(|(_, error)| client_hint(error)),
@@ -229,37 +262,6 @@ fn fixed_hint(error: &ClientError) -> Option<&'static str> {
             _ => None,
         },
         _ => None,
-    }
-}
-
-/// Explains the codes of a broker that stops or starts. Kafka's own text for them is meant for clients, and does not
-/// help a user.
-fn changing_hands(code: ErrorCode) -> Option<&'static str> {
-    match code {
-        ErrorCode::NotCoordinator | ErrorCode::NotLeaderOrFollower | ErrorCode::NotController => {
-            Some("the broker is stopping, or another takes over from it")
-        }
-        ErrorCode::CoordinatorLoadInProgress => Some("the broker has just started, and still reads the groups"),
-        ErrorCode::CoordinatorNotAvailable => Some("no broker is there for the group yet"),
-        _ => None,
-    }
-}
-
-/// The cause in words: the broker's own text, and Kafka's name of the error to search for.
-pub(crate) fn reason(error: &ClientError) -> String {
-    match error {
-        ClientError::Refused { code, message, .. } => {
-            // Some brokers send Kafka's text with the code.
-            let own = message.as_deref().filter(|text| *text != code.message());
-            let words = own.or_else(|| changing_hands(*code)).unwrap_or_else(|| code.message());
-            format!("{words} ({})", code.name())
-        }
-        ClientError::Connect { address, source } => format!("no connection to {address}: {source}"),
-        ClientError::NoBroker { attempts } if !attempts.is_empty() => {
-            attempts.iter().map(|(_, error)| reason(error)).collect::<Vec<_>>().join("; ")
-        }
-        ClientError::RetriesExhausted { attempts, last } => format!("{} (tried {attempts} times)", reason(last)),
-        other => other.to_string(),
     }
 }
 

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
-use crate::output::finding::{Finding, Outcome, Severity};
 use crate::output::{self, words};
 use crate::terminal;
+use weir_admin::finding::{Finding, Outcome, Severity};
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Checked {

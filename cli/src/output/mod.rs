@@ -7,7 +7,6 @@
 
 pub(crate) mod checked;
 pub(crate) mod deletions;
-pub(crate) mod finding;
 
 use std::io::{self, Write};
 

@@ -2,11 +2,8 @@
 //!
 //! Everything goes through Kafka's own requests, so any tool can show the moves under way and call them off.
 
-mod assignment;
 mod mover;
 mod options;
-pub(crate) mod throttle;
 
-pub(crate) use assignment::assignment;
 pub(crate) use mover::Mover;
 pub(crate) use options::{MoveOptions, throttle_bytes};

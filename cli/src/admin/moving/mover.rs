@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use indicatif::ProgressBar;
+use weir_admin::moves::throttle;
 use weir_client::{Admin, Election};
 use weir_controller::balance::{PlannedMove, Resource};
 use weir_controller::moves::{MoveRun, MoveStep};
 use weir_protocol::ids::TopicPartition;
 
-use super::{MoveOptions, throttle};
+use super::MoveOptions;
 use crate::error::{CommandError, Failure};
 use crate::output;
 use crate::process::interrupted::interrupted;
@@ -62,7 +63,7 @@ impl<'a> Mover<'a> {
         let watched = self.take_steps(&mut run, &mut refused).await;
         let moved = CommandError::both(CommandError::all(refused), watched);
         // The throttle is removed after a failure too, because no other command would remove it.
-        let unthrottled = throttle::remove(self.admin, run.throttle()).await;
+        let unthrottled = CommandError::all_of(throttle::remove(self.admin, run.throttle()).await);
         CommandError::both(moved, unthrottled)
     }
 

@@ -8,13 +8,14 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use weir_admin::moves::assignment;
+use weir_admin::scaling;
 use weir_client::{Admin, ConfigChange, ConfigResource, Metadata};
 use weir_controller::balance::{ClusterLoad, Goals, PartitionLoad, Plan, plan};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
-use super::autoscale;
 use super::balance::show;
-use crate::admin::moving::{MoveOptions, Mover, assignment};
+use crate::admin::moving::{MoveOptions, Mover};
 use crate::admin::survey::{ALL_DIRECTORIES, CORDONED, survey};
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
@@ -149,7 +150,7 @@ async fn will_grow(admin: &Admin, broker: BrokerId, load: &ClusterLoad) -> bool 
     if load.brokers.iter().filter(|(id, it)| **id != broker && it.takes_replicas).count() >= needed {
         return false;
     }
-    autoscale::ask(admin.client()).await.is_ok_and(|status| {
+    scaling::ask(admin.client()).await.is_ok_and(|status| {
         // An added broker counts against the ceiling until it is removed.
         let is_added = status.brokers.iter().any(|it| it.broker == broker && it.stage != "fixed");
         needed + usize::from(is_added) <= status.ceiling

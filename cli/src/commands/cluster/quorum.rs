@@ -2,57 +2,55 @@
 
 use weir_client::Admin;
 
-use crate::admin::quorum::{AWAY_AFTER_MS, Quorum};
 use crate::error::CommandError;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::quorum::{AWAY_AFTER_MS, Quorum};
 
 pub(super) async fn run(admin: &Admin, format: Format) -> Result<(), CommandError> {
     let described = admin.describe_quorum().await;
     let quorum = Quorum::from(&described.map_err(|error| CommandError::client("describe the metadata quorum", error))?);
     match format {
         Format::Json => output::print_json(&quorum),
-        Format::Table => output::print(&quorum.table()),
+        Format::Table => output::print(&table(&quorum)),
     }
 }
 
-impl Quorum {
-    fn table(&self) -> String {
-        let columns =
-            [numbers("NODE"), words("ROLE"), numbers("LOG END"), numbers("LAG"), numbers("HEARD"), words("DIRECTORY")];
-        let rows = self.members.iter().map(|member| {
-            [
-                member.node.to_string(),
-                member.role.to_owned(),
-                output::or_dash(member.log_end_offset),
-                output::or_dash(member.lag),
-                member.silent_ms.map_or_else(|| "-".to_owned(), ago),
-                output::or_dash(member.directory.as_ref()),
-            ]
-        });
-        format!("{}\n\n{}", self.summary(), output::table(columns, rows))
-    }
+fn table(quorum: &Quorum) -> String {
+    let columns =
+        [numbers("NODE"), words("ROLE"), numbers("LOG END"), numbers("LAG"), numbers("HEARD"), words("DIRECTORY")];
+    let rows = quorum.members.iter().map(|member| {
+        [
+            member.node.to_string(),
+            member.role.to_owned(),
+            output::or_dash(member.log_end_offset),
+            output::or_dash(member.lag),
+            member.silent_ms.map_or_else(|| "-".to_owned(), ago),
+            output::or_dash(member.directory.as_ref()),
+        ]
+    });
+    format!("{}\n\n{}", summary(quorum), output::table(columns, rows))
+}
 
-    /// Names the leader, and tells how many voters may still be lost.
-    fn summary(&self) -> String {
-        let (voters, majority) = (self.voters, self.voters / 2 + 1);
-        let (Some(leader), Some(away)) = (self.leader, self.voters_away) else {
-            return format!(
-                "nobody leads: {majority} of the {voters} voters must run and reach each other; until then nothing of the cluster \
-                 can be changed"
-            );
-        };
-        let state = format!(
-            "node {leader} leads in epoch {}, committed below offset {}",
-            self.leader_epoch, self.high_watermark
+/// Names the leader, and tells how many voters may still be lost.
+fn summary(quorum: &Quorum) -> String {
+    let (voters, majority) = (quorum.voters, quorum.voters / 2 + 1);
+    let (Some(leader), Some(away)) = (quorum.leader, quorum.voters_away) else {
+        return format!(
+            "nobody leads: {majority} of the {voters} voters must run and reach each other; until then nothing of the cluster \
+             can be changed"
         );
-        let answering = voters - away;
-        match away {
-            0 => state,
-            _ if answering > majority => format!("{state}\n{answering} of {voters} voters answer"),
-            _ => format!(
-                "{state}\n{answering} of {voters} voters answer: if one more is lost, nothing of the cluster can be changed"
-            ),
-        }
+    };
+    let state = format!(
+        "node {leader} leads in epoch {}, committed below offset {}",
+        quorum.leader_epoch, quorum.high_watermark
+    );
+    let answering = voters - away;
+    match away {
+        0 => state,
+        _ if answering > majority => format!("{state}\n{answering} of {voters} voters answer"),
+        _ => format!(
+            "{state}\n{answering} of {voters} voters answer: if one more is lost, nothing of the cluster can be changed"
+        ),
     }
 }
 
@@ -88,7 +86,7 @@ mod tests {
         let expected = "node 2 leads in epoch 7, committed below offset 40\n\n\
                         NODE  ROLE      LOG END  LAG  HEARD  DIRECTORY\n   1  voter          38    3    now  -\n   \
                         2  leader         41    0    now  -\n   9  observer        -    -      -  -";
-        assert_eq!(Quorum::from(&described).table(), expected);
+        assert_eq!(table(&Quorum::from(&described)), expected);
     }
 
     #[test]
@@ -99,10 +97,10 @@ mod tests {
         };
         let one_away = quorum(1, [500_000, 499_900, 460_000]);
         assert_eq!((one_away.voters_away, one_away.members[2].silent_ms), (Some(1), Some(40_000)));
-        assert!(one_away.table().contains("2 of 3 voters answer: if one more is lost"), "{}", one_away.table());
-        assert!(one_away.table().contains("40 s ago"), "{}", one_away.table());
+        assert!(table(&one_away).contains("2 of 3 voters answer: if one more is lost"), "{}", table(&one_away));
+        assert!(table(&one_away).contains("40 s ago"), "{}", table(&one_away));
         let lost = quorum(-1, [500_000, -1, -1]);
         assert_eq!(lost.voters_away, None);
-        assert!(lost.table().starts_with("nobody leads: 2 of the 3 voters must run"), "{}", lost.table());
+        assert!(table(&lost).starts_with("nobody leads: 2 of the 3 voters must run"), "{}", table(&lost));
     }
 }

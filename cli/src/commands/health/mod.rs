@@ -1,22 +1,21 @@
 //! `weir health`: whether all is well with a cluster, and what to do if not.
 //!
-//! ```text
-//! questions ──► Survey ──► checks ──► findings ──► screen, or JSON
-//! ```
-//!
-//! Only `questions` talks to the cluster, all brokers at once and for a bounded time. The checks are pure.
+//! The survey and the checks are those of [`weir_admin::health`]. `readers` watches the members of groups for them, and
+//! `report` prints the findings.
 
-mod checks;
-mod questions;
+mod readers;
 mod report;
-mod survey;
+#[cfg(test)]
+mod tests;
 
 use std::time::Duration;
 
 use clap::Args;
+use weir_admin::health::{self, NoTopics};
+use weir_client::Admin;
 
 use crate::connection::ClusterOptions;
-use crate::error::CommandError;
+use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format};
 use report::Report;
@@ -55,6 +54,8 @@ fn watch_duration(text: &str) -> Result<Duration, String> {
     }
 }
 
+impl Failure for NoTopics {}
+
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let within = arguments.timeout;
     let client = arguments.cluster.connect_with(|mut config| {
@@ -64,7 +65,9 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         config.max_attempts = ATTEMPTS;
         config
     });
-    let survey = questions::ask(client.await?, within, arguments.watch_groups).await?;
+    let admin = Admin::new(client.await?);
+    let readers = readers::ask(&admin, within, arguments.watch_groups);
+    let survey = health::ask(&admin, within, &|_, _| true, readers).await?;
     let report = Report::new(&survey);
     match arguments.cluster.output {
         Format::Json => output::print_json(&report)?,

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::checks::{CHECKS, troubles};
-use super::survey::Survey;
 use crate::output::checked::Checked;
-use crate::output::finding::counted;
+use weir_admin::finding::counted;
+use weir_admin::health::{Survey, checks};
 use weir_admin::text::quantity::rough_duration;
 
 /// The output of `-o json`.
@@ -30,10 +29,8 @@ pub(super) struct Report {
 impl Report {
     /// Runs every check.
     pub(super) fn new(survey: &Survey) -> Self {
-        // A broker's own report names a cause, so it comes before the checks that see the consequences.
-        let reported = troubles::reported(survey).into_iter().map(|outcome| Checked::new("broker-reports", outcome));
         let checks: Vec<_> =
-            reported.chain(CHECKS.iter().map(|(name, check)| Checked::new(name, check(survey)))).collect();
+            checks::run(survey).into_iter().map(|(name, outcome)| Checked::new(name, outcome)).collect();
         let topics: Vec<_> = survey.metadata.topics.values().filter(|topic| !topic.is_internal).collect();
         Self {
             healthy: checks.iter().all(|it| it.verdict != "problem"),
@@ -74,25 +71,26 @@ impl Report {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::health::survey::{NoAnswer, Reader};
+    use crate::commands::health::tests::samples::{Changes, well};
+    use weir_admin::health::{NoAnswer, Reader};
 
     #[test]
     fn a_cluster_that_is_well_takes_one_line() {
-        let report = Report::new(&Survey::well());
+        let report = Report::new(&well());
         assert_eq!(report.screen(false), "all is well: 3 brokers in service, 1 topic, 2 partitions");
         assert!(report.healthy);
-        assert_eq!(report.screen(true).lines().count(), 4 + CHECKS.len());
+        assert_eq!(report.screen(true).lines().count(), 4 + checks::CHECKS.len());
     }
 
     #[test]
     fn the_age_of_the_newest_backup_is_in_the_first_line() {
-        let survey = Survey { backup_age: Some(Duration::from_secs(12)), ..Survey::well() };
+        let survey = Survey { backup_age: Some(Duration::from_secs(12)), ..well() };
         assert!(Report::new(&survey).screen(false).ends_with("2 partitions, newest backup 12s old"));
     }
 
     #[test]
     fn each_finding_says_what_it_means_and_what_to_do() {
-        let mut survey = Survey::well();
+        let mut survey = well();
         survey.fence(3);
         let report = Report::new(&survey);
         let screen = report.screen(false);
@@ -106,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_name_with_several_lines_stays_in_one() {
-        let mut survey = Survey::well();
+        let mut survey = well();
         let (behind, idle) = (Duration::from_secs(3600), Duration::ZERO);
         let (group, member) = ("a\n1 problem: b".to_owned(), "app".to_owned());
         survey.readers = Ok(vec![Reader { group, member, lag: 1, behind, idle }]);
@@ -116,7 +114,7 @@ mod tests {
 
     #[test]
     fn checks_without_an_answer_are_counted_and_named_on_request() {
-        let mut survey = Survey::well();
+        let mut survey = well();
         survey.quorum = Err(NoAnswer::NotOffered("it has none".into()));
         let report = Report::new(&survey);
         assert!(report.healthy && report.screen(false).ends_with("(1 check without an answer: --verbose tells)"));

@@ -27,8 +27,8 @@ use super::line::Lines;
 use super::{Input, Paths, metadata, shown};
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
-use crate::output::finding::counted;
 use crate::output::{self, Format};
+use weir_admin::finding::counted;
 
 const BUFFER_BYTES: usize = 64 << 10;
 

@@ -12,9 +12,9 @@ use super::way_out::way_out;
 use super::{Input, Paths, shown};
 use crate::error::CommandError;
 use crate::input::help::examples;
-use crate::output::finding::{counted, some};
 use crate::output::{self, Format};
 use crate::terminal;
+use weir_admin::finding::{counted, some};
 
 /// Check CRCs, records, offsets, indexes and snapshots. The exit status is 1 if there is damage; the remains of a crash,
 /// which a start removes, are only noted.

@@ -3,13 +3,13 @@
 
 use std::path::Path;
 
-use weir_client::{Admin, ItemResults, LogDir};
-use weir_protocol::error_code::ErrorCode;
+use weir_admin::moves::origin;
+use weir_client::Admin;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use super::each;
 use crate::error::CommandError;
-use crate::output::{self, Format};
+use crate::output::Format;
 
 /// `weir partition move-dir`.
 pub(super) async fn move_to(
@@ -37,33 +37,4 @@ pub(super) async fn move_to(
     let moves = format!("is moving to {to} on broker {id}");
     let told = [(back, stays), (moving, moves)].into_iter().filter(|(outcome, _)| !outcome.is_empty());
     CommandError::all(told.filter_map(|(outcome, done)| each(outcome, format, "move", &done).err()).collect())
-}
-
-/// Takes back the moves between directories of the partitions in `outcome`, which holds what came of cancelling their
-/// moves between brokers. It is no longer an error that a partition had only the former kind.
-pub(super) async fn take_back(admin: &Admin, outcome: &mut ItemResults<TopicPartition, ()>) {
-    let brokers: Vec<BrokerId> = admin.client().metadata().brokers.keys().copied().collect();
-    for broker in brokers {
-        let dirs = admin.describe_log_dirs(broker).await.unwrap_or_else(|error| {
-            output::remark(&format!("cannot ask broker {} for moves between its directories: {error}", broker.get()));
-            Vec::new()
-        });
-        for (partition, result) in outcome.iter_mut() {
-            let Some(path) = origin(&dirs, partition) else { continue };
-            let answers = admin.move_to_log_dir(broker, path, std::slice::from_ref(&*partition)).await;
-            let taken_back = answers.and_then(|answers| answers.into_iter().try_for_each(|(_, answer)| answer));
-            let has_failed = result.as_ref().is_err_and(|it| it.code() != Some(ErrorCode::NoReassignmentInProgress));
-            if !has_failed {
-                *result = taken_back;
-            }
-        }
-    }
-}
-
-/// The directory that the replica is leaving, if it is on its way to another.
-fn origin<'a>(dirs: &'a [LogDir], partition: &TopicPartition) -> Option<&'a str> {
-    let holding = |is_future: bool| {
-        dirs.iter().find(|dir| dir.replicas.iter().any(|it| it.partition == *partition && it.is_future == is_future))
-    };
-    holding(true).and(holding(false)).map(|dir| dir.path.as_str())
 }

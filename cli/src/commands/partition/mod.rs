@@ -101,10 +101,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         }
         Action::Moves => moves::show(&admin, format).await,
         Action::Cancel { partitions } => {
-            let moves: Vec<_> = partitions.into_iter().map(|Named(partition)| (partition, None)).collect();
-            let outcome = admin.move_partitions(&moves).await;
-            let mut outcome = outcome.map_err(|error| CommandError::client("end the moves", error))?;
-            directories::take_back(&admin, &mut outcome).await;
+            let partitions = partitions.into_iter().map(|Named(partition)| partition).collect();
+            let outcome = weir_admin::moves::cancel(&admin, partitions, output::remark).await?;
             let each = each(outcome, format, "end the move of", "stays where it was");
             CommandError::both(each, throttled::clear_if_nothing_moves(&admin).await)
         }

@@ -2,11 +2,11 @@
 //! (KIP-113).
 
 use serde::Serialize;
+use weir_admin::moves::{DirectoryMove, directory_moves, throttle};
 use weir_client::{Admin, LogDir, Reassignment};
 use weir_controller::balance::Resource;
 use weir_protocol::ids::BrokerId;
 
-use crate::admin::moving::throttle;
 use crate::admin::survey::log_dirs;
 use crate::error::CommandError;
 use crate::output::{self, Format, joined, numbers, words};
@@ -19,16 +19,6 @@ struct MoveRow {
     removing: Vec<i32>,
     /// The move between directories, for a replica that stays on its broker.
     directory: Option<DirectoryMove>,
-}
-
-#[derive(Debug, PartialEq, Eq, Serialize)]
-struct DirectoryMove {
-    broker: i32,
-    from: Option<String>,
-    to: String,
-    copied_bytes: u64,
-    size_bytes: u64,
-    lag: i64,
 }
 
 pub(super) async fn show(admin: &Admin, format: Format) -> Result<(), CommandError> {
@@ -66,25 +56,14 @@ impl MoveRow {
 }
 
 fn between_directories(broker: BrokerId, dirs: &[LogDir]) -> Vec<MoveRow> {
-    let all = || dirs.iter().flat_map(|dir| dir.replicas.iter().map(move |replica| (dir, replica)));
-    let row = |(to, copy): (&LogDir, &weir_client::ReplicaLog)| {
-        let from = all().find(|(_, it)| it.partition == copy.partition && !it.is_future);
-        MoveRow {
-            partition: copy.partition.to_string(),
-            replicas: vec![broker.get()],
-            adding: Vec::new(),
-            removing: Vec::new(),
-            directory: Some(DirectoryMove {
-                broker: broker.get(),
-                from: from.map(|(dir, _)| dir.path.clone()),
-                to: to.path.clone(),
-                copied_bytes: copy.size_bytes,
-                size_bytes: from.map_or(0, |(_, it)| it.size_bytes),
-                lag: copy.offset_lag,
-            }),
-        }
-    };
-    all().filter(|(_, replica)| replica.is_future).map(row).collect()
+    let rows = directory_moves(broker, dirs).into_iter().map(|(partition, directory)| MoveRow {
+        partition: partition.to_string(),
+        replicas: vec![broker.get()],
+        adding: Vec::new(),
+        removing: Vec::new(),
+        directory: Some(directory),
+    });
+    rows.collect()
 }
 
 /// A table of the moves between brokers, and one of those between directories if there are any.

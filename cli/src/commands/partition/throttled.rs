@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use weir_admin::moves::throttle;
 use weir_client::{Admin, TopicMetadata};
 use weir_controller::balance::PlannedMove;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use super::changes::NewReplicas;
 use super::tell;
-use crate::admin::moving::{MoveOptions, Mover, throttle};
+use crate::admin::moving::{MoveOptions, Mover};
 use crate::admin::survey::partition_sizes;
 use crate::admin::topic_lookup::{self, LookupError};
 use crate::error::{CommandError, Failure};
@@ -89,20 +90,16 @@ fn sorted(mut ids: Vec<BrokerId>) -> Vec<BrokerId> {
 /// Removes every throttle.
 pub(super) async fn clear(admin: &Admin, format: Format) -> Result<(), CommandError> {
     let left = throttle::find_set(admin).await?;
-    throttle::remove(admin, &left).await?;
+    CommandError::all_of(throttle::remove(admin, &left).await)?;
     let freed: Vec<String> = left.resources().map(|it| it.to_string()).collect();
     tell(&freed, Vec::new(), format, "is not throttled any more")
 }
 
 /// Removes the throttles once no moves are left, as Kafka's tool does after it has called moves off.
 pub(super) async fn clear_if_nothing_moves(admin: &Admin) -> Result<(), CommandError> {
-    let moves = admin.list_reassignments().await.map_err(|error| CommandError::client("list the moves", error))?;
-    if !moves.is_empty() {
-        return Ok(());
-    }
-    let left = throttle::find_set(admin).await?;
+    let left = throttle::find_unused(admin).await?;
     if !left.is_empty() {
-        throttle::remove(admin, &left).await?;
+        CommandError::all_of(throttle::remove(admin, &left).await)?;
         output::remark("nothing moves any more, and the throttle was taken away");
     }
     Ok(())

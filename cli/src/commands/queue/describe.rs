@@ -6,14 +6,15 @@ use clap::Args;
 use serde::Serialize;
 use weir_client::{Admin, GroupMember};
 
+use super::lookup;
 use super::state::{Counts, Partition, State};
-use super::{dead_letters, lookup};
-use crate::admin::setting::{Setting, Source};
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
-use crate::output::finding::counted;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::finding::counted;
+use weir_admin::queues::dead_letters;
+use weir_admin::setting::{Setting, Source};
 use weir_admin::text::shell::quoted;
 
 /// The settings that are shown even if they are not set on the group.

@@ -19,8 +19,8 @@ use super::init::{AUTHORITY_FOLDER, DEFAULT_DIR, no_certificate};
 use super::node_file::NodeFile;
 use crate::error::CommandError;
 use crate::input::help::examples;
-use crate::output::finding::counted;
 use crate::output::{self, Format};
+use weir_admin::finding::counted;
 
 /// Replace the keys and certificates of the nodes that init has secured.
 #[derive(Debug, Args)]

@@ -8,14 +8,14 @@ use weir_client::{Admin, ClientError, ConfigResource, NewTopic};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::create_topics_response::CreatableTopicResult;
 
-use crate::admin::setting::meant;
 use crate::admin::topic_lookup::until_usable;
-use crate::admin::zone_risk::{min_insync_replicas, zone_risk};
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
 use crate::output::{self, Format};
+use weir_admin::setting::meant;
+use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 
 /// Create a topic.
 #[derive(Debug, Args)]

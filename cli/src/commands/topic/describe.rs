@@ -9,14 +9,14 @@ use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
 use super::compaction::{self, CompactedLog};
 use super::tiering::{self, Listed, Tiers};
-use crate::admin::setting::{Setting, Source};
 use crate::admin::topic_lookup::find;
-use crate::admin::zone_risk::{min_insync_replicas, zone_risk};
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::setting::{Setting, Source};
 use weir_admin::text::timestamp;
+use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 
 /// Show a topic's partitions and configs.
 #[derive(Debug, Args)]

@@ -4,16 +4,12 @@ mod simulate;
 mod trace;
 
 use clap::{Args, Subcommand};
-use weir_client::{Client, ClientError, PrivateApiError};
+use weir_admin::scaling::{self, Unexplained};
 use weir_controller::autoscale::{BrokerStatus, Decision, Status, Use};
 use weir_controller::balance::Resource;
-use weir_controller::decide::ApiError;
-use weir_protocol::error_code::ErrorCode;
-use weir_protocol::messages::ApiKey;
-use weir_protocol::private_api::PrivateApi;
 
 use crate::connection::ClusterOptions;
-use crate::error::{CommandError, Failure};
+use crate::error::{CommandError, Failure, client_hint};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, or_dash, words};
 use weir_admin::text::timestamp;
@@ -32,23 +28,15 @@ enum Action {
     Simulate(simulate::Arguments),
 }
 
-/// Why the cluster does not explain its size.
-#[derive(Debug, thiserror::Error)]
-enum Unexplained {
-    #[error("cannot ask how the cluster scales: {0}")]
-    Unanswered(String),
-    #[error("the cluster does not scale by itself: {0}")]
-    NotServerless(String),
-}
-
 impl Failure for Unexplained {
     fn hint(&self) -> Option<String> {
-        Some(match self {
+        match self {
+            Self::Failed(failed) => client_hint(&failed.source),
             Self::Unanswered(_) => {
-                "`weir health` looks at the quorum; each of its nodes needs --mode serverless".to_owned()
+                Some("`weir health` looks at the quorum; each of its nodes needs --mode serverless".to_owned())
             }
-            Self::NotServerless(_) => "`weir serve --mode serverless` starts one that does".to_owned(),
-        })
+            Self::NotServerless(_) => Some("`weir serve --mode serverless` starts one that does".to_owned()),
+        }
     }
 }
 
@@ -56,37 +44,11 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: &Arguments) -> Resu
     if let Some(Action::Simulate(arguments)) = &arguments.action {
         return simulate::run(arguments, cluster.output);
     }
-    let status = ask(&cluster.connect().await?).await?;
+    let status = scaling::ask(&cluster.connect().await?).await?;
     match cluster.output {
         Format::Json => output::print_json(&status),
         Format::Table => output::print(&text(&status)),
     }
-}
-
-pub(super) async fn ask(client: &Client) -> Result<Status, CommandError> {
-    const DOING: &str = "ask how the cluster scales";
-    let ask = || client.ask_private(PrivateApi::Autoscale, 0, &[]);
-    let answer = match ask().await {
-        // A broker that is being removed closes the connection too.
-        Err(PrivateApiError::Closed) => ask().await,
-        answer => answer,
-    };
-    let (address, answer) = answer.map_err(|error| match error {
-        PrivateApiError::Client(error) => CommandError::client(DOING, error),
-        PrivateApiError::Closed => Unexplained::NotServerless("its brokers do not know the question".to_owned()).into(),
-        PrivateApiError::Unanswered(reason) => Unexplained::Unanswered(reason).into(),
-    })?;
-    let answer: Result<Status, ApiError> =
-        serde_json::from_slice(&answer).map_err(|error| Unexplained::Unanswered(error.to_string()))?;
-    answer.map_err(|ApiError { code, message }| match code {
-        ErrorCode::UnsupportedVersion => Unexplained::NotServerless(message.unwrap_or_default()).into(),
-        ErrorCode::NotController => Unexplained::Unanswered(message.unwrap_or_default()).into(),
-        code => {
-            // The error names a Kafka API that needs the same right, so that its hint names the missing ACL.
-            let (api, subject) = (ApiKey::DescribeLogDirs, "the cluster".to_owned());
-            CommandError::client(DOING, ClientError::Refused { address, api, subject, code, message })
-        }
-    })
 }
 
 fn text(status: &Status) -> String {

@@ -13,8 +13,8 @@ use super::trace;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
-use crate::output::finding::counted;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::finding::counted;
 use weir_admin::text::{quantity, timestamp};
 
 /// The earliest time that counts as a date, in 2001. Smaller times count from the start of the trace.

@@ -10,7 +10,7 @@ use super::series::Series;
 use super::summary::Notes;
 use super::table::{Column, Table};
 use super::{Source, number};
-use crate::output::finding::some;
+use weir_admin::finding::some;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Direction {

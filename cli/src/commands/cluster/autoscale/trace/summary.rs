@@ -9,7 +9,7 @@ use weir_controller::autoscale::{Measure, TracePoint};
 
 use super::direction::Direction;
 use super::series::Series;
-use crate::output::finding::{counted, some};
+use weir_admin::finding::{counted, some};
 use weir_admin::text::{quantity, timestamp};
 
 /// The earliest time that counts as a date, in 2001. Smaller times count from any start.

@@ -10,14 +10,14 @@ const RUNTIME_CONFIG_SOURCES: std::ops::RangeInclusive<i8> = 1..=3;
 
 /// The number of replicas that must be in sync for a write with acks=all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct MinInsyncReplicas {
+pub struct MinInsyncReplicas {
     count: usize,
     /// Whether it was not set at run time. A default is lowered below the number of replicas, but not below 1.
     is_default: bool,
 }
 
 /// Reads `min.insync.replicas` from a topic's configs.
-pub(crate) fn min_insync_replicas(configs: &[DescribeConfigsResourceResult]) -> MinInsyncReplicas {
+pub fn min_insync_replicas(configs: &[DescribeConfigsResourceResult]) -> MinInsyncReplicas {
     let config = configs.iter().find(|config| &*config.name == "min.insync.replicas");
     let count = config.and_then(|config| config.value.as_ref()?.parse().ok()).unwrap_or(1);
     MinInsyncReplicas {
@@ -28,7 +28,7 @@ pub(crate) fn min_insync_replicas(configs: &[DescribeConfigsResourceResult]) -> 
 
 /// The worst effect that the loss of one zone can have on the topic. Partitions with replicas on brokers that are away
 /// are left out, because the zones of those brokers are unknown.
-pub(crate) fn zone_risk(metadata: &Metadata, topic: &TopicMetadata, required: MinInsyncReplicas) -> Option<ZoneRisk> {
+pub fn zone_risk(metadata: &Metadata, topic: &TopicMetadata, required: MinInsyncReplicas) -> Option<ZoneRisk> {
     let zones = Zones::new(metadata.brokers.values().map(|broker| broker.rack.as_deref()));
     let risk = |partition: &PartitionMetadata| {
         let zone = |id| metadata.brokers.get(id).map(|broker| broker.rack.as_deref());
@@ -39,15 +39,9 @@ pub(crate) fn zone_risk(metadata: &Metadata, topic: &TopicMetadata, required: Mi
 }
 
 impl MinInsyncReplicas {
-    /// A number that was set at run time.
-    #[cfg(test)]
-    pub(crate) fn set(count: usize) -> Self {
-        Self { count, is_default: false }
-    }
-
     /// The number for a partition with this many replicas. Brokers never ask for more than there are (Kafka:
     /// `effectiveMinIsr`).
-    pub(crate) fn of(self, replicas: usize) -> usize {
+    pub fn of(self, replicas: usize) -> usize {
         let most = if self.is_default { replicas.saturating_sub(1) } else { replicas };
         self.count.min(most).max(1)
     }

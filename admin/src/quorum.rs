@@ -1,38 +1,49 @@
 //! The metadata quorum as DescribeQuorum tells it: who leads, who is away, and how far each member is.
 
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use serde::Serialize;
 use weir_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
-use weir_storage::identity::format_uuid;
 
 /// Silence after which a voter counts as away.
-pub(crate) const AWAY_AFTER_MS: i64 = 3_000;
+pub const AWAY_AFTER_MS: i64 = 3_000;
 
 /// The quorum; `-o json` prints it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Quorum {
-    pub(crate) leader: Option<i32>,
-    pub(crate) leader_epoch: i32,
-    pub(crate) high_watermark: i64,
-    pub(crate) voters: usize,
+pub struct Quorum {
+    /// The active controller.
+    pub leader: Option<i32>,
+    /// Its term.
+    pub leader_epoch: i32,
+    /// The end of the committed metadata.
+    pub high_watermark: i64,
+    /// The number of voters.
+    pub voters: usize,
     /// Null without a leader, because only the leader hears the other voters.
-    pub(crate) voters_away: Option<usize>,
-    pub(crate) members: Vec<Member>,
+    pub voters_away: Option<usize>,
+    /// The voters, and then the observers.
+    pub members: Vec<Member>,
 }
 
 /// A voter or an observer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Member {
-    pub(crate) node: i32,
-    pub(crate) directory: Option<String>,
-    pub(crate) role: &'static str,
-    pub(crate) log_end_offset: Option<i64>,
-    pub(crate) lag: Option<i64>,
+pub struct Member {
+    /// Its `node.id`.
+    pub node: i32,
+    /// The id of its metadata directory.
+    pub directory: Option<String>,
+    /// `leader`, `voter` or `observer`.
+    pub role: &'static str,
+    /// The end of its metadata log.
+    pub log_end_offset: Option<i64>,
+    /// The number of records that it is behind the leader.
+    pub lag: Option<i64>,
     /// Time since the leader last heard it; null if it never did.
-    pub(crate) silent_ms: Option<i64>,
+    pub silent_ms: Option<i64>,
 }
 
 impl Member {
-    pub(crate) fn is_away(&self) -> bool {
+    /// Whether the leader has not heard it lately.
+    pub fn is_away(&self) -> bool {
         self.silent_ms.is_none_or(|silent| silent > AWAY_AFTER_MS)
     }
 }
@@ -50,7 +61,8 @@ impl From<&PartitionData> for Quorum {
             let end = Some(state.log_end_offset).filter(|&end| end >= 0);
             Member {
                 node: state.replica_id.0,
-                directory: (!state.replica_directory_id.is_nil()).then(|| format_uuid(&state.replica_directory_id)),
+                directory: (!state.replica_directory_id.is_nil())
+                    .then(|| BASE64_URL_SAFE_NO_PAD.encode(state.replica_directory_id)),
                 role: if Some(state.replica_id.0) == leader { "leader" } else { role },
                 log_end_offset: end,
                 lag: leader_end.zip(end).map(|(leader, end)| (leader - end).max(0)),

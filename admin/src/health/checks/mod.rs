@@ -1,23 +1,25 @@
 //! The checks: each is a pure function from a survey to an outcome. Causes come before their consequences, and what is
 //! merely good to know comes last.
+//!
+//! Their tests are in `cli/commands/health/tests`, because they parse each command that a finding advises.
 
-mod brokers;
-mod compaction;
-mod consumers;
-mod disks;
-mod partitions;
-mod placement;
-mod quorum;
-pub(super) mod troubles;
+pub mod brokers;
+pub mod compaction;
+pub mod consumers;
+pub mod disks;
+pub mod partitions;
+pub mod placement;
+pub mod quorum;
+pub mod troubles;
 
 use super::survey::Survey;
-use crate::output::finding::Outcome;
+use crate::finding::Outcome;
 
 /// The name of a check, which `-o json` prints and which therefore stays, and its function.
-pub(super) type Check = (&'static str, fn(&Survey) -> Outcome);
+pub type Check = (&'static str, fn(&Survey) -> Outcome);
 
 /// Every check.
-pub(super) const CHECKS: [Check; 13] = [
+pub const CHECKS: [Check; 13] = [
     ("brokers-in-service", brokers::in_service),
     ("brokers-reachable", brokers::reachable),
     ("quorum", quorum::quorum),
@@ -32,3 +34,10 @@ pub(super) const CHECKS: [Check; 13] = [
     ("moves", placement::moves),
     ("compaction", compaction::compaction),
 ];
+
+/// Runs every check, and returns the outcomes by name.
+pub fn run(survey: &Survey) -> Vec<(&'static str, Outcome)> {
+    // A broker's own report names a cause, so it comes before the checks that see the consequences.
+    let reported = troubles::reported(survey).into_iter().map(|outcome| ("broker-reports", outcome));
+    reported.chain(CHECKS.iter().map(|(name, check)| (*name, check(survey)))).collect()
+}

@@ -5,15 +5,15 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use weir_admin::health::{Answer, Limit, NoAnswer, Reader};
 use weir_client::{Admin, ClientError, CommittedOffsets, GroupResults, Isolation, OffsetSpec};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
-use super::Limit;
-use crate::admin::ends::{ends, lag};
-use crate::commands::health::survey::{Answer, Reader};
+use crate::admin::ends::ends;
 use crate::error::CommandError;
 use crate::output::remark;
+use weir_admin::groups::positions::lag;
 
 /// The name of a group, and the id that it gave to a member.
 type MemberKey = (String, String);
@@ -26,20 +26,29 @@ struct Member {
     committed: CommittedOffsets,
 }
 
+impl From<CommandError> for NoAnswer {
+    fn from(error: CommandError) -> Self {
+        match error {
+            CommandError::Client { source, .. } => Self::from(*source),
+            error => Self::Failed(error.to_string()),
+        }
+    }
+}
+
 /// The members for which records wait, after they were watched for as long as `watch` says.
-pub(super) async fn ask(admin: &Admin, limit: Limit, watch: Option<Duration>) -> Answer<Vec<Reader>> {
+pub(super) async fn ask(admin: &Admin, within: Duration, watch: Option<Duration>) -> Answer<Vec<Reader>> {
     let asked = async {
         let members = members(admin).await?;
         let readers = readers(admin, &members).await?;
         Ok::<_, CommandError>((members, readers))
     };
-    let (before, readers) = limit.keep(asked).await?;
+    let (before, readers) = Limit::new(within).keep(asked).await?;
     let Some(watch) = watch.filter(|_| !readers.is_empty()) else { return Ok(readers.into_values().collect()) };
     if io::stderr().is_terminal() {
         remark(&format!("watching consumer groups for {}", humantime::format_duration(watch)));
     }
     tokio::time::sleep(watch).await;
-    let after = Limit::new(limit.within).keep(members(admin)).await?;
+    let after = Limit::new(within).keep(members(admin)).await?;
     let mark = |(key, reader): (MemberKey, Reader)| {
         // A member that has got or lost partitions meanwhile is not at a standstill.
         let stood_still = after.get(&key) == before.get(&key);

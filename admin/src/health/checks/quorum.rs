@@ -1,8 +1,8 @@
 //! The metadata quorum: without a majority nothing of the cluster can be changed.
 
-use crate::admin::quorum::{Member, Quorum};
-use crate::commands::health::survey::{NoAnswer, Survey};
-use crate::output::finding::{Finding, Outcome, Severity, counted};
+use crate::finding::{Finding, Outcome, Severity, counted};
+use crate::health::survey::{NoAnswer, Survey};
+use crate::quorum::{Member, Quorum};
 
 /// Records that a voter may be behind. Every voter is a few behind the leader all the time.
 const MAX_LAG: i64 = 1_000;
@@ -12,7 +12,7 @@ const NO_CHANGES: &str =
     "no topic or other metadata can be changed, and no partition gets a new leader when a broker fails";
 
 /// The quorum has a leader, and every voter follows it.
-pub(super) fn quorum(survey: &Survey) -> Outcome {
+pub fn quorum(survey: &Survey) -> Outcome {
     let quorum = match &survey.quorum {
         Ok(quorum) => quorum,
         Err(NoAnswer::NotOffered(reason)) => return Outcome::Unanswered(reason.clone()),
@@ -89,53 +89,4 @@ fn incomplete(quorum: &Quorum, majority: usize, away: &[&Member]) -> Outcome {
 
 fn nodes(members: &[&Member]) -> Vec<String> {
     members.iter().map(|member| format!("node {}", member.node)).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::commands::health::survey::samples::voter;
-    use crate::output::finding::found;
-
-    fn check(change: impl FnOnce(&mut Survey)) -> Finding {
-        let mut survey = Survey::well();
-        change(&mut survey);
-        found(quorum(&survey))
-    }
-
-    #[test]
-    fn a_voter_that_is_away_tells_how_many_more_may_be_lost() {
-        let finding = check(|survey| survey.quorum.as_mut().unwrap().members[2] = voter(3, 0, 60_000));
-        assert_eq!(finding.headline(), "1 of 3 voters of the metadata quorum away: node 3");
-        assert!(finding.effect.contains("If one more is lost"), "{finding:?}");
-        assert!(finding.next.contains("`weir cluster remove-voter 3`"), "{finding:?}");
-    }
-
-    #[test]
-    fn a_lost_majority_and_silent_controllers_are_problems() {
-        let finding = check(|survey| survey.quorum.as_mut().unwrap().leader = None);
-        assert!(finding.effect.ends_with("2 of the 3 voters must run and reach each other."), "{finding:?}");
-        let finding = check(|survey| survey.quorum = Err(NoAnswer::Failed("no answer within 5s".into())));
-        assert!(finding.effect.ends_with("The controllers do not answer: no answer within 5s."), "{finding:?}");
-    }
-
-    #[test]
-    fn a_voter_is_far_behind_only_beyond_what_is_usual() {
-        let lag = |lag| {
-            quorum(&{
-                let mut survey = Survey::well();
-                survey.quorum.as_mut().unwrap().members[1] = voter(2, lag, 0);
-                survey
-            })
-        };
-        assert_eq!(lag(MAX_LAG), Outcome::Well);
-        assert!(matches!(lag(MAX_LAG + 1), Outcome::Found(_)));
-    }
-
-    #[test]
-    fn a_cluster_without_such_a_quorum_is_not_blamed_for_it() {
-        let mut survey = Survey::well();
-        survey.quorum = Err(NoAnswer::NotOffered("it has none".into()));
-        assert_eq!(quorum(&survey), Outcome::Unanswered("it has none".into()));
-    }
 }

@@ -6,12 +6,12 @@ use weir_client::PartitionMetadata;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use super::brokers::start_again;
-use crate::admin::moving::assignment;
-use crate::commands::health::survey::Survey;
-use crate::output::finding::{Finding, Outcome, Severity, counted, named};
+use crate::finding::{Finding, Outcome, Severity, counted, named};
+use crate::health::survey::Survey;
+use crate::moves::assignment;
 
 /// Every partition has a leader in service.
-pub(super) fn leaders(survey: &Survey) -> Outcome {
+pub fn leaders(survey: &Survey) -> Outcome {
     let stopped: Vec<_> = survey.partitions().filter(|(_, it)| !survey.is_led(it)).collect();
     let Some((first, it)) = stopped.first() else { return Outcome::Well };
     let away = brokers(&stopped, |_, _, broker| !survey.is_in_service(broker));
@@ -62,7 +62,7 @@ fn last_resort(survey: &Survey, partition: &TopicPartition, it: &PartitionMetada
 }
 
 /// Every partition has as many replicas in sync as writes with acks=all need.
-pub(super) fn min_insync_replicas(survey: &Survey) -> Outcome {
+pub fn min_insync_replicas(survey: &Survey) -> Outcome {
     let required = match &survey.min_insync_replicas {
         Ok(required) => required,
         Err(error) => return Outcome::Unanswered(error.reason().to_owned()),
@@ -96,7 +96,7 @@ pub(super) fn min_insync_replicas(survey: &Survey) -> Outcome {
 }
 
 /// Every replica on a broker in service is in sync, except where a move is making it.
-pub(super) fn replicas_in_sync(survey: &Survey) -> Outcome {
+pub fn replicas_in_sync(survey: &Survey) -> Outcome {
     // Other checks tell of brokers that are away and of failed disks.
     let failed: BTreeSet<_> = survey.log_dirs().filter(|(_, dir)| !dir.is_online).map(|(broker, _)| broker).collect();
     let is_behind = |partition: &TopicPartition, it: &PartitionMetadata, broker: BrokerId| {
@@ -148,117 +148,4 @@ fn brokers(
         it.replicas.iter().copied().filter(|broker| is_meant(partition, it, *broker)).collect::<Vec<_>>()
     };
     partitions.iter().flat_map(of).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use weir_client::Reassignment;
-
-    use super::*;
-    use crate::commands::health::survey::Contact;
-    use crate::commands::health::survey::samples::{directory, ids, partition};
-    use crate::output::finding::found;
-
-    #[test]
-    fn a_partition_without_a_leader_names_the_brokers_that_have_it() {
-        let mut survey = Survey::well();
-        assert_eq!(leaders(&survey), Outcome::Well);
-        survey.set("orders", vec![partition(-1, &[3], &[3]), partition(1, &[1, 3], &[1])]);
-        survey.fence(3);
-        let finding = found(leaders(&survey));
-        assert_eq!(finding.headline(), "1 partition without a leader: orders-0");
-        assert!(finding.next.starts_with("start broker 3 again,"), "{finding:?}");
-        let anew = "`weir partition move orders-0=1`, then `weir partition elect --unclean orders-0`";
-        assert!(finding.next.ends_with(anew), "{finding:?}");
-        assert_eq!(replicas_in_sync(&survey), Outcome::Well, "the broker that is away explains it");
-
-        survey.set("orders", vec![partition(-1, &[2, 3], &[3])]);
-        let finding = found(leaders(&survey));
-        assert!(finding.next.ends_with(" records: `weir partition elect --unclean orders-0`"), "{finding:?}");
-    }
-
-    #[test]
-    fn a_partition_whose_leader_is_out_of_service_has_none() {
-        let mut survey = Survey::well();
-        survey.set("orders", vec![partition(3, &[3], &[3]), partition(3, &[3, 1], &[3])]);
-        survey.fence(3);
-        assert_eq!(found(leaders(&survey)).headline(), "2 partitions without a leader: orders-0, orders-1");
-        assert_eq!([min_insync_replicas(&survey), replicas_in_sync(&survey)], [Outcome::Well, Outcome::Well]);
-    }
-
-    #[test]
-    fn the_records_of_an_added_broker_are_never_to_be_given_up() {
-        let mut survey = Survey::well();
-        survey.added.insert(BrokerId(3));
-        survey.set("orders", vec![partition(-1, &[3], &[3])]);
-        let next = found(leaders(&survey)).next;
-        assert!(next.contains("folder or volume of added broker 3") && !next.contains("--unclean"), "{next}");
-        survey.fence(3);
-        let next = found(leaders(&survey)).next;
-        assert!(next.contains("--mode serverless") && !next.contains("--unclean"), "{next}");
-    }
-
-    #[test]
-    fn a_partition_whose_disk_is_not_there_comes_with_the_way_to_do_without_it() {
-        let mut survey = Survey::well();
-        survey.set("orders", vec![partition(-1, &[2], &[2]), partition(1, &[1, 2, 3], &[1, 3])]);
-        survey.contacts.insert(BrokerId(2), Contact::Reached(Ok(vec![directory("/data", Some((1 << 40, 1 << 39)))])));
-        let finding = found(leaders(&survey));
-        assert!(finding.next.starts_with("if a disk of broker 2 is not mounted, stop the broker,"), "{finding:?}");
-        let anew = "`weir partition move orders-0=1`, then `weir partition elect --unclean orders-0`";
-        assert!(finding.next.ends_with(anew), "{finding:?}");
-
-        let finding = found(replicas_in_sync(&survey));
-        let away_and_back = ["`weir partition move orders-1=1,3`", "`weir partition move orders-1=1,2,3`"];
-        assert!(away_and_back.iter().all(|it| finding.next.contains(it)), "{finding:?}");
-    }
-
-    #[test]
-    fn too_few_replicas_in_sync_stop_writes() {
-        let mut survey = Survey::well();
-        assert_eq!(min_insync_replicas(&survey), Outcome::Well);
-        survey.set("orders", vec![partition(1, &[1, 2, 3], &[1]), partition(1, &[1, 2, 3], &[1, 2])]);
-        let finding = found(min_insync_replicas(&survey));
-        assert_eq!(finding.headline(), "1 partition with too few replicas in sync: orders-0");
-        let alter = "`weir topic alter orders --set min.insync.replicas=1`";
-        assert!(finding.next.starts_with("wait for brokers 2, 3 to catch up; if writes cannot wait, "), "{finding:?}");
-        assert!(finding.next.contains(alter), "{finding:?}");
-        survey.fence(3);
-        assert!(found(min_insync_replicas(&survey)).next.starts_with("start broker 3 again; "));
-    }
-
-    #[test]
-    fn a_partition_with_fewer_replicas_than_asked_for_takes_writes_with_all_of_them() {
-        let mut survey = Survey::well();
-        survey.set("orders", vec![partition(1, &[1], &[1])]);
-        assert_eq!(min_insync_replicas(&survey), Outcome::Well);
-        survey.set("orders", vec![partition(1, &[1, 2], &[1])]);
-        assert_eq!(found(min_insync_replicas(&survey)).objects, ["orders-0"]);
-
-        let moved = TopicPartition::new("orders", 0);
-        let (replicas, adding, removing) = (ids(&[1, 2]), ids(&[2]), Vec::new());
-        let reassignment = Reassignment { partition: moved.clone(), replicas, adding, removing };
-        survey.moves = Ok([(moved, reassignment)].into());
-        assert_eq!(min_insync_replicas(&survey), Outcome::Well, "the second is still being made");
-    }
-
-    #[test]
-    fn a_replica_that_lags_is_told_unless_something_explains_it() {
-        let mut survey = Survey::well();
-        assert_eq!(replicas_in_sync(&survey), Outcome::Well);
-        survey.set("orders", vec![partition(1, &[1, 2, 3], &[1, 2])]);
-        let finding = found(replicas_in_sync(&survey));
-        assert_eq!(finding.headline(), "1 partition with a replica out of sync on broker 3: orders-0");
-        assert!(finding.next.starts_with("wait: "), "{finding:?}");
-
-        let moved = TopicPartition::new("orders", 0);
-        let (adding, removing) = (ids(&[3]), Vec::new());
-        let reassignment = Reassignment { partition: moved.clone(), replicas: ids(&[1, 2, 3]), adding, removing };
-        survey.moves = Ok([(moved, reassignment)].into());
-        assert_eq!(replicas_in_sync(&survey), Outcome::Well, "a move is making it");
-
-        survey.moves = Ok([].into());
-        survey.contacts.insert(BrokerId(3), Contact::Reached(Ok(vec![directory("/data", None)])));
-        assert_eq!(replicas_in_sync(&survey), Outcome::Well, "its disk has failed");
-    }
 }

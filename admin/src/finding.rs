@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use weir_protocol::ids::BrokerId;
-pub(crate) use weir_protocol::troubles::Severity;
+pub use weir_protocol::troubles::Severity;
 
 /// Most names in a line; JSON has them all.
 const NAMES: usize = 4;
 
 /// The outcome of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// Nothing was found.
     Well,
     /// There is something to know.
@@ -22,33 +22,34 @@ pub(crate) enum Outcome {
 
 /// Something that an operator should know.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Finding {
-    pub(crate) severity: Severity,
+pub struct Finding {
+    /// Whether it needs action.
+    pub severity: Severity,
     /// The problem in words, without names.
-    pub(crate) what: String,
+    pub what: String,
     /// The brokers, partitions, topics, directories or groups that are concerned.
-    pub(crate) objects: Vec<String>,
+    pub objects: Vec<String>,
     /// The consequence for reads and writes.
-    pub(crate) effect: String,
+    pub effect: String,
     /// The next step for the operator.
-    pub(crate) next: String,
+    pub next: String,
 }
 
 impl Finding {
     /// The problem with the first names of its objects.
-    pub(crate) fn headline(&self) -> String {
+    pub fn headline(&self) -> String {
         if self.objects.is_empty() { self.what.clone() } else { format!("{}: {}", self.what, some(&self.objects)) }
     }
 }
 
 /// `1 partition`, `2 partitions`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
+pub fn counted(count: usize, noun: &str) -> String {
     let plural = if count == 1 { "" } else { "s" };
     format!("{count} {noun}{plural}")
 }
 
 /// The first names, and how many more there are.
-pub(crate) fn some(names: &[impl Display]) -> String {
+pub fn some(names: &[impl Display]) -> String {
     let mut text = listed(names.iter().take(NAMES));
     if names.len() > NAMES {
         text.push_str(&format!(" and {} more", names.len() - NAMES));
@@ -57,7 +58,7 @@ pub(crate) fn some(names: &[impl Display]) -> String {
 }
 
 /// `broker 1`, `brokers 1, 2`.
-pub(crate) fn named(brokers: &BTreeSet<BrokerId>) -> String {
+pub fn named(brokers: &BTreeSet<BrokerId>) -> String {
     let plural = if brokers.len() == 1 { "" } else { "s" };
     format!("broker{plural} {}", listed(brokers))
 }
@@ -65,15 +66,6 @@ pub(crate) fn named(brokers: &BTreeSet<BrokerId>) -> String {
 /// All names, with commas between.
 fn listed(names: impl IntoIterator<Item = impl Display>) -> String {
     names.into_iter().map(|name| name.to_string()).collect::<Vec<_>>().join(", ")
-}
-
-/// The finding of a check that is expected to have one. The commands of its next step are checked.
-#[cfg(test)]
-#[track_caller]
-pub(crate) fn found(outcome: Outcome) -> Finding {
-    let Outcome::Found(finding) = outcome else { panic!("{outcome:?}") };
-    crate::tests::check_commands(&finding.next);
-    finding
 }
 
 #[cfg(test)]

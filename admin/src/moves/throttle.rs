@@ -4,15 +4,15 @@ use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottleChange, ThrottledResource};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-use crate::admin::survey::any_has_left;
-use crate::error::CommandError;
+use super::any_has_left;
+use crate::failure::Failed;
 
 /// `config_source` of a config that is set on its broker at run time (Kafka: `DYNAMIC_BROKER_CONFIG`).
 const BROKER_CONFIG_SOURCE: i8 = 2;
 
 /// Finds the throttles that are set now, such as one that an interrupted command has left.
-pub(crate) async fn find_set(admin: &Admin) -> Result<Throttle, CommandError> {
-    let failed = |error| CommandError::client("look for throttles", error);
+pub async fn find_set(admin: &Admin) -> Result<Throttle, Failed> {
+    let failed = |error| Failed::new("look for throttles", error);
     let topics = admin.list_topics().await.map_err(failed)?;
     let names: Vec<&str> = topics.keys().map(|name| &**name).collect();
     let set = admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await.map_err(failed)?;
@@ -31,23 +31,29 @@ pub(crate) async fn find_set(admin: &Admin) -> Result<Throttle, CommandError> {
 }
 
 /// Sets a throttle, up to the first failure.
-pub(super) async fn set(admin: &Admin, changes: &[ThrottleChange]) -> Result<(), CommandError> {
+pub async fn set(admin: &Admin, changes: &[ThrottleChange]) -> Result<(), Failed> {
     for change in changes {
         alter(admin, change, "throttle").await?;
     }
     Ok(())
 }
 
-/// Removes a throttle wherever that is possible.
-pub(crate) async fn remove(admin: &Admin, throttle: &Throttle) -> Result<(), CommandError> {
+/// Removes a throttle wherever that is possible, and returns the failures.
+pub async fn remove(admin: &Admin, throttle: &Throttle) -> Vec<Failed> {
     let mut failures = Vec::new();
     for change in throttle.remove() {
         failures.extend(alter(admin, &change, "free").await.err());
     }
-    CommandError::all(failures)
+    failures
 }
 
-async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<(), CommandError> {
+/// The throttles that no move needs any more. Kafka's tool removes them after it has called moves off.
+pub async fn find_unused(admin: &Admin) -> Result<Throttle, Failed> {
+    let moves = admin.list_reassignments().await.map_err(|error| Failed::new("list the moves", error))?;
+    if moves.is_empty() { find_set(admin).await } else { Ok(Throttle::from_iter([])) }
+}
+
+async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<(), Failed> {
     let resource = match &change.resource {
         // A broker that is not in service replicates nothing, so its throttle can stay. No request would reach it.
         // Serverless mode removes the throttle of a broker that it removes.
@@ -64,5 +70,5 @@ async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<()
     {
         return Ok(());
     }
-    done.map_err(|error| CommandError::client(format!("{doing} the replicas of {resource}"), error))
+    done.map_err(|error| Failed::new(format!("{doing} the replicas of {resource}"), error))
 }

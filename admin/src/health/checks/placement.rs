@@ -2,16 +2,16 @@
 
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
-use crate::admin::moving::assignment;
-use crate::admin::zone_risk::zone_risk;
-use crate::commands::health::survey::Survey;
-use crate::output::finding::{Finding, Outcome, Severity, counted};
+use crate::finding::{Finding, Outcome, Severity, counted};
+use crate::health::survey::Survey;
+use crate::moves::assignment;
+use crate::zone_risk::zone_risk;
 
 /// Replicas of a new topic on a cluster with enough brokers.
 const USUAL_REPLICAS: usize = 3;
 
 /// Every topic survives the loss of any one zone.
-pub(super) fn zones(survey: &Survey) -> Outcome {
+pub fn zones(survey: &Survey) -> Outcome {
     let required = match &survey.min_insync_replicas {
         Ok(required) => required,
         Err(error) => return Outcome::Unanswered(error.reason().to_owned()),
@@ -52,7 +52,7 @@ fn more_replicas(survey: &Survey, topic: &str) -> Option<String> {
 }
 
 /// Every partition is led by its first replica, if that is in sync.
-pub(super) fn preferred_leaders(survey: &Survey) -> Outcome {
+pub fn preferred_leaders(survey: &Survey) -> Outcome {
     let elsewhere = survey.partitions().filter(|(_, it)| {
         let preferred = it.replicas.first();
         it.leader.is_some() && it.leader.as_ref() != preferred && preferred.is_some_and(|it_is| it.isr.contains(it_is))
@@ -71,7 +71,7 @@ pub(super) fn preferred_leaders(survey: &Survey) -> Outcome {
 }
 
 /// The moves that are under way.
-pub(super) fn moves(survey: &Survey) -> Outcome {
+pub fn moves(survey: &Survey) -> Outcome {
     let moves = match &survey.moves {
         Ok(moves) if moves.is_empty() => return Outcome::Well,
         Ok(moves) => moves,
@@ -84,49 +84,4 @@ pub(super) fn moves(survey: &Survey) -> Outcome {
         effect: "Reads and writes go on.".to_owned(),
         next: "`weir partition moves` shows how far they are".to_owned(),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use weir_client::Reassignment;
-
-    use super::*;
-    use crate::commands::health::survey::samples::{ids, partition};
-    use crate::output::finding::found;
-
-    fn note(outcome: Outcome) -> Finding {
-        let finding = found(outcome);
-        assert_eq!(finding.severity, Severity::Note);
-        finding
-    }
-
-    #[test]
-    fn a_topic_in_one_zone_is_at_risk() {
-        let mut survey = Survey::well();
-        assert_eq!(zones(&survey), Outcome::Well);
-        survey.set("orders", vec![partition(2, &[2], &[2])]);
-        let finding = note(zones(&survey));
-        assert_eq!(finding.headline(), "1 topic would not survive the loss of every zone: orders");
-        assert_eq!(finding.effect, "For orders, the loss of zone zone-2 would leave no replica.");
-        assert!(finding.next.starts_with("`weir partition move orders-0=2,1,3` "), "{finding:?}");
-    }
-
-    #[test]
-    fn a_leader_is_out_of_place_only_if_the_preferred_replica_could_lead() {
-        let mut survey = Survey::well();
-        assert_eq!(preferred_leaders(&survey), Outcome::Well);
-        survey.set("orders", vec![partition(2, &[1, 2, 3], &[2, 3]), partition(2, &[1, 2, 3], &[1, 2, 3])]);
-        assert_eq!(note(preferred_leaders(&survey)).objects, ["orders-1"]);
-    }
-
-    #[test]
-    fn a_move_is_no_problem() {
-        let mut survey = Survey::well();
-        assert_eq!(moves(&survey), Outcome::Well);
-        let moved = TopicPartition::new("orders", 1);
-        let (replicas, adding, removing) = (ids(&[1, 2, 3]), ids(&[3]), ids(&[1]));
-        let reassignment = Reassignment { partition: moved.clone(), replicas, adding, removing };
-        survey.moves = Ok([(moved, reassignment)].into());
-        assert_eq!(note(moves(&survey)).objects, ["orders-1"]);
-    }
 }

@@ -1,7 +1,5 @@
 //! Asks the cluster everything that the checks need: all at once, and no longer than the time that is given.
 
-mod readers;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,30 +7,34 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use weir_client::{Address, Admin, Client, ClientError, ConfigResource, Metadata};
+use weir_client::host::Resource;
+use weir_client::{Address, Admin, ClientError, ConfigResource, Metadata, PartitionMetadata};
 use weir_controller::autoscale::{FLEET, Fleet};
+use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::troubles::Trouble;
 
-use super::survey::{Answer, Contact, NoAnswer, Survey};
-use crate::admin::quorum::Quorum;
-use crate::admin::zone_risk::{MinInsyncReplicas, min_insync_replicas};
-use crate::error::{CommandError, Failure, reason};
+use super::survey::{Answer, Contact, NoAnswer, Reader, Survey};
+use crate::failure::reason;
+use crate::quorum::Quorum;
+use crate::zone_risk::{MinInsyncReplicas, min_insync_replicas};
 
 /// The time that all questions share.
 #[derive(Clone, Copy, Debug)]
-struct Limit {
+pub struct Limit {
     within: Duration,
     deadline: Instant,
 }
 
 impl Limit {
-    fn new(within: Duration) -> Self {
+    /// Begins now.
+    pub fn new(within: Duration) -> Self {
         Self { within, deadline: Instant::now() + within }
     }
 
-    async fn keep<T, E: Into<NoAnswer>>(self, question: impl Future<Output = Result<T, E>>) -> Answer<T> {
+    /// Waits for the answer to `question` until the time is over.
+    pub async fn keep<T, E: Into<NoAnswer>>(self, question: impl Future<Output = Result<T, E>>) -> Answer<T> {
         match timeout_at(self.deadline, question).await {
             Ok(answer) => answer.map_err(Into::into),
             Err(_) => Err(NoAnswer::Failed(format!("no answer within {:?}", self.within))),
@@ -62,46 +64,41 @@ fn is_closed(error: &ClientError) -> bool {
     }
 }
 
-impl From<CommandError> for NoAnswer {
-    fn from(error: CommandError) -> Self {
-        match error {
-            CommandError::Client { source, .. } => Self::from(*source),
-            error => Self::Failed(error.to_string()),
-        }
-    }
-}
+/// Tells whether the user may have a right. A page that is fetched again and again asks for nothing that must be denied,
+/// because each denial is an event in the audit log.
+pub type Rights<'a> = &'a (dyn Fn(Operation, Resource<'_>) -> bool + Sync);
 
-/// Surveys the cluster, and watches its consumer groups for as long as `watch_groups` says. Fails only if the topics
-/// cannot be listed.
-pub(super) async fn ask(
-    client: Client,
+/// Surveys the brokers that the client knows, and awaits `readers` meanwhile. Fails only if the topics cannot be listed.
+pub async fn ask(
+    admin: &Admin,
     within: Duration,
-    watch_groups: Option<Duration>,
-) -> Result<Survey, CommandError> {
-    let limit = Limit::new(within);
-    let admin = Admin::new(client);
+    may: Rights<'_>,
+    readers: impl Future<Output = Answer<Vec<Reader>>>,
+) -> Result<Survey, NoTopics> {
+    let (limit, sees_cluster) = (Limit::new(within), may(Operation::Describe, Resource::Cluster));
     let ((metadata, min_insync_replicas), fenced, added, contacts, troubles, backup_age, quorum, readers, moves) = tokio::join!(
-        topics(&admin, limit),
-        fenced(&admin, limit),
-        added(&admin, limit),
-        contacts(&admin, limit),
-        troubles(&admin, limit),
-        backup_age(&admin, limit),
-        limit.keep(admin.describe_quorum()),
-        readers::ask(&admin, limit, watch_groups),
-        limit.keep(admin.list_reassignments()),
+        topics(admin, limit, may),
+        fenced(admin, limit),
+        only_if(may(Operation::DescribeConfigs, Resource::Cluster), added(admin, limit)),
+        contacts(admin, limit, sees_cluster),
+        only_if(sees_cluster, troubles(admin, limit)),
+        only_if(sees_cluster, backup_age(admin, limit)),
+        only_if(sees_cluster, limit.keep(admin.describe_quorum())),
+        readers,
+        only_if(sees_cluster, limit.keep(admin.list_reassignments())),
     );
+    let unasked = |error: NoAnswer| contacts.keys().map(|broker| (*broker, Err(error.clone()))).collect();
     let metadata = metadata.map_err(|error| NoTopics { reason: error.reason().to_owned() })?;
     Ok(Survey {
-        metadata: Arc::unwrap_or_clone(metadata),
+        metadata,
         fenced,
-        added,
+        added: added.unwrap_or_default(),
+        troubles: troubles.unwrap_or_else(unasked),
         contacts,
-        troubles,
-        backup_age,
-        quorum: quorum.map(|described| Quorum::from(&described)),
+        backup_age: backup_age.unwrap_or_default(),
+        quorum: quorum.and_then(|described| Ok(Quorum::from(&described?))),
         readers,
-        moves: moves.map(|moves| moves.into_iter().map(|it| (it.partition.clone(), it)).collect()),
+        moves: moves.and_then(|moves| Ok(moves?.into_iter().map(|it| (it.partition.clone(), it)).collect())),
         min_insync_replicas,
     })
 }
@@ -109,22 +106,45 @@ pub(super) async fn ask(
 /// The topics cannot be listed, so nothing can be said.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot list the topics: {reason}")]
-struct NoTopics {
+pub struct NoTopics {
     reason: String,
 }
 
-impl Failure for NoTopics {}
+async fn only_if<T>(has_right: bool, question: impl Future<Output = T>) -> Answer<T> {
+    if has_right {
+        Ok(question.await)
+    } else {
+        Err(NoAnswer::NotOffered("the user may not describe the cluster".to_owned()))
+    }
+}
 
 /// Everything about topics that comes with the metadata, and `min.insync.replicas` of each.
-async fn topics(admin: &Admin, limit: Limit) -> (Answer<Arc<Metadata>>, Answer<BTreeMap<String, MinInsyncReplicas>>) {
+async fn topics(
+    admin: &Admin,
+    limit: Limit,
+    may: Rights<'_>,
+) -> (Answer<Arc<Metadata>>, Answer<BTreeMap<String, MinInsyncReplicas>>) {
     let metadata = match limit.keep(admin.client().refresh(None, false)).await {
         Ok(metadata) => metadata,
         Err(error) => return (Err(error.clone()), Err(error)),
     };
-    let names: Vec<_> = metadata.topics.keys().map(|name| &**name).collect();
+    // The setting matters only to a partition that has lost a replica, or would lose one with a zone.
+    let has_zones = metadata.brokers.values().any(|broker| broker.rack.is_some());
+    let matters = |it: &PartitionMetadata| it.replicas.len() > 1 && (has_zones || it.isr.len() < it.replicas.len());
+    let names: Vec<&str> = metadata
+        .topics
+        .iter()
+        .filter(|(name, topic)| {
+            topic.partitions.values().any(matters) && may(Operation::DescribeConfigs, Resource::Topic(name))
+        })
+        .map(|(name, _)| &**name)
+        .collect();
     let configs = limit.keep(admin.values_on_topics(&names, &["min.insync.replicas"])).await;
-    let required = |(name, configs): (String, Vec<_>)| (name, min_insync_replicas(&configs));
-    (Ok(metadata.clone()), configs.map(|configs| configs.into_iter().map(required).collect()))
+    let required = configs.map(|configs| {
+        let of_topic = |name: &str| min_insync_replicas(configs.get(name).map_or(&[], Vec::as_slice));
+        metadata.topics.keys().map(|name| (name.to_string(), of_topic(name))).collect()
+    });
+    (Ok(metadata), required)
 }
 
 /// Registered brokers that are out of service. Empty if the cluster does not tell them.
@@ -159,13 +179,16 @@ async fn backup_age(admin: &Admin, limit: Limit) -> Option<Duration> {
 }
 
 /// Asks every broker in service for its directories and the state of its logs, at the address that it advertises.
-async fn contacts(admin: &Admin, limit: Limit) -> BTreeMap<BrokerId, Contact> {
+async fn contacts(admin: &Admin, limit: Limit, sees_cluster: bool) -> BTreeMap<BrokerId, Contact> {
     let mut asked = JoinSet::new();
     for broker in admin.client().metadata().brokers.keys().copied() {
         let admin = admin.clone();
         asked.spawn(async move {
             let contact = match limit.keep(admin.client().connection(broker)).await {
-                Ok(_) => Contact::Reached(limit.keep(admin.describe_cleaning(broker, None)).await),
+                Ok(_) => {
+                    let dirs = only_if(sees_cluster, limit.keep(admin.describe_cleaning(broker, None))).await;
+                    Contact::Reached(dirs.unwrap_or_else(Err))
+                }
                 Err(error) => Contact::Unreachable(error.reason().to_owned()),
             };
             (broker, contact)

@@ -3,7 +3,7 @@
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 /// Writes a partition and its replicas as `orders-0=1,2`.
-pub(crate) fn assignment(partition: &TopicPartition, replicas: &[BrokerId]) -> String {
+pub fn assignment(partition: &TopicPartition, replicas: &[BrokerId]) -> String {
     let replicas: Vec<_> = replicas.iter().map(ToString::to_string).collect();
     format!("{partition}={}", replicas.join(","))
 }

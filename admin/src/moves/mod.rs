@@ -1,0 +1,18 @@
+//! Moves of replicas that are under way.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `assignment` | a move as a word of a command |
+//! | `directories`, `cancel` | moves within a broker; the way back from any move |
+//! | `throttle`, `departure` | the limits of their speed; brokers that leave meanwhile |
+
+mod assignment;
+mod cancel;
+mod departure;
+mod directories;
+pub mod throttle;
+
+pub use assignment::assignment;
+pub use cancel::cancel;
+pub use departure::any_has_left;
+pub use directories::{DirectoryMove, directory_moves, origin};
