@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+
+use parking_lot::RwLock;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use weir_controller::decide::{ControllerRequest, ControllerResponse, CreateTopicsRequest, NewTopic};
@@ -31,6 +33,8 @@ use crate::config::internal_topics::{coordinator_topic, usage_topic};
 use crate::config::{Settings, TopicConfig};
 use crate::coordinators::Coordinators;
 use crate::coordinators::transactions::Transactions;
+use crate::history::Ledger;
+use crate::metering::clients::Clients;
 use crate::metering::telemetry::Telemetry;
 use crate::metering::usage::Stored;
 use crate::partition::fetch_session::FetchSessionCache;
@@ -41,6 +45,8 @@ use crate::peers::other_metadata_than;
 use crate::queues::Queues;
 use crate::replication::Replicas;
 use crate::scrub;
+use crate::search::Searches;
+use crate::sign_in::links::Links;
 use crate::tiering::Tiering;
 use crate::validation::Validation;
 
@@ -66,15 +72,19 @@ pub struct Broker {
     pub(crate) queues: Arc<Queues>,
     pub(crate) retention_holds: Arc<RetentionHolds>,
     pub(crate) telemetry: Telemetry,
+    pub(crate) clients: Clients,
     /// Owned here: the threads that call them hold weak references, so that they end with the broker.
     pub(crate) leader_workers: Arc<LeaderWorkers>,
     pub(crate) surveys: Surveys,
+    pub(crate) history: RwLock<Ledger>,
     /// Set before the first request, if the node has a bucket.
     pub(crate) tiering: OnceLock<Arc<Tiering>>,
     /// Likewise.
     pub(crate) backups: OnceLock<Arc<Backups>>,
     pub(crate) scrub_figures: Arc<scrub::Figures>,
+    pub(crate) links: Links,
     pub(crate) validation: Validation,
+    pub(crate) searches: Searches,
     pub(crate) auto_create_topics: bool,
     pub(crate) fetch_max_bytes: usize,
     pub(crate) loaded: AtomicBool,

@@ -1,7 +1,7 @@
 //! The server: listeners, one file per API, partitions, replication, metrics.
 //!
 //! A room imports only rooms before it in this list: `net`, `config`, `process`, `security`, `metering`, `partition`,
-//! `peers`, `coordinators`, `replication`, `cluster`, `tiering`, `backup`, `scrub`, `queues`, `validation`, `broker`,
+//! `peers`, `coordinators`, `replication`, `cluster`, `tiering`, `backup`, `scrub`, `queues`, `validation`, `search`, `sign_in`, `history`, `broker`,
 //! `api`, `observe`, `serverless`, `server`.
 
 pub mod api;
@@ -10,6 +10,7 @@ pub mod broker;
 pub mod cluster;
 pub mod config;
 mod coordinators;
+mod history;
 mod metering;
 pub mod net;
 pub mod observe;
@@ -19,8 +20,10 @@ pub mod process;
 mod queues;
 mod replication;
 mod scrub;
+mod search;
 pub mod security;
 pub mod server;
 pub mod serverless;
+mod sign_in;
 pub mod tiering;
 mod validation;

@@ -3,6 +3,16 @@
 //! Each is one of the [private APIs](weir_protocol::private_api). Its bodies are JSON, so that two releases understand each
 //! other: a field that is added later needs `#[serde(default)]`. This crate has no socket and no clock.
 
+pub mod clients;
+pub mod groups;
+pub mod history;
+pub mod next_record;
+pub mod rebalances;
+pub mod refusals;
+pub mod search;
+pub mod sign_in;
+pub mod topics;
+
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;

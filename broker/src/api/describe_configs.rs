@@ -70,7 +70,7 @@ fn describe(
         TOPIC if image.topic_by_name(name).is_none() => {
             check_topic_name(name).and(Err(ApiError::bare(ErrorCode::UnknownTopicOrPartition)))
         }
-        TOPIC => Ok(call.node.topic_values(image, name)),
+        TOPIC => Ok(call.node.topic_values(image, name, |key| is_asked(resource, key))),
         BROKER if name.is_empty() => Ok(cluster_values(call, image)),
         BROKER if is_this_broker(call, name) => Ok(call.node.broker_values(image)),
         BROKER if name.parse::<i32>().is_err() => {

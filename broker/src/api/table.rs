@@ -167,9 +167,17 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(Accounts, accounts::handle, [Describe on Cluster, Alter on Cluster]),
     private_api!(Autoscale, autoscale::handle, [Describe on Cluster]),
     private_api!(Usage, usage::handle, [DescribeConfigs on Cluster]),
+    private_api!(Groups, group_lags::handle, [Describe on Group, Describe on Topic]),
+    private_api!(Rebalances, rebalances::handle, [Describe on Group, Describe on Topic]),
+    private_api!(History, history::handle, [Describe on Cluster, Describe on Topic, Describe on Group]),
     private_api!(ActFor, act_for::handle, [ClusterAction on Cluster]),
     private_api!(Backup, backup::handle, [ClusterAction on Cluster]),
     private_api!(ShareState, share_state::handle, [ClusterAction on Cluster]),
+    private_api!(Topics, topic_figures::handle, [Describe on Topic | Cluster]),
+    private_api!(Clients, clients::handle, [Describe on Cluster | Topic]),
+    private_api!(Refusals, refusals::handle, [Describe on Cluster | Topic | Group | TransactionalId, Alter on Cluster]),
+    private_api!(Search, search::handle, [Read on Topic]),
+    private_api!(SignIn, sign_in::handle, [ClusterAction on Cluster, Alter on Cluster]),
 ];
 
 /// Closes the connection of a request that the codec crate has decoded as another API's.

@@ -86,14 +86,15 @@ impl Administration {
         self.controller_client.change(request).await
     }
 
-    /// Every topic key with its layers, for one topic.
-    pub fn topic_values(&self, image: &MetadataImage, topic: &str) -> Vec<Effective> {
-        self.topic_values_with(image, image.topic_configs(topic).map_or(&NOTHING_SET, |set| set))
+    /// Each topic key that `is_wanted` with its layers, for one topic.
+    pub fn topic_values(&self, image: &MetadataImage, topic: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<Effective> {
+        layers(self.id, &self.settings, image)
+            .topic_values(image.topic_configs(topic).map_or(&NOTHING_SET, |set| set), is_wanted)
     }
 
     /// Every topic key with its layers, for a topic on which `set` is set.
     pub fn topic_values_with(&self, image: &MetadataImage, set: &ResourceConfigs) -> Vec<Effective> {
-        layers(self.id, &self.settings, image).topic_values(set)
+        layers(self.id, &self.settings, image).topic_values(set, |_| true)
     }
 
     /// Every key of this node with its layers.

@@ -205,10 +205,11 @@ impl Layers<'_> {
         Effective::of(Cow::Borrowed(definition.name), definition, value, synonyms)
     }
 
-    /// Every topic key's value.
-    pub fn topic_values(&self, topic: &ResourceConfigs) -> Vec<Effective> {
+    /// The value of each topic key that `is_wanted`.
+    pub fn topic_values(&self, topic: &ResourceConfigs, is_wanted: impl Fn(&str) -> bool) -> Vec<Effective> {
         let unlisted = UNLISTED_TOPIC_KEYS.iter().filter(|key| topic.contains_key(key.definition.name));
-        TOPIC_KEYS.iter().chain(unlisted).map(|key| self.topic_value(topic, key)).collect()
+        let wanted = TOPIC_KEYS.iter().chain(unlisted).filter(|key| is_wanted(key.definition.name));
+        wanted.map(|key| self.topic_value(topic, key)).collect()
     }
 
     /// A group key's value: the group's own, or that of its broker key (KIP-848).

@@ -19,9 +19,10 @@
 //! | `weir-housekeep` | retention, delayed deletion, `flush.ms`, expiry of producers |
 //! | `weir-encrypt`, `weir-key`, `weir-list` | encrypt plain segments; wait for the key command, and wrap the bucket's keys; count the plain objects in the bucket |
 //! | `weir-scrub` | reads the logs to find damage, and mends it; only while it has work |
+//! | `weir-search` | the steps of searches for records, at nice 10 |
 //! | `weir-move` | copies replicas to one log directory |
 //! | `weir-files` | recovery at the start; then opens and deletes partitions, and loads coordinators |
-//! | `weir-side` | tasks that wait for replicas; leaders' requests to the active controller |
+//! | `weir-side` | tasks that wait for replicas; leaders' requests to the active controller; samples for the history |
 //! | `weir-timers` | deadlines of coordinators |
 //! | `weir-markers`, `weir-mark-disk` | markers of decided transactions; their appends to one of several log directories |
 //! | `weir-hanging` | aborts transactions that no coordinator knows |

@@ -28,6 +28,7 @@ use crate::config::effective::Layers;
 use crate::config::{BrokerConfig, key, serverless};
 use crate::coordinators::ProducerIds;
 use crate::coordinators::transactions::Transactions;
+use crate::history::Ledger;
 use crate::metering::quota::Quotas;
 use crate::metering::request_metrics::RequestMetrics;
 use crate::metering::telemetry::Telemetry;
@@ -42,6 +43,7 @@ use crate::process::{StartError, StartInterrupt};
 use crate::queues::Queues;
 use crate::replication::files::FileTask;
 use crate::replication::{OtherReplicas, ReplicaDependencies, ReplicaSettings, Replicas};
+use crate::search::Searches;
 use crate::security::Security;
 use crate::security::settings::{self as security_settings, Dialled};
 use crate::security::tls::Certificates;
@@ -122,7 +124,9 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         tiering: OnceLock::new(),
         backups: OnceLock::new(),
         scrub_figures: Arc::default(),
+        links: Default::default(),
         validation: Validation::new(),
+        searches: Searches::default(),
         lifecycle,
         logs: logs.clone(),
         arrivals: partitions.local().committed().clone(),
@@ -139,6 +143,8 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         transactions,
         queues,
         retention_holds,
+        clients: Default::default(),
+        history: Ledger::new(config.settings.get(key!("console.history.interval.ms"))).into(),
         telemetry: Telemetry::new(config.settings.get(key!("telemetry.max.bytes"))),
         leader_workers,
         auto_create_topics: config.settings.flag(key!("auto.create.topics.enable")),

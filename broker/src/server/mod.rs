@@ -148,6 +148,7 @@ impl Server {
             config,
             broker: &broker,
             network: network.metrics(),
+            side: side.handle(),
             own_clients: &own_clients,
             peers,
             decisions: Some(decisions),

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
+use tokio::task::JoinSet;
 use weir_bucket::Bucket;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::MetadataPublisher;
@@ -23,6 +24,7 @@ use crate::broker::Broker;
 use crate::cluster::retention_holds;
 use crate::config::BrokerConfig;
 use crate::coordinators::transactions::{DiskThreads, abort_hanging_transactions, finish_transactions};
+use crate::history::Sampler;
 use crate::net::NetworkMetrics;
 use crate::observe::audit_topic::AuditTopic;
 use crate::peers::{Peers, Purpose};
@@ -53,6 +55,7 @@ const TASKS: &[Task] = &[
     Task { name: "queues", ends: Stage::WithoutClients, start: queues },
     Task { name: "retention holds", ends: Stage::InService, start: holds },
     Task { name: "scrub", ends: Stage::InService, start: scrub },
+    Task { name: "history", ends: Stage::InService, start: history },
     Task { name: "load sensor", ends: Stage::InService, start: sensor },
     // Added processes stop while the controller can still let them go.
     Task { name: "scaling", ends: Stage::InService, start: scaling },
@@ -84,6 +87,7 @@ pub(super) struct TaskInputs<'a> {
     pub(super) config: &'a BrokerConfig,
     pub(super) broker: &'a Arc<Broker>,
     pub(super) network: Arc<NetworkMetrics>,
+    pub(super) side: &'a Handle,
     pub(super) own_clients: &'a OwnClients,
     pub(super) peers: Arc<Peers>,
     pub(super) decisions: Option<UnboundedReceiver<Decided>>,
@@ -263,6 +267,20 @@ fn scrub(inputs: &mut TaskInputs<'_>) -> Started {
         tiering: broker.tiering.get().cloned(),
         figures: broker.scrub_figures.clone(),
     }))))
+}
+
+fn history(inputs: &mut TaskInputs<'_>) -> Started {
+    let (broker, network) = (inputs.broker.clone(), inputs.network.clone());
+    if broker.history.read().is_off() {
+        return Ok(None);
+    }
+    let sampling = async move {
+        let Broker { administration: node, partitions, logs, surveys, history: ledger, .. } = &*broker;
+        Sampler { node, partitions, logs, network: &network, surveys, ledger }.run().await;
+    };
+    let mut task = JoinSet::new();
+    task.spawn_on(sampling, inputs.side);
+    Ok(Some(dropping(task)))
 }
 
 fn sensor(inputs: &mut TaskInputs<'_>) -> Started {

@@ -1,16 +1,18 @@
 //! Figures for metrics that need a disk or another broker: the lag of groups, and the free space on disks.
 //!
-//! A scrape starts a survey, so nothing runs while nothing scrapes. It runs on a thread of its own, `weir-survey`: the
+//! A scrape, a page or a sample of the history starts a survey. It runs on a thread of its own, `weir-survey`: the
 //! thread that serves the scrape also tells whether the broker is alive, and must not wait for a disk. Nor does a survey
 //! wait for long: a figure that a disk or a busy partition withholds is left out, and the others are told.
 //!
 //! The coordinator of a group reports its lag, so each group is reported by one broker. The coordinator has the committed
 //! offsets. The leaders of the partitions tell it where these end, and when the next record of the group was written.
 //! `lag` decides what to ask, and computes the lag from the answers; `surveyor` and `leaders` ask, `disks` reads.
+//! `report` has the console's view, which is surveyed anew for each page.
 
 mod disks;
 mod lag;
 mod leaders;
+mod report;
 mod surveyor;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,15 +24,16 @@ use bytes::Bytes;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout};
 use weir_controller::image::MetadataImage;
+use weir_insight::groups::{GroupList, Groups};
+use weir_insight::next_record::encode_numbers;
 
 pub(crate) use disks::Place;
 pub(crate) use lag::{Answer, GroupLag, Question};
-pub(crate) use leaders::{Leaders, RECORD_TIMES_TAG, decode_numbers};
+pub(crate) use leaders::Leaders;
 pub(crate) use surveyor::{Surveyor, share_isolation};
 
 use crate::process::lazy_thread::LazyHandle;
 use disks::Disks;
-use leaders::encode_numbers;
 
 /// Time that a scrape waits for its survey. If the survey takes longer, the scrape shows the previous one.
 const PATIENCE: Duration = Duration::from_millis(50);
@@ -42,9 +45,9 @@ const MAX_AGE: Duration = Duration::from_secs(300);
 pub(crate) struct Surveys {
     thread: LazyHandle,
     /// Locked by the survey that runs.
-    surveyor: Arc<Mutex<Surveyor>>,
+    turn: Arc<Mutex<()>>,
+    surveyor: Surveyor,
     latest: watch::Sender<Option<(Arc<Survey>, Instant)>>,
-    leaders: Leaders,
     disks: Arc<Disks>,
 }
 
@@ -60,21 +63,22 @@ pub(crate) struct Survey {
 impl Surveys {
     /// They will run on `thread`, and read from disks on the blocking threads beside it.
     pub(crate) fn new(thread: LazyHandle, surveyor: Surveyor) -> Self {
-        let (leaders, disks) = (surveyor.leaders.clone(), Arc::new(Disks::new(thread.clone())));
-        Self { thread, surveyor: Arc::new(Mutex::new(surveyor)), latest: watch::Sender::new(None), leaders, disks }
+        let disks = Arc::new(Disks::new(thread.clone()));
+        Self { thread, turn: Arc::default(), surveyor, latest: watch::Sender::new(None), disks }
     }
 
     /// A new survey or, if that takes long, the previous one. Leaves out the lag of groups unless `with_lags`.
     pub(crate) async fn latest(&self, with_lags: bool) -> Arc<Survey> {
         let mut latest = self.latest.subscribe();
         // Without the lock, the survey of another scrape runs, and its outcome is awaited.
-        if let Ok(mut surveyor) = self.surveyor.clone().try_lock_owned()
+        if let Ok(turn) = self.turn.clone().try_lock_owned()
             && let Some(thread) = self.thread.start()
         {
-            let (told, disks) = (self.latest.clone(), self.disks.clone());
+            let (surveyor, told, disks) = (self.surveyor.clone(), self.latest.clone(), self.disks.clone());
             thread.spawn(async move {
                 let survey = surveyor.survey(&disks, with_lags).await;
                 told.send_replace(Some((Arc::new(survey), Instant::now())));
+                drop(turn);
             });
         }
         // A survey that takes longer goes on.
@@ -87,6 +91,13 @@ impl Surveys {
             .unwrap_or_default()
     }
 
+    /// The present lag of all groups, for the history. It is not kept, and no scrape sees it.
+    pub(crate) async fn lags(&self) -> Vec<GroupLag> {
+        let Some(thread) = self.thread.start() else { return Vec::new() };
+        let (surveyor, disks) = (self.surveyor.clone(), self.disks.clone());
+        thread.spawn(async move { surveyor.lags(&disks).await }).await.unwrap_or_default()
+    }
+
     /// Asks the leaders of partitions outside a survey. A question that its leader does not answer is left out.
     pub(crate) async fn ask_leaders(
         &self,
@@ -97,14 +108,19 @@ impl Surveys {
             return BTreeMap::new();
         }
         let Some(thread) = self.thread.start() else { return BTreeMap::new() };
-        let (leaders, disks) = (self.leaders.clone(), self.disks.clone());
+        let (leaders, disks) = (self.surveyor.leaders.clone(), self.disks.clone());
         let answers = thread.spawn(async move { leaders.ask(&image, questions, &disks).await });
         answers.await.into_iter().flatten().collect()
     }
 
-    /// The times of the records at these places, for a request with [`RECORD_TIMES_TAG`].
-    pub(crate) async fn record_times(&self, asked: Vec<Place>) -> Bytes {
-        let times = self.disks.record_times(asked).await;
-        encode_numbers(times.into_iter().map(|time_ms| time_ms.unwrap_or(-1)))
+    /// The groups that this broker coordinates, with their present lag; `None` while the node stops.
+    pub(crate) async fn groups(&self, question: Groups) -> Option<GroupList> {
+        let (surveyor, disks) = (self.surveyor.clone(), self.disks.clone());
+        self.thread.start()?.spawn(async move { surveyor.groups(&disks, &question.into()).await }).await.ok()
+    }
+
+    /// The next records from these places on, as the answer of [`weir_insight::next_record`].
+    pub(crate) async fn next_records(&self, asked: Vec<Place>) -> Bytes {
+        encode_numbers(self.disks.next_records(asked).await.into_iter().map(i64::from))
     }
 }

@@ -6,10 +6,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use arc_swap::ArcSwap;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
 use weir_coordinator::group::GroupCoordinator;
 use weir_coordinator::share::Progress;
+use weir_insight::groups::GroupList;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_storage::manager::LogManager;
 
@@ -17,6 +19,7 @@ use super::Survey;
 use super::disks::Disks;
 use super::lag::{Committed, GroupLag, Known};
 use super::leaders::Leaders;
+use super::report::{self, Scope};
 use crate::cluster::administration::Administration;
 use crate::config::group_settings::{GroupSettings, of_group};
 use crate::partition::Isolation;
@@ -25,12 +28,14 @@ use crate::partition::Isolation;
 const OFFSETS_PATIENCE: Duration = Duration::from_millis(500);
 
 /// The parts of a broker that a survey uses.
+#[derive(Clone)]
 pub(crate) struct Surveyor {
     administration: Arc<Administration>,
     logs: Arc<LogManager>,
     groups: Arc<GroupCoordinator>,
     pub(super) leaders: Leaders,
-    known: Known,
+    /// The outcome of the last survey of all groups.
+    known: Arc<ArcSwap<Known>>,
 }
 
 impl Surveyor {
@@ -41,34 +46,53 @@ impl Surveyor {
         groups: Arc<GroupCoordinator>,
         leaders: Leaders,
     ) -> Self {
-        Self { administration, logs, groups, leaders, known: Known::default() }
+        Self { administration, logs, groups, leaders, known: Arc::default() }
     }
 
-    pub(super) async fn survey(&mut self, disks: &Disks, with_lags: bool) -> Survey {
+    pub(super) async fn survey(&self, disks: &Disks, with_lags: bool) -> Survey {
         let online = self.logs.usage().into_iter().filter(|dir| !dir.offline);
         let online: Vec<PathBuf> = online.map(|dir| dir.path).collect();
         let free_bytes = disks.free_bytes(online).await;
         Survey { free_bytes, lags: if with_lags { self.lags(disks).await } else { Vec::new() } }
     }
 
-    async fn lags(&mut self, disks: &Disks) -> Vec<GroupLag> {
+    pub(super) async fn lags(&self, disks: &Disks) -> Vec<GroupLag> {
+        let (committed, known) = self.measure(disks, &Scope::default()).await;
+        let now_ms = now_ms();
+        committed.iter().filter_map(|committed| known.lag(committed, now_ms)).collect()
+    }
+
+    pub(super) async fn groups(&self, disks: &Disks, scope: &Scope) -> GroupList {
+        let (summaries, is_partial) = self.groups.summaries(scope.group.as_deref(), Instant::now() + OFFSETS_PATIENCE);
+        let mut list = GroupList { is_partial, ..GroupList::default() };
+        if !summaries.is_empty() {
+            let (committed, known) = self.measure(disks, scope).await;
+            list.groups = report::groups(scope, summaries, &committed, &known, now_ms());
+        }
+        list
+    }
+
+    async fn measure(&self, disks: &Disks, scope: &Scope) -> (Vec<Committed>, Arc<Known>) {
         let image = self.administration.image();
         let deadline = Instant::now() + OFFSETS_PATIENCE;
-        let mut committed = self.committed(&image, deadline);
-        committed.extend(self.progress_of_share_groups(&image, deadline));
-        let mut known = self.known.about(&committed);
+        let mut committed = self.committed(&image, scope, deadline);
+        let shared = self.progress_of_share_groups(&image, deadline).into_iter();
+        committed.extend(shared.filter(|it| scope.has(&it.group, &it.topic.name)));
+        let mut known = self.known.load().about(&committed);
         for (question, answer) in self.leaders.ask(&image, known.questions(&committed), disks).await {
             known.learn(question, answer);
         }
-        self.known = known;
-        let now_ms = now_ms();
-        committed.iter().filter_map(|committed| self.known.lag(committed, now_ms)).collect()
+        let known = Arc::new(known);
+        if scope.is_whole() {
+            self.known.store(known.clone());
+        }
+        (committed, known)
     }
 
-    fn committed(&self, image: &MetadataImage, deadline: Instant) -> Vec<Committed> {
+    fn committed(&self, image: &MetadataImage, scope: &Scope, deadline: Instant) -> Vec<Committed> {
         let mut committed = Vec::new();
         self.groups.for_each_with_offsets(deadline, |group, topics| {
-            for (name, partitions) in topics {
+            for (name, partitions) in topics.iter().filter(|(name, _)| scope.has(group, name)) {
                 let Some(topic) = image.topic_by_name(name) else { continue };
                 let offsets = partitions.iter().filter(|(_, offset)| !offset.is_of_another_topic(topic.id));
                 // As for Kafka's own tool, a negative offset stands for none.

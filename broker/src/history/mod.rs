@@ -1,0 +1,20 @@
+//! The last hours of this broker, for the console: in memory, bounded, and lost at a stop.
+//!
+//! It reads the counters and the survey that metrics have, so it adds nothing to the path of a record.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `series` | steps of time at three resolutions, and figures over them |
+//! | `subjects` | topics or groups: the present figures of all, and series for the largest |
+//! | `ledger` | the core: from readings to samples |
+//! | `sampler` | the shell: takes a reading at each multiple of the interval |
+
+mod ledger;
+mod sampler;
+mod series;
+mod subjects;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use ledger::Ledger;
+pub(crate) use sampler::Sampler;

@@ -1,0 +1,65 @@
+//! Takes a reading at each multiple of the interval.
+//!
+//! It has no thread of its own, and waits for no disk. Only the lag of groups needs one: that of the survey.
+
+use std::time::{Duration, Instant};
+
+use ahash::AHashMap;
+use parking_lot::RwLock;
+use weir_coordinator::CONSUMER_OFFSETS;
+use weir_coordinator::clock::now_ms;
+use weir_coordinator::group::GroupId;
+use weir_insight::history::Lag;
+use weir_storage::manager::LogManager;
+
+use super::ledger::{Counters, Ledger, Reading};
+use crate::cluster::administration::Administration;
+use crate::cluster::survey::Surveys;
+use crate::net::NetworkMetrics;
+use crate::partition::{PartitionTable, Traffic};
+
+/// The parts of a broker that are read, and the ledger that gets the readings.
+pub(crate) struct Sampler<'a> {
+    pub(crate) node: &'a Administration,
+    pub(crate) partitions: &'a PartitionTable,
+    pub(crate) logs: &'a LogManager,
+    pub(crate) network: &'a NetworkMetrics,
+    pub(crate) surveys: &'a Surveys,
+    pub(crate) ledger: &'a RwLock<Ledger>,
+}
+
+impl Sampler<'_> {
+    /// Runs until it is dropped. The ledger must not be off.
+    pub(crate) async fn run(self) {
+        let (began, interval_ms) = (Instant::now(), self.ledger.read().interval_ms());
+        loop {
+            tokio::time::sleep(Duration::from_millis((interval_ms - now_ms() % interval_ms).unsigned_abs())).await;
+            let image = self.node.image();
+            let has_groups = image.topic_by_name(CONSUMER_OFFSETS.name).is_some();
+            let reading = Reading {
+                // The nearest multiple: by the wall clock, a timer may fire a little early.
+                time_ms: (now_ms() + interval_ms / 2) / interval_ms * interval_ms,
+                uptime: began.elapsed(),
+                topics: self.partitions.traffic().into_iter().map(|(name, it)| (name, counters(&it))).collect(),
+                stored_bytes: self.logs.usage().iter().map(|dir| dir.size_bytes).sum(),
+                connections: self.network.total(|thread| &thread.connections),
+                brokers: image.brokers().filter(|broker| !broker.fenced).count(),
+                groups: if has_groups { self.lags().await } else { AHashMap::new() },
+            };
+            self.ledger.write().add(reading, |topic| image.topic_by_name(topic).is_some());
+        }
+    }
+
+    async fn lags(&self) -> AHashMap<GroupId, Lag> {
+        let mut groups = AHashMap::<_, Lag>::new();
+        for lag in self.surveys.lags().await {
+            let seconds = lag.age_ms.unwrap_or(0) as f64 / 1000.0;
+            *groups.entry(lag.group).or_default() += Lag { records: lag.records as f64, seconds };
+        }
+        groups
+    }
+}
+
+fn counters(Traffic { produced, consumed }: &Traffic) -> Counters {
+    [produced.bytes(), consumed.bytes(), produced.records(), consumed.records()]
+}

@@ -1,0 +1,115 @@
+//! Topics or groups: the present figures of all, and a series for each of the largest.
+//!
+//! A subject whose figures are 0 needs no series. One that goes without a series although it has figures remembers that,
+//! so a gap is never shown as a 0.
+
+use std::ops::Deref;
+
+use super::series::{Series, Step, Tick};
+
+/// The most subjects with a series.
+pub(super) const MAX_SERIES: usize = 100;
+/// The part of its weight that a subject keeps at each reading. It halves in about 70 of them.
+const DECAY: f32 = 0.99;
+/// A subject takes the series of another only if it is this many times as heavy, so that equals do not take turns.
+const HOLDER_ADVANTAGE: f32 = 2.0;
+
+pub(super) struct Entry<K, const N: usize> {
+    pub(super) name: K,
+    pub(super) present: [f32; N],
+    /// The sum of its figures, with less weight on older ones.
+    weight: f32,
+    first_seen_ms: i64,
+    last_seen_ms: i64,
+    /// The time of the last reading that is lost for lack of a series.
+    lost_until_ms: i64,
+    series: Option<Box<Series<N>>>,
+}
+
+impl<K, const N: usize> Entry<K, N> {
+    fn new(name: K, present: [f32; N], time_ms: i64) -> Self {
+        Self {
+            name,
+            present,
+            weight: 0.0,
+            first_seen_ms: time_ms,
+            last_seen_ms: time_ms,
+            lost_until_ms: i64::MIN,
+            series: None,
+        }
+    }
+
+    /// `None` if readings of the step are lost.
+    pub(super) fn mean(&self, step: Step) -> Option<[f32; N]> {
+        (step.start_ms > self.lost_until_ms).then(|| self.series.as_ref().map_or([0.0; N], |it| it.mean(step)))
+    }
+
+    pub(super) fn was_here(&self, step: Step) -> bool {
+        self.first_seen_ms < step.end_ms && step.start_ms <= self.last_seen_ms
+    }
+
+    pub(super) fn is_active(&self) -> bool {
+        self.present.iter().any(|figure| *figure > 0.0)
+    }
+
+    fn claim(&self) -> f32 {
+        if self.series.is_some() { self.weight * HOLDER_ADVANTAGE } else { self.weight }
+    }
+}
+
+/// Sorted by name. Has the subjects of the last reading, and at most [`MAX_SERIES`] earlier ones.
+pub(super) struct Subjects<K, const N: usize>(Vec<Entry<K, N>>);
+
+impl<K: Deref<Target = str>, const N: usize> Subjects<K, N> {
+    pub(super) fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Entry<K, N>> {
+        self.0.iter()
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&Entry<K, N>> {
+        self.position(name).map(|index| &self.0[index])
+    }
+
+    fn position(&self, name: &str) -> Option<usize> {
+        self.0.binary_search_by_key(&name, |entry| &*entry.name).ok()
+    }
+
+    /// Adds a reading, which names each subject once.
+    pub(super) fn add(&mut self, tick: Tick, reading: impl IntoIterator<Item = (K, [f32; N])>) {
+        self.0.iter_mut().for_each(|entry| entry.present = [0.0; N]);
+        let mut new = Vec::new();
+        for (name, figures) in reading {
+            match self.position(&name) {
+                Some(index) => (self.0[index].present, self.0[index].last_seen_ms) = (figures, tick.time_ms),
+                None => new.push(Entry::new(name, figures, tick.time_ms)),
+            }
+        }
+        // A series outlives the move of its subject to another broker, which has only the time after that.
+        self.0.retain(|it| it.last_seen_ms >= if it.series.is_some() { tick.horizon_ms } else { tick.time_ms });
+        if !new.is_empty() {
+            self.0.append(&mut new);
+            self.0.sort_by(|one, other| str::cmp(&one.name, &other.name));
+        }
+        self.0.shrink_to_fit();
+        self.extend_series(tick);
+    }
+
+    fn extend_series(&mut self, tick: Tick) {
+        for entry in &mut self.0 {
+            entry.weight = entry.weight * DECAY + entry.present.iter().sum::<f32>();
+        }
+        let mut claimants: Vec<_> = self.0.iter_mut().filter(|it| it.is_active() || it.series.is_some()).collect();
+        if claimants.len() > MAX_SERIES {
+            claimants.select_nth_unstable_by(MAX_SERIES, |one, other| other.claim().total_cmp(&one.claim()));
+            for entry in claimants.drain(MAX_SERIES..) {
+                (entry.series, entry.lost_until_ms) = (None, tick.time_ms);
+            }
+        }
+        for entry in claimants {
+            entry.series.get_or_insert_default().add(tick, entry.present);
+        }
+    }
+}
