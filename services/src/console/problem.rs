@@ -4,6 +4,8 @@ use std::fmt::Display;
 
 use hyper::{Method, StatusCode};
 use weir_admin::brokers::Unanswered;
+use weir_admin::failure::Failed;
+use weir_admin::log_position::PositionError;
 use weir_client::ClientError;
 use weir_protocol::error_code::ErrorCode;
 
@@ -77,6 +79,21 @@ impl From<ClientError> for Problem {
                 Self::coded(Some(*code), format_args!("The cluster refused {subject}: {}", code.message()))
             }
             _ => Self::coded(error.code(), &error),
+        }
+    }
+}
+
+impl From<Failed> for Problem {
+    fn from(failed: Failed) -> Self {
+        Self::coded(failed.source.code(), failed)
+    }
+}
+
+impl From<PositionError> for Problem {
+    fn from(error: PositionError) -> Self {
+        match error {
+            PositionError::Failed(failed) => failed.into(),
+            PositionError::OutOfRange { .. } => Self::input(error),
         }
     }
 }

@@ -20,18 +20,76 @@ macro_rules! routes {
 
 routes! {
     // The cluster.
+    View "" Filtered => cluster::overview::show;
+    View "brokers" Cluster(Describe) => cluster::brokers::list;
+    View "brokers/{broker}" Cluster(Describe) => cluster::broker::show;
+    View "brokers/{broker}/settings" Cluster(DescribeConfigs) => cluster::broker::settings;
+    View "moves" Cluster(Describe) => cluster::moves::list;
+    Action "moves/{topic}/{partition}/cancel" Cluster(Alter) => cluster::cancel_move::form;
 
     // Topics.
+    View "topics" Filtered => topics::list::show;
+    View "topics/{topic}" Topic(Describe) => topics::overview::show;
+    View "topics/{topic}/partitions" Topic(Describe) => topics::partitions::show;
+    View "topics/{topic}/settings" Topic(DescribeConfigs) => topics::settings::show;
+    Action "new-topic" Named => topics::create::form;
+    Action "topics/{topic}/change" Topic(AlterConfigs) => topics::change::form;
+    Action "topics/{topic}/grow" Topic(Alter) => topics::grow::form;
+    Action "topics/{topic}/trim" Topic(Delete) => topics::trim::form;
+    Action "topics/{topic}/delete" Topic(Delete) => topics::delete::form;
 
     // Records.
+    View "topics/{topic}/records" Topic(Read) => records::list::show;
+    View "topics/{topic}/records/{partition}/{offset}" Topic(Read) => records::record::show;
+    View "topics/{topic}/export" Topic(Read) => records::export::download;
+    Action "topics/{topic}/write" Topic(Write) => records::write::new;
+    // The form names the target, and its leader authorises the write.
+    Action "topics/{topic}/records/{partition}/{offset}/again" Topic(Read) => records::write::again;
 
     // Groups.
+    View "groups" Filtered => groups::list::show;
+    View "groups/{group}" Group(Describe) => groups::overview::show;
+    View "groups/{group}/rebalances" Group(Describe) => groups::rebalances::show;
+    Action "groups/{group}/reset" Group(Read) => groups::reset::form;
+    Action "groups/{group}/delete" Group(Delete) => groups::delete::form;
 
     // Queues and transactions.
+    View "queues" Filtered => queues::list::show;
+    View "queues/{group}" Group(Describe) => queues::overview::show;
+    View "queues/{group}/rebalances" Group(Describe) => groups::rebalances::show;
+    Action "queues/{group}/reset" Group(Read) => groups::reset::form;
+    Action "queues/{group}/delete" Group(Delete) => groups::delete::form;
+    View "queues/{group}/dead-letters" Group(Describe) => queues::letters::of_queue;
+    Action "queues/{group}/redrive" Group(Describe) => queues::redrive::of_queue;
+    View "topics/{topic}/dead-letters" Topic(Read) => queues::letters::in_topic;
+    Action "topics/{topic}/redrive" Topic(Read) => queues::redrive::in_topic;
+    View "transactions" Filtered => transactions::list::show;
+    View "transactions/{transaction}" Transaction(Describe) => transactions::overview::show;
+    Action "transactions/{transaction}/abort" Transaction(Write) => transactions::abort::form;
 
     // Clients.
+    View "clients" Filtered => clients::list::show;
+    View "clients/refusals" Filtered => clients::refusals::show;
+    View "clients/{user}/{client}" Filtered => clients::one::show;
 
     // Schemas.
+    View "schemas" Filtered => schemas::list::show;
+    View "schemas/{subject}" Subject(Read) => schemas::subject::show;
+    View "schemas/{subject}/difference" Subject(Read) => schemas::difference::show;
+    Action "new-schema" Named => schemas::register::form;
+    Action "compatibility" Cluster(AlterConfigs) => schemas::compatibility::of_registry;
+    Action "schemas/{subject}/compatibility" Subject(AlterConfigs) => schemas::compatibility::of_subject;
+    Action "schemas/{subject}/delete" Subject(Delete) => schemas::delete::form;
 
     // Users, ACLs and quotas.
+    View "users" Cluster(Describe) => access::users::show;
+    Action "new-user" Cluster(Alter) => access::user_forms::create;
+    Action "users/{user}/password" Cluster(Alter) => access::user_forms::password;
+    Action "users/{user}/delete" Cluster(Alter) => access::user_forms::delete;
+    View "acls" Cluster(Describe) => access::acls::show;
+    Action "new-acl" Cluster(Alter) => access::acl_forms::create;
+    Action "acls/delete" Cluster(Alter) => access::acl_forms::delete;
+    View "quotas" Cluster(DescribeConfigs) => access::quotas::show;
+    Action "new-quota" Cluster(AlterConfigs) => access::quota_forms::set;
+    Action "quotas/delete" Cluster(AlterConfigs) => access::quota_forms::delete;
 }

@@ -1,1 +1,11 @@
 //! The handlers of the routes: one module for each section.
+pub(super) mod access;
+pub(super) mod clients;
+pub(super) mod cluster;
+pub(super) mod groups;
+mod history;
+pub(super) mod queues;
+pub(super) mod records;
+pub(super) mod schemas;
+pub(super) mod topics;
+pub(super) mod transactions;

@@ -1,0 +1,20 @@
+//! The cluster as a whole.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `overview` | the first page, which is made of the next four |
+//! | `findings`, `zones` | the checks of `weir health`; the picture of zones and brokers |
+//! | `rankings`, `scaling` | the busiest topics and the most lagging groups; the size of a serverless cluster |
+//! | `roster`, `brokers`, `broker` | the facts about each broker; their list; one of them |
+//! | `moves`, `cancel_move` | replicas on their way; the way back |
+
+pub(crate) mod broker;
+pub(crate) mod brokers;
+pub(crate) mod cancel_move;
+mod findings;
+pub(crate) mod moves;
+pub(crate) mod overview;
+mod rankings;
+mod roster;
+mod scaling;
+mod zones;
