@@ -75,7 +75,6 @@ impl Sessions {
         controller.broker_session_opened(process.0, process.1);
         if let Some((broker, incarnation)) = before {
             controller.broker_session_closed(broker, incarnation);
-            other => Err(format!("only brokers answer {other:?}")),
         }
     }
 }
@@ -163,6 +162,7 @@ impl<A: Handler<State: WithSession>> ControllerListener<A> {
                     async move { Response::private(correlation_id, outcome.await.encode()) },
                 )))
             }
+            other => Err(format!("only brokers answer {other:?}")),
         }
     }
 }
