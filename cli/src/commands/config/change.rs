@@ -5,11 +5,11 @@ use serde::Serialize;
 use weir_broker::config::serverless;
 use weir_client::{Admin, ConfigChange, ConfigResource};
 
-use crate::admin::setting::{Setting, Source, Synonym, meant, settings};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_value::{NameValue, name_alone};
 use crate::output::{self, Format};
+use weir_admin::setting::{Setting, Source, Synonym, meant, settings};
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![
@@ -129,6 +129,7 @@ async fn settings_before(admin: &Admin, resource: &ConfigResource) -> Result<Vec
         (ConfigResource::ClusterDefault, Some(&any)) => settings(admin, &ConfigResource::Broker(any)).await,
         _ => settings(admin, resource).await,
     }
+    .map_err(CommandError::from)
 }
 
 /// The value that is set on the resource itself.

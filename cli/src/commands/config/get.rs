@@ -6,10 +6,10 @@ use clap::Args;
 use serde::Serialize;
 use weir_client::{Admin, ConfigResource};
 
-use crate::admin::setting::{Setting, Source, meant, settings};
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
+use weir_admin::setting::{Setting, Source, meant, settings};
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![
@@ -77,7 +77,7 @@ pub(super) async fn run(
                 let brokers = found.entry(setting).or_default();
                 brokers.extend(if let ConfigResource::Broker(id) = resource { Some(id.get()) } else { None });
             }),
-            Err(error) => failures.push(error),
+            Err(error) => failures.push(error.into()),
         }
     }
     if !found.is_empty() {

@@ -4,10 +4,10 @@ use clap::Args;
 use serde::Serialize;
 use weir_client::Admin;
 
-use crate::admin::setting::Setting;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
+use weir_admin::setting::Setting;
 
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir config get topics", "weir config get topics retention.ms"])]

@@ -5,10 +5,8 @@
 
 use clap::{Args, ValueHint};
 use serde::Serialize;
-use weir_schema::{Policy, Schema};
+use weir_admin::schemas::{Difference, Side};
 
-use super::layout::readable;
-use super::line_diff::changes;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
@@ -37,22 +35,11 @@ pub(super) struct Arguments {
 }
 
 #[derive(Debug, Serialize)]
-struct Difference {
+struct Comparison {
     old: String,
     new: String,
-    /// Empty if they are the same.
-    lines: Vec<String>,
-    /// The reasons why the new schema cannot read old records.
-    breaks_backward: Vec<String>,
-    /// The reasons why the old schema cannot read new records.
-    breaks_forward: Vec<String>,
-}
-
-/// One of the two schemas.
-struct Side {
-    name: String,
-    text: String,
-    schema: Schema,
+    #[serde(flatten)]
+    difference: Difference,
 }
 
 pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
@@ -62,20 +49,12 @@ pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Form
         (Some(old), None) => (old, LATEST),
         (None, _) => (previous(registry, &arguments.subject).await?, LATEST),
     };
-    let (old, new) = (side(registry, arguments, &old).await?, side(registry, arguments, &new).await?);
-    let breaks = |reader: &Side, writer: &Side| {
-        reader.schema.incompatibilities(&writer.schema, Policy::Strict).iter().map(ToString::to_string).collect()
-    };
-    let difference = Difference {
-        lines: changes(&old.text.lines().collect::<Vec<_>>(), &new.text.lines().collect::<Vec<_>>()),
-        breaks_backward: breaks(&new, &old),
-        breaks_forward: breaks(&old, &new),
-        old: old.name,
-        new: new.name,
-    };
+    let (old, old_side) = side(registry, arguments, &old).await?;
+    let (new, new_side) = side(registry, arguments, &new).await?;
+    let comparison = Comparison { old, new, difference: Difference::between(&old_side, &new_side) };
     match format {
-        Format::Json => output::print_json(&difference),
-        Format::Table => output::print(&difference.text()),
+        Format::Json => output::print_json(&comparison),
+        Format::Table => output::print(&comparison.text()),
     }
 }
 
@@ -88,29 +67,32 @@ async fn previous(registry: &Registry, subject: &str) -> Result<SchemaChoice, Co
     }
 }
 
-async fn side(registry: &Registry, arguments: &Arguments, choice: &SchemaChoice) -> Result<Side, CommandError> {
+/// One of the two schemas, with its name.
+async fn side(
+    registry: &Registry,
+    arguments: &Arguments,
+    choice: &SchemaChoice,
+) -> Result<(String, Side), CommandError> {
     let Stored { subject, version, definition, .. } =
         registry.chosen(&arguments.subject, choice, &arguments.options).await?;
     let subject = subject.as_ref().unwrap_or(&arguments.subject);
     let schema = registry.parsed(subject, &definition).await?;
-    let mut parts = vec![readable(&schema.text())];
-    parts.extend(definition.references.iter().map(|it| format!("reference {it}")));
+    let mut side = Side::new(schema.into(), &definition.references);
     // A file has neither of these, and inherits them when it is registered.
     if ![&arguments.old, &arguments.new].iter().any(|it| matches!(it, Some(SchemaChoice::File(_)))) {
-        parts.extend(definition.metadata.map(|it| format!("metadata {it:#}")));
-        parts.extend(definition.rule_set.map(|it| format!("rule set {it:#}")));
+        side = side.annotated(definition.metadata.as_ref(), definition.rule_set.as_ref());
     }
     let name = match choice {
         SchemaChoice::Version(chosen) => format!("version {} of {subject}", version.map_or(*chosen, Version::Number)),
         SchemaChoice::Id(id) => format!("schema {id}"),
         SchemaChoice::File(path) => path.display().to_string(),
     };
-    Ok(Side { name, text: parts.join("\n"), schema })
+    Ok((name, side))
 }
 
-impl Difference {
+impl Comparison {
     fn text(&self) -> String {
-        let Self { old, new, lines, .. } = self;
+        let Self { old, new, difference: Difference { lines, breaks_backward, breaks_forward } } = self;
         if lines.is_empty() {
             return format!("{old} and {new} are the same");
         }
@@ -121,8 +103,8 @@ impl Difference {
         format!(
             "--- {old}\n+++ {new}\n{}\n\nnew reads old (backward): {}\nold reads new (forward): {}",
             lines.join("\n"),
-            verdict(&self.breaks_backward),
-            verdict(&self.breaks_forward)
+            verdict(breaks_backward),
+            verdict(breaks_forward)
         )
     }
 }

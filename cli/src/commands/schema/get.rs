@@ -2,9 +2,9 @@
 
 use clap::Args;
 use serde_json::json;
+use weir_admin::schemas::readable;
 use weir_schema::frame::SchemaId;
 
-use super::layout::readable;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, remark};

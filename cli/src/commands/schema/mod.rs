@@ -6,8 +6,6 @@ mod delete;
 mod diff;
 mod get;
 mod import;
-mod layout;
-mod line_diff;
 mod list;
 mod register;
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde::Serialize;
 use tokio::time::timeout;
+use weir_admin::topics::compaction::{between, in_words, saved, soonest};
 use weir_client::{Admin, TopicMetadata};
 use weir_controller::balance::Resource;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
@@ -110,15 +111,8 @@ fn summary(logs: &[&CompactedLog], now_ms: i64) -> String {
         || "no pass yet".to_owned(),
         |ended_ms| format!("last pass {}, {} saved", ago(ended_ms, now_ms), size(passes().map(saved).sum())),
     );
-    let next = logs.iter().map(|log| &log.next_pass).min_by_key(|next| match next {
-        NextPass::Running => (0, 0),
-        NextPass::Due => (1, 0),
-        NextPass::At { at_ms } => (2, *at_ms),
-        NextPass::AfterBytes { bytes } => (3, i64::try_from(*bytes).unwrap_or(i64::MAX)),
-        NextPass::Blocked { .. } => (4, 0),
-        NextPass::Never | NextPass::Unknown => (5, 0),
-    });
-    let next = next.map_or_else(|| "-".to_owned(), |next| in_words(next, now_ms));
+    let next = soonest(logs.iter().map(|log| &log.next_pass));
+    let next = next.map_or_else(|| "-".to_owned(), |next| in_words(next, now_ms, size));
     format!("compaction: {last}; next pass: {next}")
 }
 
@@ -140,7 +134,7 @@ impl CompactedLog {
     }
 
     fn row(&self, partition: i32, now_ms: i64) -> [String; 6] {
-        let mut next = in_words(&self.next_pass, now_ms);
+        let mut next = in_words(&self.next_pass, now_ms, size);
         if let Some(UnreadableSegment { base_offset, reason }) = self.unreadable_segments.first() {
             next.push_str(&format!("; the segment at offset {base_offset} cannot be read: {reason}"));
         }
@@ -155,11 +149,6 @@ impl CompactedLog {
     }
 }
 
-/// A pass can also make a log a little larger: the headers of some batches stay without their records.
-fn saved(pass: CleaningPass) -> u64 {
-    pass.bytes_before.saturating_sub(pass.bytes_after)
-}
-
 /// Bytes for people.
 pub(super) fn size(bytes: u64) -> String {
     Resource::DiskBytes.figure(bytes as f64).to_string()
@@ -167,22 +156,6 @@ pub(super) fn size(bytes: u64) -> String {
 
 fn ago(then_ms: i64, now_ms: i64) -> String {
     format!("{} ago", rough_duration(between(then_ms, now_ms)))
-}
-
-/// The time from one moment to a later one. The clocks of two machines may disagree about which is later.
-fn between(earlier_ms: i64, later_ms: i64) -> Duration {
-    Duration::from_millis(later_ms.saturating_sub(earlier_ms).max(0).unsigned_abs())
-}
-
-fn in_words(next: &NextPass, now_ms: i64) -> String {
-    match next {
-        NextPass::Never | NextPass::Unknown => "-".to_owned(),
-        NextPass::Due => "now".to_owned(),
-        NextPass::Running => "running".to_owned(),
-        NextPass::At { at_ms } => format!("within {}", rough_duration(between(now_ms, *at_ms))),
-        NextPass::AfterBytes { bytes } => format!("after {} more", size(*bytes)),
-        NextPass::Blocked { reason } => format!("blocked: {reason}"),
-    }
 }
 
 #[cfg(test)]

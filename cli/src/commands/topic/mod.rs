@@ -8,6 +8,7 @@ mod delete;
 mod describe;
 mod list;
 mod offsets;
+mod redrive;
 mod tiering;
 mod trim;
 
@@ -49,6 +50,8 @@ enum Action {
     Clean(clean::Arguments),
     /// Delete the records before a point in the log, whatever the topic's retention.
     Trim(trim::Arguments),
+    /// Send the dead letters of Spring or Kafka Connect back to the topic that they came from.
+    Redrive(redrive::Arguments),
     /// Delete topics and everything in them.
     #[command(alias = "rm")]
     Delete(delete::Arguments),
@@ -69,6 +72,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Alter(alter) => alter::run(&admin, &alter, format).await,
         Action::Offsets(offsets) => offsets::run(&admin, &offsets, format).await,
         Action::Clean(clean) => clean::run(&admin, &clean, format).await,
+        Action::Redrive(redrive) => redrive::run(&admin, &redrive, format).await,
         Action::Trim(trim) => trim::run(&admin, &trim, format).await,
         Action::Delete(delete) => delete::run(&admin, &delete, format).await,
     }

@@ -9,8 +9,8 @@ use crate::admin::topic_lookup;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
-use crate::input::log_position::LogPosition;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::log_position::LogPosition;
 use weir_admin::text::timestamp;
 
 /// Show the first or last offset of each partition, or that of a time.

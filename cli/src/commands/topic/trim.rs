@@ -2,15 +2,15 @@
 
 use clap::Args;
 use serde::Serialize;
-use weir_client::{Admin, Isolation};
-use weir_protocol::ids::TopicPartition;
+use weir_admin::log_position::LogPosition;
+use weir_admin::topics::trim::Trim;
+use weir_client::Admin;
 
 use crate::admin::topic_lookup;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
-use crate::input::log_position::{self, LogPosition};
 use crate::output::{self, Format, numbers};
 
 /// Delete the records before a point in the log, whatever the topic's retention.
@@ -41,27 +41,15 @@ struct Trimmed {
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let name = &arguments.name;
     let partitions = topic_lookup::partitions(admin, name, &arguments.partitions).await?;
-    let resolve = async |partitions: &[TopicPartition], position| {
-        log_position::resolve(admin.client(), partitions, position, Isolation::ReadUncommitted).await
-    };
-    let previous = resolve(&partitions, LogPosition::Earliest).await?;
-    // A log that starts at or after the given offset has nothing to delete, which is no error.
-    let may_reach = |partition: &TopicPartition| match arguments.before {
-        LogPosition::Offset(offset) => previous[partition] < offset,
-        _ => true,
-    };
-    let partitions: Vec<_> = partitions.into_iter().filter(may_reach).collect();
-    let mut first_kept = resolve(&partitions, arguments.before).await?;
-    first_kept.retain(|partition, offset| previous[partition] < *offset);
-
+    let trim = Trim::plan(admin.client(), partitions, arguments.before).await?;
+    let Trim { starts: previous, first_kept } = &trim;
     let mut starts = previous.clone();
     let mut failures = Vec::new();
     if !first_kept.is_empty() {
-        let count: i64 = first_kept.iter().map(|(partition, offset)| offset - previous[partition]).sum();
+        let count = trim.offsets();
         arguments.confirmation.ask(&format!("delete the oldest {count} records of topic {name} for good?"))?;
-        let first_kept: Vec<_> = first_kept.into_iter().collect();
         let failed = |error| CommandError::client(format!("delete records of topic {name}"), error);
-        for (partition, deleted) in admin.delete_records(&first_kept).await.map_err(failed)? {
+        for (partition, deleted) in admin.delete_records(first_kept).await.map_err(failed)? {
             match deleted {
                 Ok(start) => drop(starts.insert(partition, start)),
                 Err(error) => {

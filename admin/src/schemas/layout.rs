@@ -10,7 +10,7 @@ const MAX_INLINE_TOKENS: usize = 24;
 const MAX_INDENT: usize = 40;
 
 /// The text for people. One that is not JSON keeps its layout.
-pub(super) fn readable(text: &str) -> String {
+pub fn readable(text: &str) -> String {
     if serde_json::from_str::<IgnoredAny>(text).is_err() {
         return text.trim_end().replace("\r\n", "\n");
     }

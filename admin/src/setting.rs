@@ -3,44 +3,52 @@
 //!
 //! A secret value never gets into a [`Setting`], even if a broker tells it.
 
+use std::collections::BTreeMap;
 use std::{fmt, slice};
 
 use serde::Serialize;
-use weir_client::{Admin, ConfigResource};
+use weir_client::{Admin, Client, ClientError, ConfigResource};
+use weir_controller::record::ConfigResourceType;
+use weir_protocol::messages::DescribeConfigsRequest;
+use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use weir_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
 
-use crate::error::CommandError;
-use weir_admin::text::nearest::nearest;
-use weir_admin::text::quantity::readable_value_of_setting;
+use crate::failure::Failed;
+use crate::text::nearest::nearest;
+use crate::text::quantity::readable_value_of_setting;
 
 /// A setting with its effective value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(crate) struct Setting {
-    pub(crate) name: String,
+pub struct Setting {
+    /// Its key.
+    pub name: String,
     /// Null if it is secret, or has none.
-    pub(crate) value: Option<String>,
+    pub value: Option<String>,
     /// The layer that the value comes from.
-    pub(crate) source: Source,
+    pub source: Source,
     /// Whether a broker reads it only when it starts.
-    pub(crate) read_only: bool,
-    pub(crate) sensitive: bool,
+    pub read_only: bool,
+    /// Whether its value is secret.
+    pub sensitive: bool,
     /// The value in each layer that sets it, the effective one first.
-    pub(crate) synonyms: Vec<Synonym>,
+    pub synonyms: Vec<Synonym>,
 }
 
 /// A value in one layer. A broker's setting for topics has another name than the topic's, and may have another unit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(crate) struct Synonym {
-    pub(crate) name: String,
+pub struct Synonym {
+    /// Its key.
+    pub name: String,
     /// Null if it is secret.
-    pub(crate) value: Option<String>,
-    pub(crate) source: Source,
+    pub value: Option<String>,
+    /// The layer.
+    pub source: Source,
 }
 
 /// Where a value was set (Kafka: `ConfigEntry.ConfigSource`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Source {
+pub enum Source {
     /// On the topic.
     Topic,
     /// On the group.
@@ -53,6 +61,7 @@ pub(crate) enum Source {
     File,
     /// Nowhere.
     Default,
+    /// In a layer that this release does not know.
     Unknown,
 }
 
@@ -104,15 +113,26 @@ impl From<&DescribeConfigsResourceResult> for Setting {
 }
 
 /// The settings of a resource.
-pub(crate) async fn settings(admin: &Admin, resource: &ConfigResource) -> Result<Vec<Setting>, CommandError> {
-    let failed = |error| CommandError::client(format!("ask for the settings of {resource}"), error);
+pub async fn settings(admin: &Admin, resource: &ConfigResource) -> Result<Vec<Setting>, Failed> {
+    let failed = |error| Failed::new(format!("ask for the settings of {resource}"), error);
     let described = admin.describe_configs(slice::from_ref(resource)).await.map_err(failed)?;
     let configs = described.into_iter().next().map(|(_, configs)| configs.map_err(failed)).transpose()?;
     Ok(configs.unwrap_or_default().iter().map(Setting::from).collect())
 }
 
+/// The meaning of each setting of a topic, in the cluster's words (KIP-569).
+pub async fn meanings(client: &Client, topic: &str) -> Result<BTreeMap<String, String>, ClientError> {
+    let asked = DescribeConfigsResource::default()
+        .with_resource_type(ConfigResourceType::Topic.code())
+        .with_resource_name(topic.to_owned().into())
+        .with_configuration_keys(None);
+    let request = DescribeConfigsRequest::default().with_resources(vec![asked]).with_include_documentation(true);
+    let configs = client.ask_any(&request).await?.results.into_iter().flat_map(|result| result.configs);
+    Ok(configs.filter_map(|it| Some((it.name.to_string(), it.documentation?.to_string()))).collect())
+}
+
 /// Suggests the known names that may have been meant by unknown ones; `None` if there is nothing to suggest.
-pub(crate) fn meant<'a>(names: impl IntoIterator<Item = &'a str>, known: &[&str]) -> Option<String> {
+pub fn meant<'a>(names: impl IntoIterator<Item = &'a str>, known: &[&str]) -> Option<String> {
     let suggest = |name: &str| {
         // A setting of one listener is known only where it is set (KIP-103).
         let is_unknown = !known.contains(&name) && !name.starts_with("listener.name.");
@@ -125,12 +145,12 @@ pub(crate) fn meant<'a>(names: impl IntoIterator<Item = &'a str>, known: &[&str]
 
 impl Setting {
     /// The effective value for people.
-    pub(crate) fn shown(&self) -> String {
+    pub fn shown(&self) -> String {
         self.shown_as(&self.name, self.value.as_deref())
     }
 
     /// The value as programs read it.
-    pub(crate) fn plain(&self) -> String {
+    pub fn plain(&self) -> String {
         match &self.value {
             _ if self.sensitive => "(secret)".to_owned(),
             value => value.clone().unwrap_or_else(|| "-".to_owned()),
@@ -138,7 +158,7 @@ impl Setting {
     }
 
     /// A value in one layer for people: `default: log.retention.hours=168 (7d)`.
-    pub(crate) fn shown_synonym(&self, synonym: &Synonym) -> String {
+    pub fn shown_synonym(&self, synonym: &Synonym) -> String {
         let value = self.shown_as(&synonym.name, synonym.value.as_deref());
         if synonym.name == self.name {
             format!("{}: {value}", synonym.source)
@@ -148,7 +168,7 @@ impl Setting {
     }
 
     /// A value of this setting under the name that it is set by.
-    pub(crate) fn shown_as(&self, name: &str, value: Option<&str>) -> String {
+    pub fn shown_as(&self, name: &str, value: Option<&str>) -> String {
         match value {
             _ if self.sensitive => "(secret)".to_owned(),
             Some(value) => readable_value_of_setting(name, value),
@@ -157,7 +177,7 @@ impl Setting {
     }
 
     /// The layer that the value comes from, with the name that sets it there if that is another.
-    pub(crate) fn set_by(&self) -> String {
+    pub fn set_by(&self) -> String {
         match self.synonyms.first() {
             Some(first) if first.name != self.name && self.source != Source::Default => {
                 format!("{} ({})", self.source, first.name)

@@ -1,0 +1,33 @@
+//! `weir topic redrive`: sends back the dead letters that Spring for Apache Kafka or Kafka Connect has written.
+
+use clap::Args;
+use weir_admin::queues::dead_letters::Owner;
+use weir_client::Admin;
+
+use crate::admin::redriving::RedriveOptions;
+use crate::admin::topic_lookup::find;
+use crate::connection::candidates;
+use crate::error::CommandError;
+use crate::input::help::examples;
+use crate::output::Format;
+
+/// Send the dead letters of Spring or Kafka Connect back to the topic that they came from.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir topic redrive invoices-dlt --to invoices"])]
+pub(super) struct Arguments {
+    /// The topic with the dead letters.
+    #[arg(add = candidates::topics())]
+    name: String,
+    /// Send the letters whose headers name this topic. No other topic is written to.
+    #[arg(long, value_name = "TOPIC", add = candidates::topics())]
+    to: String,
+    #[command(flatten)]
+    options: RedriveOptions,
+}
+
+pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
+    let Arguments { name, to, options } = arguments;
+    find(admin, name).await?;
+    find(admin, to).await?;
+    options.run(admin, name, Owner::Topic(to), format).await
+}
