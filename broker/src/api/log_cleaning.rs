@@ -49,7 +49,7 @@ pub(super) fn add_log_cleaning(broker: &Broker, results: &mut [DescribeLogDirsRe
 
 /// The state of a log's compaction; `None` if it is not compacted, or if this broker may have served the log by newer
 /// metadata before it was restarted.
-fn cleaning(broker: &Broker, partition: &TopicPartition) -> Option<LogCleaning> {
+pub(super) fn cleaning(broker: &Broker, partition: &TopicPartition) -> Option<LogCleaning> {
     let topic_id = broker.image().topic_id(&partition.topic)?;
     // Until this replica has opened its log, there may still be that of a deleted topic with the same name.
     broker.partitions.get(topic_id, partition.partition)?.opened_log()?;
