@@ -1,6 +1,7 @@
 //! A table that shows one page of its rows. Its filter, order and page are in the address.
 
 use std::cmp::Ordering;
+use std::ops::Range;
 
 use maud::{Markup, Render, html};
 
@@ -120,6 +121,19 @@ impl<'a, R> Listing<'a, R> {
         rows
     }
 
+    /// The number of the page that is shown, from 1, and its part of so many rows.
+    fn page(&self, rows: usize) -> (usize, Range<usize>) {
+        let wanted = self.visit.field(&self.parameter("page")).and_then(|it| it.parse().ok()).unwrap_or(1);
+        let page = rows.div_ceil(ROWS_PER_PAGE).min(wanted).max(1);
+        (page, (page - 1) * ROWS_PER_PAGE..rows.min(page * ROWS_PER_PAGE))
+    }
+
+    /// The rows on that page.
+    pub(crate) fn shown(&self) -> Vec<&'a R> {
+        let rows = self.chosen();
+        rows[self.page(rows.len()).1].to_vec()
+    }
+
     fn heading(&self, column: &Column<'a, R>) -> Markup {
         let descends = self.descends_by(column);
         let sign = if descends.map_or(column.is_number, |it| !it) { "-" } else { "" };
@@ -139,8 +153,7 @@ impl<'a, R> Listing<'a, R> {
 
     fn table(&self, rows: &[&R]) -> Markup {
         let (parameter, pages) = (self.parameter("page"), rows.len().div_ceil(ROWS_PER_PAGE));
-        let page = self.visit.field(&parameter).and_then(|it| it.parse().ok()).unwrap_or(1).clamp(1, pages);
-        let shown = (page - 1) * ROWS_PER_PAGE..rows.len().min(page * ROWS_PER_PAGE);
+        let (page, shown) = self.page(rows.len());
         html! {
             div.table tabindex="0" role="group" aria-label=(self.name) {
                 table {

@@ -1,0 +1,75 @@
+//! The groups and queues that read topics, with their lag, from their coordinators.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+
+use maud::{Markup, html};
+use weir_insight::groups::Groups;
+
+use crate::console::ui::figures::{self, NONE};
+use crate::console::ui::{Column, Command, Listing, Tone, parts};
+use crate::console::visit::Visit;
+
+/// A group in one topic.
+pub(super) struct Reader {
+    name: String,
+    is_queue: bool,
+    members: usize,
+    pub(super) lag: Option<u64>,
+    age_ms: Option<u64>,
+}
+
+/// The readers of each topic, the one with the greatest lag first.
+#[derive(Default)]
+pub(super) struct Readers(HashMap<String, Vec<Reader>>);
+
+impl Readers {
+    /// `None` asks for all topics.
+    pub(super) async fn ask(visit: &Visit, topics: Option<Vec<String>>) -> Self {
+        let answers = visit.optional("groups", visit.ask_all("groups", &Groups { topics, group: None }).await);
+        let mut by_topic = HashMap::<_, Vec<_>>::new();
+        for (broker, answer) in answers.unwrap_or_default() {
+            if answer.is_partial {
+                visit.note_gap(format!("This page lacks the groups that broker {broker} is still loading."));
+            }
+            for group in answer.groups {
+                let (is_queue, members) = (group.is_queue(), group.members);
+                for read in group.topics {
+                    let (name, lag, age_ms) = (group.name.clone(), read.records, read.age_ms);
+                    by_topic.entry(read.topic).or_default().push(Reader { name, is_queue, members, lag, age_ms });
+                }
+            }
+        }
+        by_topic.values_mut().for_each(|readers| readers.sort_by_cached_key(|it| (Reverse(it.lag), it.name.clone())));
+        Self(by_topic)
+    }
+
+    pub(super) fn of(&self, topic: &str) -> &[Reader] {
+        self.0.get(topic).map_or(&[], Vec::as_slice)
+    }
+}
+
+impl Reader {
+    pub(super) fn link(&self, visit: &Visit) -> Markup {
+        parts::named(visit.link(if self.is_queue { "queues" } else { "groups" }), &self.name)
+    }
+}
+
+/// The groups of the path's topic.
+pub(super) async fn section(visit: &Visit) -> Markup {
+    let topic = visit.name("topic");
+    let readers = Readers::ask(visit, Some(vec![topic.to_owned()])).await;
+    let name = |it: &Reader| html! { (it.link(visit)) @if it.is_queue { " " (parts::badge(Tone::Plain, "queue")) } };
+    let age = |it: &Reader| it.age_ms.map_or(NONE.into(), |ms| figures::span(ms.cast_signed()));
+    let listing = Listing::new(visit, "groups", readers.of(topic))
+        .column(Column::text("Group", name).sorted_by(|it| it.name.clone()))
+        .column(Column::number("Members", |it: &Reader| it.members))
+        .column(Column::number("Lag", |it: &Reader| it.lag.map_or(NONE.into(), figures::count)).sorted_by(|it| it.lag))
+        .column(Column::number("Behind", age).sorted_by(|it| it.age_ms))
+        .empty(parts::empty(
+            "No group reads this topic",
+            "A group appears here with its lag once it subscribes or commits.",
+            Command::new("consume").word(topic).option("group", "my-group"),
+        ));
+    parts::section("Groups", listing)
+}
