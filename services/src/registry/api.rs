@@ -1,6 +1,7 @@
 //! The body of a request with a schema, and its parts. Unknown fields are ignored, and null counts as absent.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -23,6 +24,12 @@ pub(crate) struct Reference {
     /// Its version. In a request, -1 means the latest.
     #[serde(default, deserialize_with = "or_default")]
     pub(crate) version: i32,
+}
+
+impl fmt::Display for Reference {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(to, "{}={}:{}", self.name, self.subject, self.version)
+    }
 }
 
 /// The annotations of a schema.

@@ -23,7 +23,7 @@ pub(crate) struct Rights<'a>(pub(crate) &'a dyn Caller);
 
 impl Rights<'_> {
     /// Whether the caller may do this. Nothing is recorded.
-    pub(super) fn may(self, operation: Operation, scope: &str) -> bool {
+    pub(crate) fn may(self, operation: Operation, scope: &str) -> bool {
         self.granted(operation, resource(scope)).is_some()
     }
 

@@ -74,3 +74,14 @@ fn describe(Incompatibility { rule, path, description }: &Incompatibility, reade
     let description = format!("{description} (the reader is the {reader} schema)");
     format!("{{errorType:'{rule}', description:'{description}', additionalInfo:'{path}'}}")
 }
+
+/// A reason without the punctuation that Confluent's clients expect.
+pub(crate) fn in_words(reason: &str) -> String {
+    let reason = reason.trim_end_matches(['\'', '}']);
+    match reason.split_once("description:'") {
+        Some((_, description)) => description.replace("', additionalInfo:'", ", at "),
+        None => {
+            reason.replace("{oldSchemaVersion:", "compared with version").replace("{compatibility: '", "by the level ")
+        }
+    }
+}

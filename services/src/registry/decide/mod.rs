@@ -24,6 +24,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(super) use candidate::{Candidate, Parser};
+pub(super) use compatibility::in_words;
 pub(super) use survey::{Proposal, Survey};
 
 use super::state::{Entry, Fact, Key, Mode, Record, State};
