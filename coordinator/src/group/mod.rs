@@ -4,7 +4,7 @@
 //! - `state`: its durable half, changed only by replay. `classic`: its soft half, the classic groups with members.
 //! - `epochs`: groups whose assignments the coordinator computes, which are durable whole. `consumer` (KIP-848), `share`
 //!   (KIP-932) and `streams` (KIP-1071) are its three kinds, each with its assignors.
-//! - `record`: the records, in Kafka's byte format.
+//! - `record`: the records, in Kafka's byte format. `timeline`: the last rebalances, in memory.
 //! - `coordinator`: the wire requests. [`crate`] runs the shards, appends their records, releases answers.
 //!
 //! # A request
@@ -32,6 +32,7 @@ mod shard;
 mod share;
 mod state;
 mod streams;
+mod timeline;
 mod timers;
 
 pub use classic::{ClassicState, Protocol};
@@ -52,9 +53,10 @@ pub use record::{
     StreamsSubscription, TargetEpoch, Task, Tasks, TopicIdPartition, Topology, TopologyRecord, named_topics,
 };
 pub use shard::{
-    Answer, Effects, GroupCoordinatorShard, GroupError, HeartbeatAnswer, JoinContext, ListFilter, PatternMatches,
-    PatternSearch, StreamsAnswer,
+    Answer, Effects, GroupCoordinatorShard, GroupError, GroupHistory, GroupSummary, HeartbeatAnswer, JoinContext,
+    ListFilter, PatternMatches, PatternSearch, StreamsAnswer,
 };
 pub use share::{Share, ShareGroup};
 pub use state::{DurableState, Group, OffsetAndMetadata, Offsets, PendingOffsets, ShareStates, TopicOffsets};
 pub use streams::{Streams, StreamsGroup, StreamsStatus};
+pub use timeline::{NamedUnit, NotedCause, Rebalance, Shift, Shifts};

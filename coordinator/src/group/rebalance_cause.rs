@@ -1,4 +1,4 @@
-//! The change that began a rebalance, for the log and for `weir group describe`.
+//! The change that began a rebalance, for the log, the timeline and for `weir group describe`.
 
 use std::fmt;
 
@@ -27,24 +27,33 @@ pub(crate) enum RebalanceCause {
     NotStored,
 }
 
+impl RebalanceCause {
+    /// The member that made the change, if one did, and the change in words.
+    pub(crate) fn parts(&self) -> (Option<&MemberId>, &'static str) {
+        match self {
+            Self::Joined(member) => (Some(member), "joined"),
+            Self::Rejoined(member) => (Some(member), "joined again"),
+            Self::Resubscribed(member) => (Some(member), "changed its subscription"),
+            Self::ChangedAssignor(member) => (Some(member), "asked for another assignor"),
+            Self::Left(member) => (Some(member), "left"),
+            Self::Silent(member) => (Some(member), "was silent for its session timeout"),
+            Self::TooSlow(member) => (Some(member), "did not follow a rebalance within its rebalance timeout"),
+            Self::TopicsChanged => (None, "a subscribed topic was created, deleted or given partitions"),
+            Self::SettingsChanged => (None, "the settings of the assignor have changed"),
+            Self::PatternMatches => (None, "a regular expression matches other topics"),
+            Self::IncompleteTargets => (None, "the stored assignment was incomplete"),
+            Self::Converted => (None, "the group changed its protocol during a rebalance"),
+            Self::OverCapacity => (None, "the group is larger than group.max.size"),
+            Self::NotStored => (None, "the last assignment could not be stored"),
+        }
+    }
+}
+
 impl fmt::Display for RebalanceCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (member, deed) = match self {
-            Self::Joined(member) => (member, "joined"),
-            Self::Rejoined(member) => (member, "joined again"),
-            Self::Resubscribed(member) => (member, "changed its subscription"),
-            Self::ChangedAssignor(member) => (member, "asked for another assignor"),
-            Self::Left(member) => (member, "left"),
-            Self::Silent(member) => (member, "was silent for its session timeout"),
-            Self::TooSlow(member) => (member, "did not follow a rebalance within its rebalance timeout"),
-            Self::TopicsChanged => return f.write_str("a subscribed topic was created, deleted or given partitions"),
-            Self::SettingsChanged => return f.write_str("the settings of the assignor have changed"),
-            Self::PatternMatches => return f.write_str("a regular expression matches other topics"),
-            Self::IncompleteTargets => return f.write_str("the stored assignment was incomplete"),
-            Self::Converted => return f.write_str("the group changed its protocol during a rebalance"),
-            Self::OverCapacity => return f.write_str("the group is larger than group.max.size"),
-            Self::NotStored => return f.write_str("the last assignment could not be stored"),
-        };
-        write!(f, "member {member:.MAX_ID_CHARS$} {deed}", member = member.as_str())
+        match self.parts() {
+            (Some(member), event) => write!(f, "member {:.MAX_ID_CHARS$} {event}", member.as_str()),
+            (None, event) => f.write_str(event),
+        }
     }
 }

@@ -296,10 +296,21 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
         deadline: Instant,
         read: impl FnOnce(&S) -> R,
     ) -> Option<R> {
-        let mut locked = self.slot(partition)?.try_lock_until(deadline)?;
-        let outcome = read(&locked.active().ok()?.core);
+        self.try_read_until(partition, deadline, read).ok()
+    }
+
+    /// The same with the reason for a missing outcome.
+    pub(crate) fn try_read_until<R>(
+        &self,
+        partition: PartitionIndex,
+        deadline: Instant,
+        read: impl FnOnce(&S) -> R,
+    ) -> Result<R, ErrorCode> {
+        let slot = self.slot(partition).ok_or(ErrorCode::NotCoordinator)?;
+        let mut locked = slot.try_lock_until(deadline).ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        let outcome = read(&locked.active()?.core);
         MutexGuard::unlock_fair(locked);
-        Some(outcome)
+        Ok(outcome)
     }
 
     /// Returns `response` once everything below the `barrier` of its operation is replicated, or the result of `refuse`

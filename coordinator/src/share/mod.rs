@@ -15,7 +15,7 @@
 //! |---|---|
 //! | `partition` | the core: members, deadlines, writes, dead letters |
 //! | `acquire`, `acknowledge` | which records a fetch gets; what a member's verdicts do |
-//! | `ledger` | the unfinished records, in pages |
+//! | `ledger`, `blocker` | the unfinished records, in pages; the first of them, for reports |
 //! | `page`, `stored` | the stored form of a page; the requests between leader and coordinator |
 //!
 //! Invariants:
@@ -29,6 +29,7 @@
 
 mod acknowledge;
 mod acquire;
+mod blocker;
 mod ledger;
 mod page;
 mod partition;
@@ -38,6 +39,7 @@ mod tests;
 
 pub use acknowledge::{Acknowledgement, Refusal};
 pub use acquire::{Acquired, Batch, Content, Demand, Facts};
+pub use blocker::{Blocker, Wait};
 pub use ledger::{Cause, KeyHash, MemberNumber};
 pub use partition::{DyingRecord, Rules, SharePartition};
 pub use stored::{Progress, Sequence, State, StateRequest};

@@ -27,3 +27,4 @@ mod shell;
 mod static_members;
 mod streams;
 mod sync;
+mod timeline;

@@ -7,6 +7,7 @@ pub(crate) mod pattern;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use weir_controller::image::MetadataImage;
 use weir_protocol::messages::StrBytes;
 
 use super::epochs::{Counts, EpochGroup, EpochMember, Kind};
@@ -14,6 +15,7 @@ use super::group_type::GroupType;
 use super::ids::GroupId;
 use super::record::{ConsumerRecord, CoordinatorRecord, MemberSubscription, ResolvedPattern, TopicIdPartition};
 use super::state::Group;
+use super::timeline::NamedUnit;
 
 /// A consumer group.
 pub type ConsumerGroup = EpochGroup<Consumer>;
@@ -49,6 +51,10 @@ impl Kind for Consumer {
 
     fn topics(&self) -> impl Iterator<Item = &StrBytes> {
         self.topics.keys()
+    }
+
+    fn named<'a>(unit: &'a TopicIdPartition, image: &'a MetadataImage) -> Option<NamedUnit<'a>> {
+        Some(NamedUnit { source: &image.topic(unit.topic)?.name, is_task: false, partition: unit.index })
     }
 
     fn replay(&mut self, (pattern, resolved): Self::Own) {

@@ -13,6 +13,7 @@ mod identity;
 mod membership;
 mod offset_fetch;
 mod offsets;
+mod report;
 mod share;
 mod share_state;
 mod streams;

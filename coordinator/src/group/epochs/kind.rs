@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use weir_controller::image::MetadataImage;
 use weir_protocol::messages::StrBytes;
 
 use super::{EpochGroup, EpochMember};
@@ -11,6 +12,7 @@ use crate::group::group_type::GroupType;
 use crate::group::ids::{GroupId, InstanceId};
 use crate::group::record::{CoordinatorRecord, GroupRecord};
 use crate::group::state::Group;
+use crate::group::timeline::NamedUnit;
 
 /// A kind of group with epochs. A value of it is the part of a group that only this kind has.
 pub trait Kind: Clone + Debug + Default + Eq {
@@ -32,6 +34,9 @@ pub trait Kind: Clone + Debug + Default + Eq {
 
     /// The topics on which the targets depend, each once and in no order.
     fn topics(&self) -> impl Iterator<Item = &StrBytes>;
+
+    /// A unit as the timeline names it; `None` if the timeline leaves it out.
+    fn named<'a>(unit: &'a Self::Unit, image: &'a MetadataImage) -> Option<NamedUnit<'a>>;
 
     /// Applies one of its own records.
     fn replay(&mut self, record: Self::Own);

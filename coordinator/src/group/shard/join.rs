@@ -194,6 +194,7 @@ impl GroupCoordinatorShard {
 impl Join<'_> {
     fn run(&self, group: &mut ClassicGroup, operation: &mut OperationContext<'_>) -> Result<(), Refusal> {
         let member_id = &self.request.member_id;
+        operation.reason.clone_from(&self.request.reason);
         if !has_room(group, member_id, operation) {
             // A member that finds no room when it rejoins is removed, and the others no longer wait for it.
             rebalance::remove_member(group, operation, &MemberId::from(member_id.as_str()));

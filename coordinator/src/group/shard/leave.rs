@@ -25,9 +25,10 @@ impl GroupCoordinatorShard {
                 let outcome = leave(group, operation, identity);
                 responses
                     .push(response(identity, outcome.as_ref().map_or_else(|error| error.code(), |_| ErrorCode::None)));
-                first_gone = first_gone.or(outcome.ok());
+                first_gone = first_gone.or(outcome.ok().map(|member_id| (member_id, &identity.reason)));
             }
-            if let Some(member_id) = first_gone.filter(|_| group.state() != ClassicState::Empty) {
+            if let Some((member_id, reason)) = first_gone.filter(|_| group.state() != ClassicState::Empty) {
+                operation.reason.clone_from(reason);
                 rebalance::prepare_rebalance_or_complete_join(group, operation, &RebalanceCause::Left(member_id));
             }
             responses

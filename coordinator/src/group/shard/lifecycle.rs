@@ -5,9 +5,10 @@ use weir_protocol::messages::StrBytes;
 
 use super::refusal::release_members;
 use super::{
-    ClassicGroup, Effects, Group, GroupCoordinatorShard, Now, OperationContext, RebalanceCause, SoftState, Timer,
-    rebalance,
+    ClassicGroup, Effects, Group, GroupCoordinatorShard, Now, OperationContext, RebalanceCause, SoftState, Timeline,
+    Timer, rebalance,
 };
+use crate::CONSUMER_OFFSETS;
 use crate::group::ids::GroupId;
 use crate::group::record::GroupMetadataValue;
 
@@ -15,6 +16,8 @@ impl GroupCoordinatorShard {
     /// Starts a shard whose log has been replayed: members get a full session timeout to send a heartbeat, and groups
     /// that are larger than `group.max.size` rebalance.
     pub(super) fn start(&mut self, now: Now, effects: &mut Effects) {
+        let shards = self.cluster.image().topic_by_name(CONSUMER_OFFSETS.name).map_or(1, |it| it.partition_count());
+        self.soft.timeline = Timeline::one_of(shards);
         let (mut oversized, mut with_epochs) = (Vec::new(), Vec::new());
         for (group_id, group) in self.durable.groups() {
             let Group::Classic(stored) = group else {
@@ -42,12 +45,13 @@ impl GroupCoordinatorShard {
 
     /// Ends the shard: answers every parked request with `code`, and clears all timers.
     pub(super) fn end(&mut self, now: Now, code: ErrorCode, effects: &mut Effects) {
-        let SoftState { mut classic, mut timers, .. } = std::mem::take(&mut self.soft);
+        let SoftState { mut classic, mut timers, mut timeline, .. } = std::mem::take(&mut self.soft);
         // In the order of their ids, so that a simulation repeats.
         let mut ids: Vec<GroupId> = classic.keys().cloned().collect();
         ids.sort_unstable();
         for mut group in ids.iter().filter_map(|id| classic.remove(id)) {
-            let operation = OperationContext { now, config: &self.config, timers: &mut timers, effects };
+            let (timers, timeline) = (&mut timers, &mut timeline);
+            let operation = OperationContext { now, config: &self.config, timers, timeline, reason: None, effects };
             release_members(&mut group, operation, code);
         }
     }

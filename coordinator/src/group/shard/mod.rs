@@ -27,6 +27,7 @@ mod offset_delete;
 mod offset_fetch;
 mod rebalance;
 mod refusal;
+mod report;
 mod share;
 mod share_state;
 mod streams;
@@ -46,6 +47,7 @@ pub(crate) use effects::{join_error, sync_error};
 pub use epochs::GroupError;
 pub use join::JoinContext;
 pub use list::ListFilter;
+pub use report::{GroupHistory, GroupSummary};
 pub use streams::StreamsAnswer;
 
 use super::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicState};
@@ -59,6 +61,7 @@ use super::record::{CoordinatorRecord, GroupMetadataValue};
 use super::share::ShareGroup;
 use super::state::{DurableState, Group};
 use super::streams::StreamsGroup;
+use super::timeline::Timeline;
 use super::timers::{Timer, Timers};
 use crate::clock::Now;
 use crate::{CONSUMER_OFFSETS, CoordinatorShard, DeletedTopic, InternalTopic};
@@ -79,6 +82,7 @@ struct SoftState {
     watches: AHashMap<GroupId, epochs::Watch>,
     applications: AHashMap<GroupId, Box<streams::Application>>,
     timers: Timers,
+    timeline: Timeline,
 }
 
 /// The context that all steps of one operation share.
@@ -86,7 +90,17 @@ struct OperationContext<'a> {
     now: Now,
     config: &'a GroupConfig,
     timers: &'a mut Timers,
+    timeline: &'a mut Timeline,
+    /// The client's own words for its request (KIP-800).
+    reason: Option<StrBytes>,
     effects: &'a mut Effects,
+}
+
+impl OperationContext<'_> {
+    /// Notes a cause in the timeline. The client's words belong to the first cause of its request.
+    fn note(&mut self, group: &ClassicGroup, cause: &RebalanceCause) {
+        self.timeline.on_cause(self.now, group.id(), cause, self.reason.take().as_deref());
+    }
 }
 
 /// A group in its current state: classic with soft state, classic and only in the log, or with epochs.
@@ -235,10 +249,16 @@ impl GroupCoordinatorShard {
         effects: &mut Effects,
         step: impl FnOnce(&mut ClassicGroup, &mut OperationContext<'_>) -> R,
     ) -> Option<R> {
-        let SoftState { classic, timers, .. } = &mut self.soft;
+        let SoftState { classic, timers, timeline, .. } = &mut self.soft;
         let group = classic.get_mut(group_id)?;
-        let mut operation = OperationContext { now, config: &self.config, timers, effects };
+        let mut operation = OperationContext { now, config: &self.config, timers, timeline, reason: None, effects };
+        let before = group.state();
         let result = step(group, &mut operation);
+        if group.state() != before && matches!(group.state(), ClassicState::Stable | ClassicState::Empty) {
+            // The new generation's record is not replayed yet.
+            timeline.on_shifts(group_id, report::classic_shifts(self.durable.classic(group_id), group));
+            timeline.on_settled(now, group_id);
+        }
         self.drop_if_idle(group_id);
         Some(result)
     }

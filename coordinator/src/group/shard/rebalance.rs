@@ -23,7 +23,13 @@ pub(super) fn prepare_rebalance_or_complete_join(
     cause: &RebalanceCause,
 ) {
     match group.state() {
-        ClassicState::PreparingRebalance => complete_join_if_all_joined(group, operation),
+        ClassicState::PreparingRebalance => {
+            // Every member joins again in a rebalance, which is no news.
+            if matches!(cause, RebalanceCause::Joined(_) | RebalanceCause::Left(_)) {
+                operation.note(group, cause);
+            }
+            complete_join_if_all_joined(group, operation);
+        }
         ClassicState::Empty | ClassicState::CompletingRebalance | ClassicState::Stable => {
             prepare_rebalance(group, operation, cause);
         }
@@ -46,6 +52,7 @@ pub(super) fn prepare_rebalance(
     let is_initial = group.state() == ClassicState::Empty;
     group.transition_to(ClassicState::PreparingRebalance, operation.now.wall_ms);
     tracing::info!(group = %group.id(), generation = group.generation(), cause = cause.to_string(), "group rebalances");
+    operation.note(group, cause);
     group.rebalance_cause = Some(cause.clone());
     if is_initial {
         let delay_ms = i64::from(operation.config.initial_rebalance_delay_ms.max(0));
@@ -91,6 +98,7 @@ pub(super) fn complete_join(group: &mut ClassicGroup, operation: &mut OperationC
     for member_id in group.dynamic_members_not_joined() {
         tracing::info!(group = %group.id(), member = %member_id, "removed a member that did not rejoin in time");
         remove_member(group, operation, &member_id);
+        operation.note(group, &RebalanceCause::TooSlow(member_id));
     }
     if !group.elect_joined_leader() && group.members().len() > 0 {
         // Only static members are left, and none has rejoined: they keep their places until their sessions end.

@@ -93,9 +93,10 @@ impl GroupCoordinatorShard {
 
     /// Drops a group from the soft half, and answers its parked requests with `code`.
     pub(super) fn end_group(&mut self, now: Now, group_id: &GroupId, code: ErrorCode, effects: &mut Effects) {
-        let SoftState { classic, timers, .. } = &mut self.soft;
+        let SoftState { classic, timers, timeline, .. } = &mut self.soft;
         let Some(mut group) = classic.remove(group_id) else { return };
-        let operation = OperationContext { now, config: &self.config, timers, effects };
+        timeline.on_settled(now, group_id);
+        let operation = OperationContext { now, config: &self.config, timers, timeline, reason: None, effects };
         operation.timers.cancel(&Timer::Join(group_id.clone()));
         operation.timers.cancel(&Timer::Sync(group_id.clone()));
         release_members(&mut group, operation, code);

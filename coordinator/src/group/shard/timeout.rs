@@ -50,6 +50,7 @@ fn on_silence(group: &mut ClassicGroup, operation: &mut OperationContext<'_>, me
         if matches!(group.state(), ClassicState::Stable | ClassicState::CompletingRebalance) {
             return rebalance::prepare_rebalance(group, operation, &RebalanceCause::Silent(member_id.clone()));
         }
+        operation.note(group, &RebalanceCause::Silent(member_id.clone()));
     } else {
         return;
     }

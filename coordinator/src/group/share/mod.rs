@@ -6,6 +6,7 @@ pub(crate) mod assignor;
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use weir_controller::image::MetadataImage;
 use weir_protocol::messages::StrBytes;
 
 use super::epochs::{Counts, EpochGroup, EpochMember, Kind};
@@ -13,6 +14,7 @@ use super::group_type::GroupType;
 use super::ids::GroupId;
 use super::record::{CoordinatorRecord, MemberSubscription, ShareRecord, TopicIdPartition};
 use super::state::Group;
+use super::timeline::NamedUnit;
 
 /// A share group.
 pub type ShareGroup = EpochGroup<Share>;
@@ -42,6 +44,10 @@ impl Kind for Share {
 
     fn topics(&self) -> impl Iterator<Item = &StrBytes> {
         self.topics.keys()
+    }
+
+    fn named<'a>(unit: &'a TopicIdPartition, image: &'a MetadataImage) -> Option<NamedUnit<'a>> {
+        Some(NamedUnit { source: &image.topic(unit.topic)?.name, is_task: false, partition: unit.index })
     }
 
     fn replay(&mut self, record: Infallible) {

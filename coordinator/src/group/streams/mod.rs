@@ -9,6 +9,7 @@ pub(crate) mod validate;
 
 use std::sync::Arc;
 
+use weir_controller::image::MetadataImage;
 use weir_protocol::messages::StrBytes;
 
 use super::epochs::{EpochGroup, EpochMember, Kind};
@@ -18,6 +19,7 @@ use super::record::{
     CoordinatorRecord, Description, Role, StreamsRecord, StreamsSubscription, Task, Topology, TopologyRecord,
 };
 use super::state::Group;
+use super::timeline::NamedUnit;
 
 /// A streams group.
 pub type StreamsGroup = EpochGroup<Streams>;
@@ -67,6 +69,11 @@ impl Kind for Streams {
 
     fn topics(&self) -> impl Iterator<Item = &StrBytes> {
         self.topology.iter().flat_map(|topology| topology.topics())
+    }
+
+    fn named<'a>(task: &'a Task, _: &'a MetadataImage) -> Option<NamedUnit<'a>> {
+        let named = NamedUnit { source: &task.subtopology, is_task: true, partition: task.partition };
+        (task.role == Role::Active).then_some(named)
     }
 
     fn replay(&mut self, record: TopologyRecord) {

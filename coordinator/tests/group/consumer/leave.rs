@@ -81,3 +81,16 @@ fn a_member_that_joins_again_right_after_its_removal_stays() {
     bench.advance(CONSUMER_SESSION_MS - 1);
     assert_eq!(bench.member_ids(), ["a"]);
 }
+
+#[test]
+fn the_timeline_follows_a_leave_until_another_member_has_the_partitions() {
+    let mut bench = bench();
+    let [mut a, b] = bench.settle([client("a"), client("b")]);
+    bench.depart(&b, -1);
+    bench.advance(300);
+    bench.beat(&mut a);
+    let last = &bench.shard.history(GROUP).unwrap().rebalances[0];
+    let shifts: Vec<_> = last.shifts.listed.iter().map(|it| (&*it.member, it.is_gain, it.count)).collect();
+    assert_eq!((last.causes[0].event, last.took_ms), ("left", Some(300)));
+    assert_eq!(shifts, [("b", false, 3), ("a", true, 3)]);
+}

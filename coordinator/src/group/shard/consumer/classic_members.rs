@@ -51,6 +51,7 @@ impl GroupCoordinatorShard {
         effects: &mut Effects,
     ) -> Result<JoinGroupResponse, ErrorCode> {
         let predecessor = draft.admit_classic(member_id, join)?;
+        draft.news.reason.clone_from(&join.request.reason);
         let protocols = join.own_protocols();
         let first = protocols.first().cloned().ok_or(ErrorCode::InconsistentGroupProtocol)?;
         let embedded =

@@ -44,7 +44,8 @@ impl GroupCoordinatorShard {
         request: &LeaveGroupRequest,
         effects: &mut Effects,
     ) -> Option<Vec<ErrorCode>> {
-        let draft: Draft = self.draft_of(now, &request.group_id)?;
+        let mut draft: Draft = self.draft_of(now, &request.group_id)?;
+        draft.news.reason = request.members.first().and_then(|identity| identity.reason.clone());
         let find = |identity: &MemberIdentity| {
             let instance_id = identity.group_instance_id.as_deref();
             // An administrator names a static member by its instance id alone.

@@ -84,6 +84,10 @@ impl GroupCoordinatorShard {
 
     fn restore_deadlines_of<K: Kind>(&mut self, now: Now, group_id: &str) {
         let Some(draft) = self.draft_of::<K>(now, group_id) else { return };
+        if draft.group.is_stable() {
+            // The log may have refused the epoch that began a rebalance.
+            self.soft.timeline.on_settled(now, group_id);
+        }
         for (id, member) in draft.group.members() {
             let session = Timer::Session(draft.id.clone(), id.clone());
             self.soft.timers.schedule_if_absent(session, session_end_ms(&draft, member));

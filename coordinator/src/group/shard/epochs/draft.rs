@@ -9,6 +9,7 @@ use std::sync::Arc;
 use weir_controller::image::MetadataImage;
 
 use super::Watch;
+use super::news::News;
 use crate::clock::Now;
 use crate::group::config::GroupConfig;
 use crate::group::epochs::{EpochGroup, EpochMember, Kind};
@@ -20,6 +21,7 @@ pub(crate) struct Draft<K: Kind> {
     pub(crate) id: GroupId,
     pub(crate) group: Arc<EpochGroup<K>>,
     pub(crate) records: Vec<CoordinatorRecord>,
+    pub(crate) news: News,
     pub(crate) now: Now,
     pub(crate) image: Arc<MetadataImage>,
     /// Whether `image` is newer than the one with which the group's topics were last compared.
@@ -36,6 +38,9 @@ impl<K: Kind> Draft<K> {
 
     /// Writes a record that no later step reads. That spares the copy of the group in most heartbeats of a rebalance.
     pub(crate) fn write_last(&mut self, record: GroupRecord<K>) {
+        if let GroupRecord::Current(id, Some(current)) = &record {
+            self.news.on_step(id, current);
+        }
         self.records.push(K::record(self.id.clone(), record));
     }
 
@@ -53,6 +58,7 @@ impl<K: Kind> Draft<K> {
 
     /// Writes the tombstones of a member, in the order that Kafka demands of a log.
     pub(crate) fn remove_member(&mut self, id: &MemberId) {
+        self.note_target(id, None);
         self.write(GroupRecord::Current(id.clone(), None));
         self.write(GroupRecord::Target(id.clone(), None));
         self.write(GroupRecord::Subscription(id.clone(), None));

@@ -33,6 +33,7 @@ impl<K: Kind> Draft<K> {
 
     pub(crate) fn begin_epoch_on(&mut self, basis: AssignmentBasis, cause: &RebalanceCause) {
         let epoch = self.group.epoch().epoch.max(self.group.target_epoch().epoch).saturating_add(1);
+        self.news.causes.push(cause.clone());
         let (metadata_hash, cause) = (self.compare_topics(), cause.to_string());
         tracing::info!(group = %self.id, epoch, members = self.group.members().len(), cause, "group rebalances");
         let cause = Some(StrBytes::from_string(cause));
@@ -51,6 +52,7 @@ impl<K: Kind> Draft<K> {
         let group = Arc::clone(&self.group);
         for ((id, member), target) in group.members().zip(targets) {
             if member.target.as_ref() != Some(&target) {
+                self.note_target(id, Some(&target));
                 self.write(GroupRecord::Target(id.clone(), Some(target)));
             }
         }

@@ -105,6 +105,7 @@ impl<K: Kind> Draft<K> {
         let mut successor = EpochMember::clone(&old);
         (successor.current.epoch, successor.current.previous_epoch) = (0, 0);
         self.remove_member(&old_id);
+        self.note_target(member_id, successor.target.as_ref());
         self.add_member(member_id, successor);
         Ok(Some(old_id))
     }

@@ -9,6 +9,7 @@
 //! | `membership`, `leave` | which member a request is from; members that join and that go |
 //! | `epoch` | new epochs and targets, and when they are due |
 //! | `deadlines` | the ends of sessions and of steps in a rebalance |
+//! | `news` | the causes, moves and ends of rebalances, for the timeline |
 //! | `offsets` | checks of commits and fetches of offsets |
 
 mod deadlines;
@@ -16,6 +17,7 @@ mod draft;
 mod epoch;
 mod leave;
 pub(super) mod membership;
+mod news;
 pub(super) mod offsets;
 
 use std::sync::Arc;
@@ -119,7 +121,8 @@ impl GroupCoordinatorShard {
         if has_new_metadata {
             watch.timing = self.cluster.timing(&image, K::TYPE, &id);
         }
-        Draft { id, group, records: Vec::new(), now, image, has_new_metadata, watch, config: Arc::clone(&self.config) }
+        let (news, config) = (news::News::default(), Arc::clone(&self.config));
+        Draft { id, group, records: Vec::new(), news, now, image, has_new_metadata, watch, config }
     }
 
     /// Begins an operation on a group that exists; `None` if there is none of this kind.
@@ -138,6 +141,9 @@ impl GroupCoordinatorShard {
 
     /// Ends an operation that has succeeded.
     pub(super) fn emit<K: Kind>(&mut self, mut draft: Draft<K>, effects: &mut Effects) {
+        if !draft.records.is_empty() {
+            draft.report_to(&mut self.soft.timeline);
+        }
         effects.records.append(&mut draft.records);
         self.keep_watch(draft);
     }
