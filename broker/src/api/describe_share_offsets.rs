@@ -11,7 +11,7 @@ use weir_controller::image::{MetadataImage, SHARE_VERSION_FEATURE, Topic};
 use weir_coordinator::group::{GroupProgress, TopicIdPartition};
 use weir_coordinator::share::Progress;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{Offset, PartitionIndex};
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::describe_share_group_offsets_request::{
     DescribeShareGroupOffsetsRequestGroup as AskedGroup, DescribeShareGroupOffsetsRequestTopic as AskedTopic,
 };
@@ -206,7 +206,8 @@ fn fail(answer: &mut PartitionAnswer, code: ErrorCode) {
 fn own_end(call: &Call, question: &Question) -> Option<Offset> {
     let (topic, index) = question.partition;
     let partition = call.node.partitions.get(topic, index).filter(|_| question.leader == call.node.id())?;
-    partition.known_end(Reader::Consumer { isolation: question.isolation, takes_followers: false }).ok()
+    partition.check_leadership(LeaderEpoch::NONE).ok()?;
+    partition.readable_end(Reader::Consumer { isolation: question.isolation, takes_followers: false }).ok()
 }
 
 fn add_lag(answer: &mut PartitionAnswer, progress: &Progress, told: Answer, with_backlog: bool) {
@@ -216,7 +217,7 @@ fn add_lag(answer: &mut PartitionAnswer, progress: &Progress, told: Answer, with
     answer.lag = lag;
     if with_backlog {
         let Progress { held, delayed, dying, given_up, .. } = *progress;
-        let backlog = Backlog { held, delayed, dying, given_up, oldest_ms: told.time_ms.filter(|_| lag > 0) };
+        let backlog = Backlog { held, delayed, dying, given_up, oldest_ms: told.next.time_ms().filter(|_| lag > 0) };
         answer.unknown_tagged_fields.insert(BACKLOG_TAG, backlog.encode());
     }
 }

@@ -1,7 +1,7 @@
 //! ListOffsets (2): the offset at which a partition starts, ends, or reaches a timestamp (KIP-79, KIP-734, KIP-1005,
 //! KIP-1023).
 //!
-//! Other brokers also ask for the times of records, to compute the lag of consumer groups ([`RECORD_TIMES_TAG`]).
+//! Other brokers and `weir group` also ask for the times of records, to compute the lag of consumer groups ([`NEXT_RECORD_TAG`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::timeout;
 use weir_controller::image::MetadataImage;
+use weir_insight::next_record::{NEXT_RECORD_TAG, decode_numbers};
 use weir_protocol::bucket::{BUCKET_USAGE_TAG, BucketUsage};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
@@ -19,7 +20,7 @@ use weir_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use weir_storage::log::TimestampAndOffset;
 
 use super::call::Call;
-use crate::cluster::survey::{Place, RECORD_TIMES_TAG, decode_numbers};
+use crate::cluster::survey::Place;
 use crate::net::Dispatch;
 use crate::partition::decide::tier::log_start;
 use crate::partition::{Isolation, Partition, PartitionError, Placement, Reader};
@@ -118,7 +119,7 @@ pub(super) fn handle(call: Call, request: ListOffsetsRequest) -> Dispatch {
         }
         match asked_times {
             Some(asked) => {
-                response.with_unknown_tagged_field(RECORD_TIMES_TAG, call.node.surveys.record_times(asked).await)
+                response.with_unknown_tagged_field(NEXT_RECORD_TAG, call.node.surveys.next_records(asked).await)
             }
             None => response,
         }
@@ -147,7 +148,7 @@ impl Search {
 
 /// The records whose times are asked for: one in each partition of the request, in the same order.
 fn asked_times(call: &Call, image: &MetadataImage, request: &ListOffsetsRequest) -> Option<Vec<Place>> {
-    let offsets = decode_numbers(request.unknown_tagged_fields.get(&RECORD_TIMES_TAG)?).map(Offset);
+    let offsets = decode_numbers(request.unknown_tagged_fields.get(&NEXT_RECORD_TAG)?).map(Offset);
     let partitions = request.topics.iter().flat_map(|topic| {
         let is_allowed = call.authorise(Operation::Describe, Resource::Topic(&topic.name)).is_ok();
         topic.partitions.iter().map(move |asked| {

@@ -47,6 +47,7 @@ mod replica;
 mod replicate;
 mod role;
 mod roll_call;
+mod surveyed;
 mod table;
 mod tenure;
 mod throttles;

@@ -146,15 +146,7 @@ impl Partition {
     /// or if it has no time. Exact to a batch: it is the time of the first record in the batch. May wait for the disk.
     pub fn record_time_ms(&self, offset: Offset) -> Option<i64> {
         let log = self.opened_log()?;
-        let read = log.read(offset.max(log.log_start_offset()), 0, ReadUpperBound::LOG_END, true).ok()?;
-        let mut header = [0; BatchHeader::LEN];
-        read.slice?.read_exact_into(&mut header).ok()?;
-        let header = BatchHeader::parse(&header).ok()?;
-        let time_ms = match header.timestamp_type() {
-            TimestampType::CreateTime if header.delete_horizon().is_none() => header.base_timestamp,
-            TimestampType::CreateTime | TimestampType::LogAppendTime => header.max_timestamp,
-        };
-        (time_ms >= 0).then_some(time_ms)
+        time_of(&header_at(&log, offset.max(log.log_start_offset()))?)
     }
 
     /// The end offset of the epoch `asked` in the leader's log. `believed` is the leader epoch that the client names.
@@ -199,4 +191,21 @@ impl Partition {
 fn estimated_records(log: &Log, bytes: u32) -> u64 {
     let records = u64::try_from(log.log_end_offset() - log.log_start_offset()).unwrap_or(0);
     (u128::from(bytes) * u128::from(records) / u128::from(log.size_bytes().max(1))) as u64
+}
+
+/// The header of the first batch at or after `offset`.
+pub(super) fn header_at(log: &Log, offset: Offset) -> Option<BatchHeader> {
+    let read = log.read(offset, 0, ReadUpperBound::LOG_END, true).ok()?;
+    let mut header = [0; BatchHeader::LEN];
+    read.slice?.read_exact_into(&mut header).ok()?;
+    BatchHeader::parse(&header).ok()
+}
+
+/// The time of a batch's first record, if it has one.
+pub(super) fn time_of(header: &BatchHeader) -> Option<i64> {
+    let time_ms = match header.timestamp_type() {
+        TimestampType::CreateTime if header.delete_horizon().is_none() => header.base_timestamp,
+        TimestampType::CreateTime | TimestampType::LogAppendTime => header.max_timestamp,
+    };
+    (time_ms >= 0).then_some(time_ms)
 }

@@ -14,6 +14,7 @@
 //! 5. The task writes all changes since its last write in one request. The member is answered once that is replicated.
 //! 6. The task also ends locks and delays, and writes `dead_letters`.
 
+mod blockers;
 mod dead_letters;
 mod driver;
 mod fetch;

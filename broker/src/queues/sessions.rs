@@ -3,7 +3,7 @@
 //! A session ends when its member closes it, or with the connection that opened it. None is ever evicted, because sessions
 //! hold locks (KAFKA-19159). The locks of a detached member outlast its session: see [`weir_protocol::share::DETACHED_TAG`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
@@ -113,6 +113,13 @@ struct Open {
 impl Sessions {
     pub(super) fn new(max_sessions: usize, queues: Arc<Table>) -> Self {
         Self { max_sessions, queues, open: Mutex::default() }
+    }
+
+    /// The ids of a group's members that have a session.
+    pub(super) fn members_of(&self, group: &str) -> BTreeMap<MemberNumber, String> {
+        let open = self.open.lock();
+        let of_group = open.sessions.iter().filter(|(id, _)| *id.group == *group);
+        of_group.map(|(id, session)| (session.member.number, id.member.to_string())).collect()
     }
 
     /// Opens, continues or closes a session for a ShareFetch that came over `connection`.

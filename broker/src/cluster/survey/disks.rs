@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
+use weir_insight::next_record::NextRecord;
 use weir_protocol::ids::Offset;
 use weir_storage::manager::usable_bytes;
 
@@ -49,10 +50,9 @@ impl Disks {
         free
     }
 
-    /// The times of the records at these places, in milliseconds since 1970; `None` for those that are not known or not
-    /// read in time.
-    pub(super) async fn record_times(&self, places: Vec<Place>) -> Vec<Option<i64>> {
-        let mut times = vec![None; places.len()];
+    /// The next records from these places on. One that is not read in time is unknown.
+    pub(super) async fn next_records(&self, places: Vec<Place>) -> Vec<NextRecord> {
+        let mut found = vec![NextRecord::Unknown; places.len()];
         let mut by_dir: HashMap<PathBuf, Vec<(usize, Arc<Partition>, Offset)>> = HashMap::new();
         for (index, (partition, offset)) in places.into_iter().enumerate() {
             let Some(partition) = partition.filter(|_| offset != Offset::NONE) else { continue };
@@ -61,14 +61,14 @@ impl Disks {
             by_dir.entry(dir).or_default().push((index, partition, offset));
         }
         let reads = by_dir.into_iter().map(|(dir, places)| {
-            let time =
-                |(index, partition, offset): (usize, Arc<Partition>, Offset)| (index, partition.record_time_ms(offset));
-            (dir, places.into_iter().map(time))
+            let next =
+                |(index, partition, offset): (usize, Arc<Partition>, Offset)| (index, partition.next_record(offset));
+            (dir, places.into_iter().map(next))
         });
-        for (index, time_ms) in outcomes(self.read(reads)).await {
-            times[index] = time_ms;
+        for (index, next) in outcomes(self.read(reads)).await {
+            found[index] = next;
         }
-        times
+        found
     }
 
     /// Goes through the reads of each directory on a thread, and sends their outcomes. Leaves out directories without a

@@ -1,6 +1,7 @@
 //! Computes the lag of groups from their progress and from what leaders have told about their partitions.
 //!
-//! A committed offset counts as the progress of a share group that has finished every record before it.
+//! A committed offset counts as the progress of a share group that has finished every record before it. A consumer commits
+//! the offset behind its last record, where a transaction's marker may lie: a partition with nothing but markers left has no lag.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,6 +10,8 @@ use ahash::AHashMap;
 use weir_controller::image::Topic;
 use weir_coordinator::group::GroupId;
 use weir_coordinator::share::Progress;
+use weir_insight::groups::PartitionLag;
+use weir_insight::next_record::NextRecord;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex};
 use weir_protocol::share::Backlog;
 
@@ -74,7 +77,7 @@ pub(crate) struct Question {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub(crate) end: Option<Offset>,
-    pub(crate) time_ms: Option<i64>,
+    pub(crate) next: NextRecord,
 }
 
 /// Everything that leaders have told and that is still of use. If a leader does not answer, its last answer counts.
@@ -83,6 +86,8 @@ pub(super) struct Known {
     ends: AHashMap<(PartitionKey, Isolation), Offset>,
     /// The times of the records at committed offsets. A record never changes, so each is asked for once.
     times_ms: AHashMap<(PartitionKey, Offset), i64>,
+    /// Committed offsets from which there are only markers, each with the end up to which that holds.
+    markers_until: AHashMap<(PartitionKey, Offset), Offset>,
 }
 
 impl Known {
@@ -97,6 +102,9 @@ impl Known {
             }
             if let Some(time_ms) = self.times_ms.get(&(partition, offset)) {
                 known.times_ms.insert((partition, offset), *time_ms);
+            }
+            if let Some(end) = self.markers_until.get(&(partition, offset)) {
+                known.markers_until.insert((partition, offset), *end);
             }
         }
         known
@@ -120,34 +128,42 @@ impl Known {
         if let Some(end) = answer.end {
             self.ends.insert((question.partition, question.isolation), end);
         }
-        if let Some(time_ms) = answer.time_ms {
-            self.times_ms.insert((question.partition, question.committed), time_ms);
+        let position = (question.partition, question.committed);
+        match answer.next {
+            NextRecord::At(time_ms) => _ = self.times_ms.insert(position, time_ms),
+            NextRecord::OnlyMarkers => self.markers_until.extend(answer.end.map(|end| (position, end))),
+            NextRecord::Unknown => {}
         }
+    }
+
+    /// The lag of a group in each partition of a topic.
+    pub(super) fn by_partition(&self, committed: &Committed, now_ms: i64) -> impl Iterator<Item = PartitionLag> {
+        committed.partitions.iter().map(move |(index, progress)| {
+            let (partition, overdue) = ((committed.topic.id, *index), oldest_overdue(progress));
+            let unknown =
+                PartitionLag { partition: index.get(), offset: progress.start.get(), ..PartitionLag::default() };
+            let Some(&end) = self.ends.get(&(partition, committed.isolation)) else { return unknown };
+            let is_at_end = overdue >= end || self.markers_until.get(&(partition, overdue)) >= Some(&end);
+            // A share group passes markers by itself, and may have unfinished records before them.
+            let records = if is_at_end && !committed.is_share_group { 0 } else { progress.lag(end).unwrap_or(0) };
+            let time_ms = if is_at_end { Some(now_ms) } else { self.times_ms.get(&(partition, overdue)).copied() };
+            // The producer's clock may be ahead.
+            let age_ms = time_ms.map(|time_ms| u64::try_from(now_ms.saturating_sub(time_ms)).unwrap_or(0));
+            PartitionLag { end: Some(end.get()), records: Some(u64::try_from(records).unwrap_or(0)), age_ms, ..unknown }
+        })
     }
 
     /// The lag of a group in a topic, over the partitions whose end is known; `None` if there are none.
     pub(super) fn lag(&self, committed: &Committed, now_ms: i64) -> Option<GroupLag> {
-        let with_end = committed.partitions.iter().filter_map(|(index, progress)| {
-            let partition = (committed.topic.id, *index);
-            Some((partition, progress, *self.ends.get(&(partition, committed.isolation))?))
-        });
-        let mut with_end = with_end.peekable();
+        let mut with_end = self.by_partition(committed, now_ms).filter(|lag| lag.end.is_some()).peekable();
         with_end.peek()?;
-        let (mut records, mut is_behind, mut oldest_ms) = (0, false, None);
-        for (partition, progress, end) in with_end {
-            records += progress.lag(end).and_then(|lag| u64::try_from(lag).ok()).unwrap_or(0);
-            let offset = oldest_overdue(progress);
-            if offset < end {
-                is_behind = true;
-                let time_ms = self.times_ms.get(&(partition, offset)).copied();
-                oldest_ms = [oldest_ms, time_ms].into_iter().flatten().min();
-            }
+        let (mut records, mut oldest_ms, mut knows_all_ages) = (0, 0, true);
+        for lag in with_end {
+            records += lag.records.unwrap_or(0);
+            oldest_ms = oldest_ms.max(lag.age_ms.unwrap_or(0));
+            knows_all_ages &= lag.age_ms.is_some();
         }
-        let age_ms = match oldest_ms {
-            _ if !is_behind => Some(0),
-            // The producer's clock may be ahead.
-            time_ms => time_ms.map(|time_ms| u64::try_from(now_ms.saturating_sub(time_ms)).unwrap_or(0)),
-        };
+        let age_ms = (oldest_ms > 0 || knows_all_ages).then_some(oldest_ms);
         let backlog = committed.is_share_group.then(|| committed.backlog());
         Some(GroupLag { group: committed.group.clone(), topic: committed.topic.name.clone(), records, age_ms, backlog })
     }
@@ -193,7 +209,7 @@ mod tests {
     }
 
     fn answer(end: i64, time_ms: Option<i64>) -> Answer {
-        Answer { end: Some(Offset(end)), time_ms }
+        Answer { end: Some(Offset(end)), next: time_ms.map_or(NextRecord::Unknown, NextRecord::At) }
     }
 
     fn lag(known: &Known, offsets: &[i64]) -> Option<(u64, Option<u64>)> {
@@ -210,6 +226,15 @@ mod tests {
         assert_eq!(lag(&known, &[3, 5]), Some((8, Some(60_000))));
         assert_eq!(lag(&known, &[10, 7]), Some((0, Some(0))), "nothing is left to read");
         assert_eq!(lag(&known, &[4, 6]), Some((6, None)), "the time of that record is not known");
+    }
+
+    #[test]
+    fn markers_at_the_end_are_no_lag_until_a_record_follows_them() {
+        let mut known = Known::default();
+        known.learn(question(0, 3), Answer { end: Some(Offset(5)), next: NextRecord::OnlyMarkers });
+        assert_eq!(lag(&known.about(&[committed(&[3])]), &[3]), Some((0, Some(0))));
+        known.learn(question(0, 3), answer(6, Some(99_000)));
+        assert_eq!(lag(&known, &[3]), Some((3, Some(1_000))));
     }
 
     #[test]

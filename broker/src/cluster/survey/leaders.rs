@@ -1,16 +1,15 @@
 //! Asks the leaders of partitions where these end, and when records were written.
 //!
-//! The request to another broker is Kafka's ListOffsets, with a tagged field of Weir's own (KIP-482): an offset for each partition in the
-//! request. The answer has the time of the record at each. A broker that does not know the field ignores it, so an
-//! earlier release still tells where partitions end.
+//! The request to another broker is Kafka's ListOffsets, with the tagged field of [`weir_insight::next_record`]. A broker that does
+//! not know the field ignores it, so an earlier release still tells where partitions end.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes, BytesMut};
 use tokio::task::JoinSet;
 use weir_controller::image::MetadataImage;
+use weir_insight::next_record::{NEXT_RECORD_TAG, NextRecord, decode_numbers, encode_numbers};
 use weir_protocol::ids::{BrokerId, Offset};
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{BrokerId as WireBrokerId, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName};
@@ -20,9 +19,6 @@ use super::lag::{Answer, Question};
 use crate::partition::{Isolation, PartitionTable};
 use crate::peers::{Peers, Purpose};
 
-/// The tag of the field. In the request it holds an offset for each partition, in the order of the partitions; in the
-/// answer the time of the record there, in milliseconds since 1970. -1 stands for none.
-pub(crate) const RECORD_TIMES_TAG: i32 = 20_000;
 /// Most partitions in a request, so that no answer holds up other clients of the leader.
 const MAX_PARTITIONS: usize = 500;
 /// Time that a leader has for each answer.
@@ -63,17 +59,12 @@ impl Leaders {
         let (mut ends, mut behind) = (Vec::new(), Vec::new());
         for question in &questions {
             let partition = self.partitions.get(question.partition.0, question.partition.1);
-            // Right after an election it may be a little lower than the end that consumers have seen.
-            let end =
-                partition.as_ref().and_then(|partition| partition.opened_log()).map(|log| match question.isolation {
-                    Isolation::ReadUncommitted => log.high_watermark(),
-                    Isolation::ReadCommitted => log.last_stable_offset(),
-                });
+            let end = partition.as_ref().and_then(|partition| partition.surveyed_end(question.isolation));
             behind.push((partition.filter(|_| end.is_some_and(|end| question.committed < end)), question.committed));
             ends.push(end);
         }
-        let times = disks.record_times(behind).await;
-        let answers = ends.into_iter().zip(times).map(|(end, time_ms)| Answer { end, time_ms });
+        let times = disks.next_records(behind).await;
+        let answers = ends.into_iter().zip(times).map(|(end, next)| Answer { end, next });
         questions.into_iter().zip(answers).collect()
     }
 }
@@ -118,28 +109,16 @@ fn request(image: &MetadataImage, questions: &[Question]) -> ListOffsetsRequest 
         .with_replica_id(WireBrokerId(-1))
         .with_isolation_level((questions[0].isolation == Isolation::ReadCommitted).into())
         .with_topics(topics.collect())
-        .with_unknown_tagged_field(RECORD_TIMES_TAG, offsets)
+        .with_unknown_tagged_field(NEXT_RECORD_TAG, offsets)
 }
 
 /// The answers, in the order of the questions.
 fn answers(response: &ListOffsetsResponse) -> impl Iterator<Item = Answer> {
-    let times = response.unknown_tagged_fields.get(&RECORD_TIMES_TAG).into_iter().flat_map(decode_numbers);
-    let times = times.map(|time_ms| (time_ms >= 0).then_some(time_ms)).chain(std::iter::repeat(None));
+    let times = response.unknown_tagged_fields.get(&NEXT_RECORD_TAG).into_iter().flat_map(decode_numbers);
+    let times = times.map(NextRecord::from).chain(std::iter::repeat(NextRecord::Unknown));
     let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-    partitions.zip(times).map(|(partition, time_ms)| {
+    partitions.zip(times).map(|(partition, next)| {
         let end = (partition.error_code == 0).then_some(Offset(partition.offset));
-        Answer { end, time_ms }
+        Answer { end, next }
     })
-}
-
-/// The content of the tagged field.
-pub(super) fn encode_numbers(numbers: impl Iterator<Item = i64>) -> Bytes {
-    let mut bytes = BytesMut::new();
-    numbers.for_each(|number| bytes.put_i64(number));
-    bytes.freeze()
-}
-
-/// The numbers in the tagged field.
-pub(crate) fn decode_numbers(bytes: &Bytes) -> impl Iterator<Item = i64> {
-    bytes.as_chunks::<{ size_of::<i64>() }>().0.iter().map(|number| i64::from_be_bytes(*number))
 }

@@ -41,10 +41,10 @@ const PATIENCE: Duration = Duration::from_millis(50);
 /// scrapes every minute unless told otherwise.
 const MAX_AGE: Duration = Duration::from_secs(300);
 
-/// Runs surveys, one at a time.
+/// Runs surveys; those of scrapes one at a time.
 pub(crate) struct Surveys {
     thread: LazyHandle,
-    /// Locked by the survey that runs.
+    /// Locked while the survey of a scrape runs.
     turn: Arc<Mutex<()>>,
     surveyor: Surveyor,
     latest: watch::Sender<Option<(Arc<Survey>, Instant)>>,

@@ -108,11 +108,15 @@ fn a_new_leader_tells_no_end_before_it_knows_what_was_committed() {
         world.fetch(follower);
     }
     world.elect(2, &[2, 3]);
+    let surveyed = || world.partition(2).surveyed_end(crate::partition::Isolation::ReadUncommitted);
+    assert_eq!(surveyed(), None, "a lag that is counted from this leader's own high watermark would be too low");
     let end = || world.partition(2).readable_end(CONSUMER);
     assert_eq!(end().unwrap_err().code, ErrorCode::OffsetNotAvailable);
     assert_eq!(world.partition(2).readable_end(Reader::Follower).unwrap().get(), 3);
+    assert_eq!(surveyed(), None);
     world.fetch(3);
     assert_eq!(end().unwrap().get(), 3);
+    assert_eq!(surveyed(), end().ok());
 }
 
 #[test]

@@ -1,0 +1,52 @@
+//! The two facts about a partition from which lag is counted: its end, and the next record from an offset on.
+
+use std::time::Duration;
+
+use weir_insight::next_record::NextRecord;
+use weir_protocol::ids::Offset;
+
+use super::decide::Role;
+use super::read::{header_at, time_of};
+use super::{Isolation, Partition, readable_end_of};
+
+/// Most transaction markers in a row that are passed over. Each costs a read.
+const MAX_MARKERS: usize = 64;
+/// Longest wait for the state of the leadership.
+const PATIENCE: Duration = Duration::from_millis(1);
+
+impl Partition {
+    /// [`Self::readable_end`] for a survey of many partitions: it opens no log, and waits for no disk.
+    pub(crate) fn surveyed_end(&self, isolation: Isolation) -> Option<Offset> {
+        let log = self.opened_log()?;
+        let is_certain = self.replica.try_with_tenure(|tenure| match tenure.role() {
+            Role::Sole => true,
+            // No earlier leader has shown more than this log has.
+            Role::Leader if log.high_watermark() >= log.log_end_offset() => true,
+            Role::Leader => {
+                let state = tenure.known_leader_state().and_then(|state| state.try_lock_for(PATIENCE));
+                state.is_some_and(|state| state.visible_high_watermark().is_some())
+            }
+            Role::Idle | Role::Follower => false,
+        });
+        is_certain?.then(|| readable_end_of(&log, isolation))
+    }
+
+    /// The next record that a consumer gets from `offset` on, exact to a batch. May wait for the disk.
+    pub(crate) fn next_record(&self, offset: Offset) -> NextRecord {
+        let Some(log) = self.opened_log() else { return NextRecord::Unknown };
+        let (start, end) = (log.log_start_offset(), log.high_watermark());
+        let mut next = offset.max(start);
+        for _ in 0..MAX_MARKERS {
+            let Some(header) = header_at(&log, next) else { break };
+            if !header.is_control() {
+                return time_of(&header).map_or(NextRecord::Unknown, NextRecord::At);
+            }
+            next = Offset(header.next_offset());
+            // Records before the start may lie in the bucket.
+            if next >= end && offset >= start {
+                return NextRecord::OnlyMarkers;
+            }
+        }
+        NextRecord::Unknown
+    }
+}

@@ -1,0 +1,154 @@
+//! The groups that one broker coordinates, with their lag. Each group has one coordinator, so the answers of all brokers
+//! together have each group once.
+//!
+//! A broker leaves out the groups and the topics that the asker may not describe.
+
+use serde::{Deserialize, Serialize};
+use weir_protocol::private_api::PrivateApi;
+
+use crate::Question;
+
+/// The [`Group::kind`] of a queue.
+pub const SHARE: &str = "share";
+
+/// The end of the name of a bookmark: a share group whose offsets tell how far dead letters were sent back. It reads nothing,
+/// so an answer has it only if it is asked for by name.
+pub const BOOKMARK_SUFFIX: &str = ".redrive";
+
+/// Asks for groups; the default asks for all.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Groups {
+    /// Only the groups that read one of these topics, and only their lag in these.
+    pub topics: Option<Vec<String>>,
+    /// Only this group, with [`TopicLag::partitions`] and [`GroupList::blockers`].
+    pub group: Option<String>,
+}
+
+impl Question for Groups {
+    const API: PrivateApi = PrivateApi::Groups;
+    type Answer = GroupList;
+}
+
+/// The answer to [`Groups`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupList {
+    /// The groups, in no order.
+    pub groups: Vec<Group>,
+    /// Whether groups may be missing, because the broker is still loading them.
+    pub is_partial: bool,
+    /// For one share group: its first unfinished record in each partition that this broker leads and has in memory.
+    pub blockers: Vec<Blocker>,
+}
+
+/// A group of any kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Group {
+    /// The group's id.
+    pub name: String,
+    /// `classic`, `consumer`, `share` or `streams`.
+    pub kind: String,
+    /// Kafka's name of its state.
+    pub state: String,
+    /// The number of its members.
+    pub members: usize,
+    /// The topics that it subscribes to or has offsets in, by name.
+    pub topics: Vec<TopicLag>,
+}
+
+/// The lag of a group in a topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TopicLag {
+    /// The topic's name.
+    pub topic: String,
+    /// Offsets that are not committed or finished; `None` if the group has no offset, or no leader has answered.
+    pub records: Option<u64>,
+    /// The age of the oldest of those records; `None` if it is not known.
+    pub age_ms: Option<u64>,
+    /// The partitions in which the group has an offset, if one group was asked for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub partitions: Vec<PartitionLag>,
+    /// The counts of a share group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue: Option<QueueCounts>,
+}
+
+/// The lag of a group in a partition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionLag {
+    /// The partition's index.
+    pub partition: i32,
+    /// The committed offset, or a share group's first unfinished record.
+    pub offset: i64,
+    /// The end of the partition; `None` if its leader has not told it.
+    pub end: Option<i64>,
+    /// As in [`TopicLag`]. It is 0 if only transaction markers are left.
+    pub records: Option<u64>,
+    /// As in [`TopicLag`].
+    pub age_ms: Option<u64>,
+}
+
+/// The records of a share group that do not simply wait for a member.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueCounts {
+    /// Records that members hold.
+    pub held: u64,
+    /// Records that wait for a time or for their key.
+    pub delayed: u64,
+    /// Records that wait for their dead letter.
+    pub dying: u64,
+    /// All records that were ever given up.
+    pub given_up: u64,
+}
+
+/// The first unfinished record of a share group in a partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Blocker {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's index.
+    pub partition: i32,
+    /// The record's offset.
+    pub offset: i64,
+    /// Deliveries that have ended without success.
+    pub deliveries: u8,
+    /// The event that the record waits for.
+    pub wait: Wait,
+}
+
+/// The event that an unfinished record waits for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Wait {
+    /// A member's fetch.
+    Fetch,
+    /// The verdict of the member that holds it.
+    Verdict {
+        /// The member's id; `None` for a lock that was taken over HTTP.
+        member: Option<String>,
+        /// The rest of its lock.
+        left_ms: u64,
+    },
+    /// The end of a delay or of a backoff.
+    Delay {
+        /// The rest of the delay.
+        left_ms: u64,
+    },
+    /// The write of its dead letter.
+    DeadLetter,
+}
+
+impl Group {
+    /// Whether it is a share group.
+    pub fn is_queue(&self) -> bool {
+        self.kind == SHARE
+    }
+
+    /// The lag in records over all topics; `None` if it is known in none.
+    pub fn records(&self) -> Option<u64> {
+        self.topics.iter().filter_map(|topic| topic.records).reduce(u64::saturating_add)
+    }
+
+    /// The largest lag in time.
+    pub fn age_ms(&self) -> Option<u64> {
+        self.topics.iter().filter_map(|topic| topic.age_ms).max()
+    }
+}
