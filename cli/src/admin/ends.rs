@@ -25,8 +25,3 @@ pub(crate) async fn ends(
     let listed = admin.client().list_offsets(&wanted, Isolation::ReadUncommitted).await.map_err(failed)?;
     Ok(listed.into_iter().filter_map(|(partition, listed)| Some((partition, listed.offset?))).collect())
 }
-
-/// The number of records from `committed` to the end. It is 0 for a topic that was created anew and is still shorter.
-pub(crate) fn lag(committed: i64, end: i64) -> i64 {
-    (end - committed).max(0)
-}

@@ -25,23 +25,6 @@ pub(crate) fn remember(config: &ClientConfig) {
     CONFIG.get_or_init(|| config.clone());
 }
 
-/// The error of a producer that writes to `topic`. A refused request for its id names no topic by itself.
-pub(crate) fn of_producer(error: &ClientError, topic: &str) -> ClientError {
-    let mut error = error.clone();
-    if let ClientError::Refused { api: ApiKey::InitProducerId, subject, .. } = &mut error {
-        *subject = format!("topic {topic}");
-    }
-    error
-}
-
-/// The error of a commit that `group` has refused. By itself it names only a partition.
-pub(crate) fn of_group(mut error: ClientError, group: &str) -> ClientError {
-    if let ClientError::Refused { subject, .. } = &mut error {
-        *subject = format!("group {group}");
-    }
-    error
-}
-
 /// Whether `code` is the authoriser's.
 pub(crate) fn is_denial(code: ErrorCode) -> bool {
     Need::of(code, ApiKey::Metadata, "").is_some()

@@ -4,7 +4,6 @@ pub(crate) mod confirm;
 pub(crate) mod delivery_options;
 pub(crate) mod help;
 pub(crate) mod intended;
-pub(crate) mod log_position;
 pub(crate) mod name_pattern;
 pub(crate) mod name_value;
 pub(crate) mod password;

@@ -19,9 +19,9 @@ use super::{ToolError, Words, iso_duration, parse};
 use crate::commands::consume::{self, GroupOptions, Plan, RecordText, Selection, TopicChoice};
 use crate::connection::Properties;
 use crate::error::CommandError;
-use crate::input::log_position::LogPosition;
 use crate::output;
 use crate::process;
+use weir_admin::log_position::LogPosition;
 
 /// Least time between two commits, whatever `auto.commit.interval.ms` says.
 const MIN_COMMIT_INTERVAL: Duration = Duration::from_millis(100);

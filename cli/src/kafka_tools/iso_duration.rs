@@ -1,6 +1,6 @@
 //! Durations of ISO 8601, such as `PT2H` or `P7D`, as Java's `Duration.parse` reads them.
 
-use crate::input::log_position::LogPosition;
+use weir_admin::log_position::LogPosition;
 use weir_admin::text::{quantity, timestamp};
 
 /// The position in a log at this duration before now.

@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use super::{CHECK_EVERY, Reading};
 use crate::error::CommandError;
-use crate::input::log_position::{self, LogPosition};
+use weir_admin::log_position::{self, LogPosition};
 
 /// Reads until the limits allow no further record, or `stop` is ready.
 pub(super) async fn read(mut reading: Reading, stop: impl Future<Output = ()>) -> Result<(), CommandError> {

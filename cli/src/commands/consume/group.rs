@@ -18,9 +18,9 @@ use weir_protocol::ids::TopicPartition;
 
 use super::{CHECK_EVERY, Offsets, Reading};
 use crate::error::{CommandError, Failure};
-use crate::input::log_position::{self, LogPosition};
 use crate::output::remark;
 use crate::process::interrupted::interrupted;
+use weir_admin::log_position::{self, LogPosition};
 use weir_admin::text::shell::quoted;
 
 /// Longest wait for the output at the end: its reader may have paused.

@@ -1,5 +1,5 @@
 //! `weir consume`: reads records and prints them, alone or as a member of a consumer group. `queue` takes them as a
-//! member of a share group.
+//! member of a share group, and `search` has the leaders filter them.
 //!
 //! ```text
 //! alone.rs or group.rs ── Consumer::poll ──► limits.rs ──► writer.rs (decoder.rs) ──► printer.rs
@@ -19,6 +19,7 @@ mod printer;
 mod queue;
 mod record_format;
 mod record_text;
+mod search;
 mod topics;
 mod writer;
 
@@ -39,7 +40,6 @@ use weir_schema::JsonStyle;
 use crate::connection::{ClusterOptions, candidates};
 use crate::error::CommandError;
 use crate::input::help::examples;
-use crate::input::log_position::{self, LogPosition};
 use crate::input::patience::Patience;
 use crate::output::{Format, remark};
 use crate::process::interrupted::interrupted;
@@ -51,6 +51,8 @@ use limits::Limits;
 use printer::{Field, Layout, Printer};
 use queue::{QueuePlan, Worker};
 use record_format::RecordFormat;
+use search::SearchOptions;
+use weir_admin::log_position::{self, LogPosition};
 use writer::Writer;
 
 /// Longest wait of one poll.
@@ -66,6 +68,7 @@ const FETCH_BYTES: i32 = 16 << 20;
     "weir consume orders --from earliest",
     "weir consume orders --from 1h --exit-at-end -o json",
     "weir consume orders --from earliest --decode",
+    "weir consume orders --field customer.id=42 --newest-first --max 10",
     "weir consume orders --group billing",
     "weir consume --queue jobs --exec ./work.sh",
 ])]
@@ -75,10 +78,10 @@ pub(crate) struct Arguments {
     topics: Vec<TopicChoice>,
     /// Where to begin: earliest, latest, an offset, -N for the last N of each partition, a time such as 2026-01-02T03:04:05Z
     /// (UTC unless it says otherwise) or @MILLISECONDS, or how long ago, such as 15m. With --group, where the group has
-    /// committed no offset.
-    #[arg(long, default_value = "latest", value_name = "WHERE", allow_hyphen_values = true,
+    /// committed no offset. The default is latest, and for a search earliest.
+    #[arg(long, value_name = "WHERE", allow_hyphen_values = true,
           add = candidates::words(&["earliest", "latest"]))]
-    from: LogPosition,
+    from: Option<LogPosition>,
     /// Share the partitions with the other members of this consumer group, and go on where it stopped. What was printed is
     /// committed every few seconds and at the end.
     #[arg(long, short, value_name = "GROUP", conflicts_with = "partitions", add = candidates::groups(),
@@ -120,6 +123,8 @@ pub(crate) struct Arguments {
     /// Name the branch of each Avro union, as Avro's own JSON does: {"string": "a"}.
     #[arg(long, requires = "decode")]
     tagged_unions: bool,
+    #[command(flatten)]
+    search: SearchOptions,
     #[command(flatten)]
     patience: Patience,
     #[command(flatten)]
@@ -174,7 +179,7 @@ struct Reading {
 }
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
-    let (layout, queue) = (arguments.layout()?, arguments.queue_plan()?);
+    let (layout, queue, query) = (arguments.layout()?, arguments.queue_plan()?, search::query(&arguments)?);
     let client = arguments.cluster.connect_with(|config| arguments.patience.adapt(config)).await?;
     let decoder = arguments.decoder(&layout).await?;
     if let Some(plan) = queue {
@@ -184,12 +189,15 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         };
         return queue::run(Admin::new(client), plan, worker).await;
     }
+    if let Some(query) = query {
+        return search::run(&client, &arguments, query, start_writer(layout, decoder)?).await;
+    }
     let plan = arguments.plan();
     let reading = Reading::begin(client, &plan, layout, decoder).await?;
     if io::stderr().is_terminal() {
         match &arguments.group {
             Some(group) => remark(&format!("joining group {group}; Ctrl-C ends")),
-            None if arguments.from == LogPosition::Latest && !arguments.exit_at_end => {
+            None if plan.from == LogPosition::Latest && !arguments.exit_at_end => {
                 remark("waiting for new records; --from earliest shows what is there, Ctrl-C ends");
             }
             None => {}
@@ -253,7 +261,7 @@ impl Arguments {
         let isolation = if self.read_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
         Plan {
             selection: self.selection(),
-            from: self.from,
+            from: self.from.unwrap_or(LogPosition::Latest),
             group: self.group.as_deref().map(GroupOptions::new),
             max_records: self.max,
             stops_at_end: self.exit_at_end,

@@ -9,13 +9,14 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
 use super::lookup;
-use super::positions::{Positions, SHARE};
 use super::topic_partitions::TopicPartitions;
 use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
+use weir_admin::groups::positions::Positions;
+use weir_insight::groups::SHARE;
 
 /// Delete the offsets that a group has committed in some topics.
 #[derive(Debug, Args)]

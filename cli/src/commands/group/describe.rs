@@ -14,15 +14,16 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
 use super::lookup;
-use super::positions::{Positions, SHARE};
 use super::topology::Topology;
 use crate::admin::ends::ends;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::groups::positions::Positions;
 use weir_admin::text::quantity::rough_duration;
 use weir_admin::text::timestamp;
+use weir_insight::groups::SHARE;
 
 /// Show a group's members, and how far it is in each partition.
 #[derive(Debug, Args)]
@@ -141,6 +142,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         }
     }
     let logs = Logs::ask(admin, &groups, &committed, &mut failures).await;
+    Positions::pass_markers(admin, committed.values_mut().collect(), &logs.ends).await;
     let described = groups.into_iter().map(|(name, description)| {
         let address = admin.client().metadata().brokers.get(&description.coordinator).map(|it| it.address.to_string());
         let committed = committed.remove(&name).unwrap_or_default();

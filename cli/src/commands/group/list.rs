@@ -10,12 +10,13 @@ use weir_client::{Admin, GroupDescription, GroupListing, GroupResults};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
-use super::positions::{Positions, SHARE};
 use crate::admin::ends::ends;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_pattern::NamePattern;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::groups::positions::Positions;
+use weir_insight::groups::SHARE;
 
 /// The states of groups by Kafka's names (`GroupState`).
 pub(crate) const STATES: [&str; 8] =
@@ -61,6 +62,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         failures.push(error);
         HashMap::new()
     });
+    Positions::pass_markers(admin, committed.values_mut().flatten().collect(), &ends).await;
     let listed = groups.into_iter().map(|(name, listing)| {
         let description = described.remove(&name).and_then(Result::ok);
         let committed = committed.remove(&name).and_then(Result::ok);

@@ -8,14 +8,11 @@ mod describe;
 mod list;
 mod lookup;
 pub(crate) mod offsets_file;
-mod positions;
 pub(crate) mod reset;
-mod target;
 mod topic_partitions;
 mod topology;
 
 pub(crate) use list::STATES;
-pub(crate) use target::Target;
 pub(crate) use topic_partitions::TopicPartitions;
 
 use clap::{Args, Subcommand};

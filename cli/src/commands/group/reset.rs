@@ -7,22 +7,22 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
 use weir_client::{Admin, CommittedOffsets};
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
 use super::offsets_file::OffsetsFile;
-use super::positions::{Positions, SHARE};
-use super::target::Target;
 use super::topic_partitions::TopicPartitions;
 use super::{lookup, offsets_file};
 use crate::admin::topic_lookup;
 use crate::connection::candidates;
-use crate::error::{CommandError, Failure, refusal};
+use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
-use crate::input::log_position::LogPosition;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::groups::reset::{self, CommitError};
+use weir_admin::groups::target::{Target, TargetError};
+use weir_admin::log_position::LogPosition;
 use weir_admin::text::nearest::did_you_mean;
 use weir_admin::text::{quantity, timestamp};
+use weir_insight::groups::SHARE;
 
 /// Let a group continue from other offsets: shows them, and with --execute commits them.
 #[derive(Debug, Args)]
@@ -147,47 +147,34 @@ pub(crate) async fn reset(
     topics: &[TopicPartitions],
     execute: bool,
 ) -> Result<(CommittedOffsets, CommittedOffsets), CommandError> {
-    let committed = Positions::ask(admin, [(name, is_share)].into_iter()).await.remove(name).transpose();
-    let failed = |error| CommandError::client(format!("ask for the offsets of group {name}"), error);
-    let committed = committed.map_err(failed)?.unwrap_or_default().offsets;
-    let partitions = partitions(admin, target, topics, &committed).await?;
-    let offsets = target.resolve(admin.client(), &partitions, &committed).await?;
-    if execute && !offsets.is_empty() {
-        commit(admin, name, is_share, &offsets).await?;
+    let plan = reset::Reset::plan(admin, name, is_share, target, partitions(admin, target, topics).await?).await;
+    let plan = plan.map_err(|error| match error {
+        TargetError::Failed(failed) => CommandError::from(failed),
+        TargetError::Position(error) => error.into(),
+        TargetError::NothingToShift(_) => error.into(),
+    })?;
+    plan.remarks.iter().for_each(|remark| output::remark(remark));
+    if execute && !plan.offsets.is_empty() {
+        commit(admin, name, &plan).await?;
     }
-    Ok((committed, offsets))
+    Ok((plan.committed, plan.offsets))
 }
 
-/// Commits all offsets in one request, and says so if only a part of them was taken.
-async fn commit(admin: &Admin, name: &str, is_share: bool, offsets: &CommittedOffsets) -> Result<(), CommandError> {
-    let failed = |error| CommandError::client(format!("commit the new offsets of group {name}"), error);
-    let answers = if is_share {
-        admin.alter_share_offsets(name, offsets).await
-    } else {
-        admin.commit_offsets(name, offsets).await
-    };
-    let answers = match answers {
-        Err(error) if error.code() == Some(ErrorCode::NonEmptyGroup) => return Err(lookup::in_use(admin, name).await),
-        answers => answers.map_err(failed)?,
-    };
-    let mut failures = Vec::new();
-    for (partition, answer) in answers {
-        match answer {
-            Ok(()) => {}
-            // A member has joined since the group was looked up.
-            Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
-                return Err(lookup::in_use(admin, name).await);
+impl Failure for TargetError {}
+
+/// Commits all offsets, and says so if only a part of them was taken.
+async fn commit(admin: &Admin, name: &str, plan: &reset::Reset) -> Result<(), CommandError> {
+    match plan.commit(admin).await {
+        Ok(()) => Ok(()),
+        Err(CommitError::InUse) => Err(lookup::in_use(admin, name).await),
+        Err(CommitError::Failed(failed)) => Err(failed.into()),
+        Err(CommitError::Partitions(failures)) => {
+            if failures.len() < plan.offsets.len() {
+                output::remark(&format!("only {} new offsets are committed", plan.offsets.len() - failures.len()));
             }
-            Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => {
-                return Err(failed(refusal::of_group(error, name)));
-            }
-            Err(error) => failures.push(CommandError::client(format!("commit the new offset of {partition}"), error)),
+            CommandError::all_of(failures)
         }
     }
-    if !failures.is_empty() && failures.len() < offsets.len() {
-        output::remark(&format!("only {} new offsets are committed", offsets.len() - failures.len()));
-    }
-    CommandError::all(failures)
 }
 
 impl Arguments {
@@ -200,40 +187,22 @@ impl Arguments {
     }
 }
 
-/// The partitions to reset, all of which exist.
+/// The partitions to reset, all of which exist; `None` if none is named.
 async fn partitions(
     admin: &Admin,
     target: &Target,
     topics: &[TopicPartitions],
-    committed: &CommittedOffsets,
-) -> Result<Vec<TopicPartition>, CommandError> {
+) -> Result<Option<Vec<TopicPartition>>, CommandError> {
     let topics = match target {
         Target::Offsets(offsets) => TopicPartitions::of(offsets.keys()),
-        _ if topics.is_empty() => return committed_and_existing(admin, committed).await,
+        _ if topics.is_empty() => return Ok(None),
         _ => topics.to_vec(),
     };
     let mut found = BTreeSet::new();
     for topic in &topics {
         found.extend(topic_lookup::partitions(admin, &topic.topic, &topic.partitions).await?);
     }
-    Ok(found.into_iter().collect())
-}
-
-/// The partitions with a committed offset, without those of deleted topics.
-async fn committed_and_existing(
-    admin: &Admin,
-    committed: &CommittedOffsets,
-) -> Result<Vec<TopicPartition>, CommandError> {
-    let topics: BTreeSet<&str> = committed.keys().map(|partition| &*partition.topic).collect();
-    let topics: Vec<&str> = topics.into_iter().collect();
-    let metadata = admin.client().refresh(Some(&topics), false).await;
-    let metadata = metadata.map_err(|error| CommandError::client("find the topics of the group", error))?;
-    let exists = |it: &TopicPartition| metadata.partition(&it.topic, it.partition).is_some();
-    let (existing, deleted): (Vec<_>, Vec<_>) = committed.keys().cloned().partition(exists);
-    for partition in deleted {
-        output::remark(&format!("{partition} is deleted: its offset stays"));
-    }
-    Ok(existing)
+    Ok(Some(found.into_iter().collect()))
 }
 
 impl Reset<'_> {

@@ -3,10 +3,10 @@
 use weir_client::{Admin, GroupDescription};
 use weir_protocol::error_code::ErrorCode;
 
-use super::dead_letters::BOOKMARK_SUFFIX;
 use crate::error::{CommandError, Failure};
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_admin::text::shell::quoted;
+use weir_insight::groups::BOOKMARK_SUFFIX;
 
 /// Why a name is not that of a queue.
 #[derive(Debug, thiserror::Error)]

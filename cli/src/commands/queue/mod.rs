@@ -4,12 +4,9 @@
 //! name its dead-letter topic. So these commands also work on share groups that applications have made.
 
 mod create;
-mod dead_letters;
 mod describe;
-mod letter;
 mod list;
 mod lookup;
-mod reader;
 mod redrive;
 mod state;
 

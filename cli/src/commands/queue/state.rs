@@ -7,11 +7,11 @@ use serde::Serialize;
 use weir_client::{Admin, ConfigResource, ShareProgress};
 use weir_protocol::ids::TopicPartition;
 
-use super::dead_letters;
-use crate::admin::setting::{Setting, settings};
-use crate::admin::share_offsets::share_offsets;
 use crate::error::CommandError;
 use crate::output;
+use weir_admin::queues::dead_letters::{self, Owner};
+use weir_admin::queues::share_offsets::share_offsets;
+use weir_admin::setting::{Setting, settings};
 use weir_admin::text::quantity::rough_duration;
 use weir_admin::text::timestamp;
 
@@ -59,7 +59,7 @@ impl State {
                 let partitions = offsets.iter().map(|(partition, progress)| Partition::ask(admin, partition, progress));
                 state.partitions = join_all(partitions).await;
             }
-            Err(error) => state.failures.push(error),
+            Err(error) => state.failures.push(error.into()),
         }
         let asked = state.ask_for_dead_letters(admin, name).await;
         state.failures.extend(asked.err());
@@ -75,8 +75,8 @@ impl State {
             Err(error) => return Err(CommandError::client(format!("find topic {topic}"), error)),
         };
         let partitions: Vec<_> = partitions.into_keys().map(|index| TopicPartition::new(topic, index)).collect();
-        let letters = dead_letters::letters(admin, name, &partitions).await?;
-        self.dead = Some(letters.values().map(|offsets| offsets.end - offsets.start).sum());
+        let letters = dead_letters::letters(admin, Owner::Queue(name), &partitions).await?;
+        self.dead = Some(dead_letters::count(&letters));
         Ok(())
     }
 

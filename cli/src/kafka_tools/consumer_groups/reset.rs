@@ -11,11 +11,12 @@ use weir_protocol::ids::TopicPartition;
 use super::table::{Column, table};
 use super::{print_error, quoted};
 use crate::commands::group::offsets_file::{self, OffsetsFile};
-use crate::commands::group::{self, Target, TopicPartitions};
+use crate::commands::group::{self, TopicPartitions};
 use crate::error::CommandError;
-use crate::input::log_position::LogPosition;
 use crate::kafka_tools::iso_duration;
 use crate::output;
+use weir_admin::groups::target::Target;
+use weir_admin::log_position::LogPosition;
 use weir_admin::text::timestamp;
 
 const COLUMNS: [Column; 4] = [("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)];

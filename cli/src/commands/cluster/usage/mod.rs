@@ -9,9 +9,9 @@ use clap::Args;
 use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
-use crate::input::log_position::LogPosition;
 use crate::output::Format;
 use bill::Grouping;
+use weir_admin::log_position::LogPosition;
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![

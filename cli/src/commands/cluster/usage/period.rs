@@ -10,9 +10,9 @@ use weir_protocol::usage::{USAGE_TOPIC, UsageKey};
 use super::bill::{Bill, Grouping, Line};
 use super::{present, size};
 use crate::error::CommandError;
-use crate::input::log_position::{self, LogPosition};
 use crate::output::{self, Format, numbers, words};
 use crate::terminal;
+use weir_admin::log_position::{self, LogPosition};
 
 /// Longest wait of one poll.
 const POLL_WAIT: Duration = Duration::from_secs(1);

@@ -23,11 +23,11 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::share::AcknowledgeType;
 
 use super::{CHECK_EVERY, FETCH_BYTES, Selection, TopicChoice};
-use crate::admin::share_offsets::share_offsets;
 use crate::admin::topic_lookup;
 use crate::error::{CommandError, reason};
 use crate::output::remark;
 use crate::process::interrupted::signalled;
+use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::text::shell::quoted;
 use worker::Done;
 

@@ -1,40 +1,39 @@
 //! How far groups are in their partitions. A share group has start offsets and tells its own lag; every other group has
 //! committed offsets.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use weir_client::{Admin, CommittedOffsets, GroupResults, ShareOffsets};
 use weir_protocol::ids::TopicPartition;
 
-use crate::admin::ends::lag;
-
-/// The name of the type of share groups.
-pub(super) const SHARE: &str = "share";
+use super::markers::before_markers;
 
 /// The positions of one group.
 #[derive(Debug, Default)]
-pub(super) struct Positions {
+pub struct Positions {
     /// The committed offset, or the first unfinished record.
-    pub(super) offsets: CommittedOffsets,
+    pub offsets: CommittedOffsets,
     shared: Option<ShareOffsets>,
+    /// The partitions in which only transaction markers follow the committed offset.
+    before_markers: HashSet<TopicPartition>,
 }
 
 impl From<CommittedOffsets> for Positions {
     fn from(offsets: CommittedOffsets) -> Self {
-        Self { offsets, shared: None }
+        Self { offsets, ..Self::default() }
     }
 }
 
 impl From<ShareOffsets> for Positions {
     fn from(shared: ShareOffsets) -> Self {
         let starts = shared.iter().filter_map(|(partition, it)| Some((partition.clone(), it.start_offset?)));
-        Self { offsets: starts.collect(), shared: Some(shared) }
+        Self { offsets: starts.collect(), shared: Some(shared), ..Self::default() }
     }
 }
 
 impl Positions {
     /// Asks for the positions of groups, each given with whether it is a share group.
-    pub(super) async fn ask<'a>(admin: &Admin, groups: impl Iterator<Item = (&'a str, bool)>) -> GroupResults<Self> {
+    pub async fn ask<'a>(admin: &Admin, groups: impl Iterator<Item = (&'a str, bool)>) -> GroupResults<Self> {
         let (mut shared, mut others) = (Vec::new(), Vec::new());
         groups.for_each(|(name, is_share)| if is_share { shared.push(name) } else { others.push(name) });
         let shared = admin.share_offsets(&shared).await.into_iter().map(|(name, it)| (name, it.map(Self::from)));
@@ -42,13 +41,30 @@ impl Positions {
         shared.chain(others).collect()
     }
 
+    /// Lets the lag be 0 where only transaction markers are left: no consumer gets those, and many never commit past them.
+    pub async fn pass_markers(admin: &Admin, groups: Vec<&mut Self>, ends: &HashMap<TopicPartition, i64>) {
+        let committed = groups.iter().filter(|group| group.shared.is_none()).flat_map(|group| group.offsets.clone());
+        let behind = committed.filter(|(partition, offset)| ends.get(partition) > Some(offset)).collect();
+        let found = before_markers(admin.client(), behind).await;
+        for group in groups {
+            let passed = group.offsets.clone().into_iter().filter(|place| found.contains(place));
+            group.before_markers = passed.map(|(partition, _)| partition).collect();
+        }
+    }
+
     /// The records of a partition that the group has not finished.
-    pub(super) fn lag(&self, partition: &TopicPartition, ends: &HashMap<TopicPartition, i64>) -> Option<i64> {
+    pub fn lag(&self, partition: &TopicPartition, ends: &HashMap<TopicPartition, i64>) -> Option<i64> {
         match &self.shared {
             Some(shared) => shared.get(partition)?.lag,
+            None if self.before_markers.contains(partition) => Some(0),
             None => Some(lag(*self.offsets.get(partition)?, *ends.get(partition)?)),
         }
     }
+}
+
+/// The number of records from `committed` to the end. It is 0 for a topic that was created anew and is still shorter.
+pub fn lag(committed: i64, end: i64) -> i64 {
+    (end - committed).max(0)
 }
 
 #[cfg(test)]

@@ -7,12 +7,12 @@ use std::str::FromStr;
 use weir_client::{Client, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 
-use crate::error::{CommandError, Failure};
-use weir_admin::text::{quantity, timestamp};
+use crate::failure::Failed;
+use crate::text::{quantity, timestamp};
 
 /// A point in the log of every partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LogPosition {
+pub enum LogPosition {
     /// The first record that is kept.
     Earliest,
     /// The end, where the next record goes.
@@ -26,8 +26,8 @@ pub(crate) enum LogPosition {
 }
 
 /// Why a log has no such point.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum PositionError {
+#[derive(Debug, thiserror::Error)]
+pub enum PositionError {
     /// The offset was never written, or its record was deleted.
     #[error("{partition} has no offset {offset}: it holds {log_start} up to {log_end}, where the next record goes")]
     OutOfRange {
@@ -40,12 +40,9 @@ pub(crate) enum PositionError {
         /// The offset of the next record.
         log_end: i64,
     },
-}
-
-impl Failure for PositionError {
-    fn hint(&self) -> Option<String> {
-        Some("--partition chooses partitions that hold it".to_owned())
-    }
+    /// The leaders have not told their offsets.
+    #[error(transparent)]
+    Failed(#[from] Failed),
 }
 
 impl FromStr for LogPosition {
@@ -80,16 +77,16 @@ fn parse(text: &str, now_ms: i64) -> Option<LogPosition> {
 }
 
 /// The offset in each partition that `position` means. A time after the last record means the end.
-pub(crate) async fn resolve(
+pub async fn resolve(
     client: &Client,
     partitions: &[TopicPartition],
     position: LogPosition,
     isolation: Isolation,
-) -> Result<BTreeMap<TopicPartition, i64>, CommandError> {
-    let list = async |spec: OffsetSpec| -> Result<HashMap<TopicPartition, Option<i64>>, CommandError> {
+) -> Result<BTreeMap<TopicPartition, i64>, PositionError> {
+    let list = async |spec: OffsetSpec| -> Result<HashMap<TopicPartition, Option<i64>>, PositionError> {
         let wanted: Vec<_> = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
         let listed = client.list_offsets(&wanted, isolation).await;
-        let listed = listed.map_err(|error| CommandError::client("find the place in the log", error))?;
+        let listed = listed.map_err(|error| Failed::new("find the place in the log", error))?;
         Ok(listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).collect())
     };
     let (mut starts, mut ends, mut times) = (HashMap::new(), HashMap::new(), HashMap::new());

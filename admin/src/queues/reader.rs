@@ -3,17 +3,19 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use weir_client::{Admin, Consumer, ConsumerConfig, OffsetSpec};
+use weir_client::{Admin, Consumer, ConsumerConfig, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
 
-use crate::error::{CommandError, Failure};
+use super::dead_letters::LetterError;
+use crate::failure::Failed;
 
 /// Longest wait of one poll.
 const POLL_WAIT: Duration = Duration::from_secs(1);
 /// Longest wait of a fetch. One that is sent ahead at the end of a partition delays the next.
 const FETCH_WAIT: Duration = Duration::from_millis(20);
 
+/// A consumer with its last fetch.
 pub(super) struct Reader {
     consumer: Consumer,
     partition: Option<TopicPartition>,
@@ -23,10 +25,19 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) fn new(admin: &Admin) -> Self {
+    /// A reader that has fetched nothing yet.
+    pub(super) fn new(admin: &Admin, isolation: Isolation, max_batch_bytes: Option<usize>) -> Self {
         // Retention may delete records meanwhile.
-        let config =
-            ConsumerConfig { reset: Some(OffsetSpec::Earliest), max_wait: FETCH_WAIT, ..ConsumerConfig::default() };
+        let mut config = ConsumerConfig {
+            reset: Some(OffsetSpec::Earliest),
+            max_wait: FETCH_WAIT,
+            isolation,
+            ..ConsumerConfig::default()
+        };
+        if let Some(bytes) = max_batch_bytes {
+            // A fetch always gets its first batch.
+            (config.max_partition_bytes, config.max_decompressed_bytes) = (1, bytes);
+        }
         Self { consumer: Consumer::new(admin.client(), config), partition: None, covered: 0..0, records: Vec::new() }
     }
 
@@ -35,7 +46,7 @@ impl Reader {
         &mut self,
         partition: &TopicPartition,
         mut offsets: Range<i64>,
-    ) -> Result<Option<Record>, CommandError> {
+    ) -> Result<Option<Record>, LetterError> {
         while !offsets.is_empty() {
             if self.partition.as_ref() != Some(partition) || !self.covered.contains(&offsets.start) {
                 self.fetch(partition, offsets.start).await?;
@@ -49,11 +60,11 @@ impl Reader {
     }
 
     /// Reads from `offset` on, until the position has passed it.
-    async fn fetch(&mut self, partition: &TopicPartition, offset: i64) -> Result<(), CommandError> {
+    async fn fetch(&mut self, partition: &TopicPartition, offset: i64) -> Result<(), LetterError> {
         self.consumer.assign_offsets([(partition.clone(), offset)]);
         loop {
             let polled = self.consumer.poll(POLL_WAIT).await;
-            let polled = polled.map_err(|error| CommandError::client(format!("read {partition}"), error))?;
+            let polled = polled.map_err(|error| Failed::new(format!("read {partition}"), error))?;
             let position = self.consumer.positions().get(partition).copied().unwrap_or(offset);
             if position > offset {
                 self.records = polled.into_iter().flat_map(|polled| polled.records).collect();
@@ -61,15 +72,8 @@ impl Reader {
                 return Ok(());
             }
             if position < offset {
-                return Err(Shortened(partition.clone()).into());
+                return Err(LetterError::Shortened(partition.clone()));
             }
         }
     }
 }
-
-/// The partition no longer reaches an offset that it had.
-#[derive(Debug, thiserror::Error)]
-#[error("{0} has become shorter while it was read; its topic may have been created anew")]
-struct Shortened(TopicPartition);
-
-impl Failure for Shortened {}

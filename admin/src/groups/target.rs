@@ -5,13 +5,12 @@ use std::str::FromStr;
 use weir_client::{Client, CommittedOffsets, Isolation};
 use weir_protocol::ids::TopicPartition;
 
-use crate::error::{CommandError, Failure};
-use crate::input::log_position::{self, LogPosition};
-use crate::output;
+use crate::failure::Failed;
+use crate::log_position::{self, LogPosition, PositionError};
 
 /// Where a group is to continue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Target {
+pub enum Target {
     /// At this point of every log.
     Position(LogPosition),
     /// Where it is; at the end of partitions without a committed offset.
@@ -22,12 +21,19 @@ pub(crate) enum Target {
     Offsets(CommittedOffsets),
 }
 
-/// A partition without a committed offset that could be shifted.
+/// Why the new offsets are not known.
 #[derive(Debug, thiserror::Error)]
-#[error("the group has no committed offset in {0} to shift")]
-struct NothingToShift(TopicPartition);
-
-impl Failure for NothingToShift {}
+pub enum TargetError {
+    /// The partition has no committed offset that could be shifted.
+    #[error("the group has no committed offset in {0} to shift")]
+    NothingToShift(TopicPartition),
+    /// The place in the log was not found.
+    #[error(transparent)]
+    Position(#[from] PositionError),
+    /// A request has failed.
+    #[error(transparent)]
+    Failed(#[from] Failed),
+}
 
 impl FromStr for Target {
     type Err = String;
@@ -48,18 +54,20 @@ impl Target {
         client: &Client,
         partitions: &[TopicPartition],
         committed: &CommittedOffsets,
-    ) -> Result<CommittedOffsets, CommandError> {
+        remarks: &mut Vec<String>,
+    ) -> Result<CommittedOffsets, TargetError> {
         let find = |position| log_position::resolve(client, partitions, position, Isolation::ReadUncommitted);
         let mut wanted = CommittedOffsets::new();
         match self {
             Self::Position(LogPosition::Offset(offset)) => {
                 wanted.extend(partitions.iter().map(|partition| (partition.clone(), *offset)));
             }
-            Self::Position(position) => return find(*position).await,
+            Self::Position(position) => return Ok(find(*position).await?),
             Self::Current => wanted.clone_from(committed),
             Self::Shift(by) => {
                 for partition in partitions {
-                    let from = committed.get(partition).ok_or_else(|| NothingToShift(partition.clone()))?;
+                    let from =
+                        committed.get(partition).ok_or_else(|| TargetError::NothingToShift(partition.clone()))?;
                     wanted.insert(partition.clone(), from.saturating_add(*by));
                 }
             }
@@ -71,7 +79,7 @@ impl Target {
             let wanted = wanted.get(partition).copied().unwrap_or(end);
             *offset = wanted.max(start).min(end);
             if *offset != wanted {
-                output::remark(&format!("{partition} holds offsets {start} to {end}: {offset} instead of {wanted}"));
+                remarks.push(format!("{partition} holds offsets {start} to {end}: {offset} instead of {wanted}"));
             }
         }
         Ok(offsets)

@@ -1,0 +1,11 @@
+//! The positions of groups of every kind, and their change.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `positions`, `markers` | offsets and lag; offsets behind which there are only transaction markers |
+//! | `target`, `reset` | the place at which a group is to continue; the plan and the commit of a reset |
+
+mod markers;
+pub mod positions;
+pub mod reset;
+pub mod target;

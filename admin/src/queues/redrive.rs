@@ -1,0 +1,200 @@
+//! Writes the records of dead letters to their partitions again.
+//!
+//! ```text
+//! read letters behind the bookmark ──► write their records ──► move the bookmark
+//! ```
+//!
+//! The bookmark moves only after the records are written, so a run that is killed loses none, and the next one repeats at
+//! most one portion. A run ends where the dead-letter topic ended at its start, so records that die again wait for the next.
+//! No letter is deleted.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
+use std::sync::Arc;
+
+use serde::Serialize;
+use weir_client::{Admin, CommittedOffsets, Isolation, NewRecord, Producer, ProducerConfig};
+use weir_protocol::compression::Codec;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::TopicPartition;
+use weir_protocol::records::Record;
+
+use super::dead_letters::{self, LETTER_ISOLATION, LetterError, Owner, Ranges};
+use super::letter::{self, Letter, Origin};
+use super::reader::Reader;
+use super::share_offsets::{begin_at, share_offsets};
+use crate::failure::{Failed, of_producer};
+use crate::topics::lookup::partitions_of;
+
+/// Most records that are read in a portion, which lies between two moves of the bookmark.
+const PORTION_LETTERS: usize = 1000;
+/// The size at which a portion ends.
+pub const PORTION_BYTES: usize = 8 << 20;
+
+/// The bounds of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Most letters that are sent.
+    pub max_letters: usize,
+    /// Bounds the memory: batches are fetched one by one, and one that unpacks to more ends the run.
+    pub max_batch_bytes: Option<usize>,
+    /// Whether the letters are only counted.
+    pub dry_run: bool,
+}
+
+/// The outcome of a run so far.
+#[derive(Debug, Default, Serialize)]
+pub struct Report {
+    /// The name of the letters' owner.
+    pub name: String,
+    /// Whether nothing is written.
+    pub dry_run: bool,
+    /// Records that were written, or would be.
+    pub sent: usize,
+    /// The topics of these records.
+    pub topics: BTreeSet<String>,
+    /// Letters of this owner that were passed over, because their records cannot be found.
+    pub unsendable: usize,
+    /// Records in the dead-letter topic that are no letters of this owner.
+    pub foreign: usize,
+}
+
+/// One run.
+pub struct Redrive<'a> {
+    admin: &'a Admin,
+    owner: Owner<'a>,
+    producer: Producer,
+    /// For records whose batch was too large: their first producer may have sent them alone, or compressed.
+    compressing: Producer,
+    /// The offsets in the owner's partitions. A letter can name any topic, and only these are written to.
+    sources: Ranges,
+    /// The offsets of the dead-letter topic that are still to be read; no range is empty.
+    unread: Ranges,
+    letters: Reader,
+    originals: Reader,
+    left: usize,
+    report: Report,
+}
+
+impl<'a> Redrive<'a> {
+    /// A run over the letters of `owner` in `topic`.
+    pub async fn new(admin: &'a Admin, topic: &str, owner: Owner<'a>, limits: Limits) -> Result<Self, LetterError> {
+        let mut unread = dead_letters::letters(admin, owner, &partitions_of(admin, topic).await?).await?;
+        unread.retain(|_, offsets| !offsets.is_empty());
+        let (name, partitions) = match owner {
+            Owner::Queue(queue) => (queue, share_offsets(admin, queue).await?.into_keys().collect()),
+            Owner::Topic(topic) => (topic, partitions_of(admin, topic).await?),
+        };
+        let config = |codec| ProducerConfig { codec, create_topics: false, ..ProducerConfig::default() };
+        Ok(Self {
+            admin,
+            owner,
+            producer: Producer::new(admin.client().clone(), config(Codec::None)),
+            compressing: Producer::new(admin.client().clone(), config(Codec::Zstd)),
+            sources: dead_letters::kept(admin, &partitions, Isolation::ReadUncommitted).await?,
+            unread,
+            letters: Reader::new(admin, LETTER_ISOLATION, limits.max_batch_bytes),
+            originals: Reader::new(admin, Isolation::ReadUncommitted, limits.max_batch_bytes),
+            left: limits.max_letters,
+            report: Report { name: name.to_owned(), dry_run: limits.dry_run, ..Report::default() },
+        })
+    }
+
+    /// Whether all letters are read, or enough are sent.
+    pub fn is_done(&self) -> bool {
+        self.unread.is_empty() || self.left == 0
+    }
+
+    /// The outcome so far.
+    pub fn report(&self) -> &Report {
+        &self.report
+    }
+
+    /// Sends the next letters, and calls `remark` for each that it passes over. After an error, the run is over.
+    pub async fn send_portion(&mut self, mut remark: impl FnMut(String)) -> Result<(), LetterError> {
+        let Some((partition, mut offsets)) = self.unread.pop_first() else { return Ok(()) };
+        if self.report.sent == 0 {
+            // Without the right to move the bookmark, each run would send the same letters.
+            self.move_bookmark(&partition, offsets.start).await?;
+        }
+        let (mut by_topic, mut read, mut bytes) = (BTreeMap::<Arc<str>, Vec<NewRecord>>::new(), 0, 0);
+        while self.left > 0 && read < PORTION_LETTERS && bytes < PORTION_BYTES {
+            let Some(found) = self.letters.first_in(&partition, offsets.clone()).await? else {
+                offsets.start = offsets.end;
+                break;
+            };
+            (offsets.start, read) = (found.offset + 1, read + 1);
+            let Some(letter) = Letter::of(&found).filter(|letter| self.owner.has(letter)) else {
+                self.report.foreign += 1;
+                continue;
+            };
+            match self.record_of(&letter, &found).await? {
+                Ok((origin, record)) => {
+                    (self.left, bytes) = (self.left - 1, bytes + letter::size_bytes(&record));
+                    let record = NewRecord { partition: Some(origin.partition), ..letter.revived(&record) };
+                    by_topic.entry(origin.topic).or_default().push(record);
+                }
+                Err(cause) => {
+                    self.report.unsendable += 1;
+                    remark(format!("the letter at offset {} of {partition} is passed over: {cause}", found.offset));
+                }
+            }
+        }
+        for (topic, records) in by_topic {
+            if !self.report.dry_run {
+                self.write(&topic, &records).await?;
+            }
+            self.report.sent += records.len();
+            self.report.topics.insert(topic.to_string());
+        }
+        self.move_bookmark(&partition, offsets.start).await?;
+        if !offsets.is_empty() {
+            self.unread.insert(partition, offsets);
+        }
+        Ok(())
+    }
+
+    /// The record that a letter stands for, and its partition; or the reason why it has none.
+    async fn record_of(
+        &mut self,
+        letter: &Letter<'_>,
+        found: &Record,
+    ) -> Result<Result<(TopicPartition, Record), String>, LetterError> {
+        let Some(Origin { partition: source, offset }) = letter.origin() else {
+            return Ok(Err("its headers name no record".to_owned()));
+        };
+        Ok(match (self.sources.get(&source), self.owner) {
+            (None, Owner::Queue(_)) => Err(format!("the queue does not read {source}")),
+            (None, Owner::Topic(_)) => Err(format!("there is no partition {source}")),
+            (Some(_), _) if letter.has_copy() => Ok((source, found.clone())),
+            (Some(kept), _) => {
+                let wanted = offset.max(kept.start)..offset.saturating_add(1).min(kept.end);
+                match self.originals.first_in(&source, wanted).await? {
+                    Some(record) => Ok((source, record)),
+                    None => Err(format!("it has no copy, and {source} no longer has offset {offset}")),
+                }
+            }
+        })
+    }
+
+    async fn write(&mut self, topic: &str, records: &[NewRecord]) -> Result<(), Failed> {
+        for (record, mut outcome) in records.iter().zip(self.producer.send(topic, records).await) {
+            let code = outcome.as_ref().err().and_then(|error| error.code());
+            if matches!(code, Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge)) {
+                outcome = self.compressing.send(topic, slice::from_ref(record)).await.remove(0);
+            }
+            outcome.map_err(|error| Failed::new(format!("write to topic {topic}"), of_producer(&error, topic)))?;
+        }
+        Ok(())
+    }
+
+    /// Notes that the letters before this offset were redriven.
+    async fn move_bookmark(&mut self, partition: &TopicPartition, offset: i64) -> Result<(), Failed> {
+        if self.report.dry_run {
+            return Ok(());
+        }
+        let (group, offsets) = (self.owner.bookmark_group(), CommittedOffsets::from([(partition.clone(), offset)]));
+        let moved = begin_at(self.admin, &group, &offsets).await;
+        moved.map_err(|error| Failed::new(format!("note in group {group} which letters were sent"), error))
+    }
+}

@@ -1,0 +1,99 @@
+//! The options and the course of `weir queue redrive` and `weir topic redrive`.
+
+use std::pin::pin;
+
+use clap::Args;
+use weir_admin::finding::counted;
+use weir_admin::queues::dead_letters::{LetterError, Owner};
+use weir_admin::queues::redrive::{Limits, Redrive, Report};
+use weir_admin::text::shell::quoted;
+use weir_client::Admin;
+
+use crate::error::{CommandError, Failure};
+use crate::output::{self, Format};
+use crate::process::interrupted::{end_by, signalled};
+
+#[derive(Debug, Args)]
+pub(crate) struct RedriveOptions {
+    /// Send at most this many.
+    #[arg(long, short = 'n', value_name = "N", alias = "limit", value_parser = clap::value_parser!(u64).range(1..))]
+    max: Option<u64>,
+    /// Only count what would be sent.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum RedriveError {
+    #[error("{} could not be sent", counted(*.count, "dead letter"))]
+    Unsendable { count: usize, topic: String },
+    #[error(transparent)]
+    Unreadable(LetterError),
+}
+
+impl Failure for RedriveError {
+    fn hint(&self) -> Option<String> {
+        let Self::Unsendable { topic, .. } = self else { return None };
+        Some(format!("`weir consume {} --from earliest -e -o json` shows all letters; none is deleted", quoted(topic)))
+    }
+}
+
+impl From<LetterError> for CommandError {
+    fn from(error: LetterError) -> Self {
+        match error {
+            LetterError::Failed(failed) => failed.into(),
+            LetterError::Position(error) => error.into(),
+            LetterError::Shortened(_) => RedriveError::Unreadable(error).into(),
+        }
+    }
+}
+
+impl RedriveOptions {
+    /// Sends the letters of `owner` in `topic` back.
+    pub(crate) async fn run(
+        &self,
+        admin: &Admin,
+        topic: &str,
+        owner: Owner<'_>,
+        format: Format,
+    ) -> Result<(), CommandError> {
+        let limits = Limits {
+            max_letters: self.max.map_or(usize::MAX, |max| usize::try_from(max).unwrap_or(usize::MAX)),
+            max_batch_bytes: None,
+            dry_run: self.dry_run,
+        };
+        let mut redrive = Redrive::new(admin, topic, owner, limits).await?;
+        let (mut outcome, mut ended_by) = (Ok(()), None);
+        while !redrive.is_done() && outcome.is_ok() && ended_by.is_none() {
+            let mut portion = pin!(redrive.send_portion(|remark| output::remark(&remark)));
+            // A signal ends the run after this portion, and a second one at once.
+            (ended_by, outcome) = tokio::select! {
+                biased;
+                signal = signalled() => (Some(signal), portion.await),
+                sent = &mut portion => (None, sent),
+            };
+        }
+        let report = redrive.report();
+        print(report, owner, format)?;
+        if let Some(signal) = ended_by {
+            end_by(signal);
+        }
+        let unsendable = RedriveError::Unsendable { count: report.unsendable, topic: topic.to_owned() };
+        let all_sent = if report.unsendable == 0 { Ok(()) } else { Err(unsendable.into()) };
+        CommandError::both(outcome.map_err(CommandError::from), all_sent)
+    }
+}
+
+fn print(report: &Report, owner: Owner<'_>, format: Format) -> Result<(), CommandError> {
+    let topics = report.topics.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+    let verb = if report.dry_run { "would send" } else { "sent" };
+    match format {
+        Format::Json => output::print_json(report)?,
+        Format::Table if report.sent == 0 => output::print(&format!("{verb} no dead letters of {owner}"))?,
+        Format::Table => output::print(&format!("{verb} {} back to {topics}", counted(report.sent, "dead letter")))?,
+    }
+    if report.sent > 0 {
+        output::remark(&format!("every other group that reads {topics} gets these records again too"));
+    }
+    Ok(())
+}
