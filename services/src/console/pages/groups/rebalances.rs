@@ -1,0 +1,73 @@
+//! The timeline of a group's rebalances.
+
+use maud::{Markup, html};
+use weir_insight::rebalances::{Rebalance, Shift};
+
+use super::cells::{self, short_id};
+use super::{lookup, page};
+use crate::console::problem::Problem;
+use crate::console::ui::{Column, Listing, Page, Tone, figures, parts, text};
+use crate::console::visit::Visit;
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    let found = lookup::find(visit).await?;
+    let timeline = found.timeline(visit).await?;
+    let effect = match found.group.kind.as_str() {
+        "classic" => "During a rebalance the members stand still, unless their assignor is cooperative.",
+        _ if found.group.is_queue() => "During a rebalance the members go on reading.",
+        _ => "During a rebalance only the partitions that move stand still.",
+    };
+    let listing = Listing::new(visit, "rebalances", &timeline.rebalances)
+        .column(Column::text("Began", |it: &Rebalance| figures::ago(it.began_ms)))
+        .column(Column::text("Cause", causes))
+        .column(Column::text("Moved", shifts).minor())
+        .column(Column::number("Took", took).sorted_by(|it| it.took_ms))
+        .empty(parts::empty("No recent rebalance", "One begins when a member joins, leaves or falls silent.", ""));
+    let content = html! {
+        (listing)
+        p.muted {
+            (effect) " Broker " (found.coordinator.get()) " keeps the last rebalances in memory, from the time when it "
+            "took the group over."
+        }
+    };
+    Ok(page(visit, &found.group, "rebalances").refreshed().content(content))
+}
+
+fn took(rebalance: &Rebalance) -> Markup {
+    html! { @if rebalance.took_ms.is_some() { (cells::span(rebalance.took_ms)) } @else { (parts::badge(Tone::Warning, "Running")) } }
+}
+
+fn causes(rebalance: &Rebalance) -> Markup {
+    html! {
+        @for cause in &rebalance.causes {
+            div {
+                @if let Some(member) = &cause.member { (text::name(short_id(member))) " " }
+                strong { (cause.event) }
+                @if let Some(reason) = &cause.reason { small.muted { (text::name(&format!("“{reason}”"))) } }
+            }
+        }
+        @if rebalance.more_causes > 0 { div.muted { "and " (figures::count(rebalance.more_causes)) " more" } }
+    }
+}
+
+fn shifts(rebalance: &Rebalance) -> Markup {
+    html! {
+        @for shift in &rebalance.shifts {
+            div {
+                (text::name(short_id(&shift.member)))
+                span.muted { @if shift.is_gain { " got " } @else { " lost " } @if shift.is_task { "tasks of subtopology " } }
+                (text::name(&shift.source)) " " (partitions(shift))
+            }
+        }
+        @if rebalance.more_shifts > 0 { div.muted { "and " (figures::count(rebalance.more_shifts)) " more" } }
+        @if rebalance.shifts.is_empty() { (figures::NONE) }
+    }
+}
+
+fn partitions(shift: &Shift) -> String {
+    let named = shift.partitions.iter().map(i32::to_string).collect::<Vec<_>>().join(", ");
+    match shift.count.saturating_sub(shift.partitions.len()) {
+        0 => format!("[{named}]"),
+        more => format!("[{named} and {more} more]"),
+    }
+}
