@@ -9,12 +9,13 @@ use parking_lot::RwLock;
 use weir_coordinator::CONSUMER_OFFSETS;
 use weir_coordinator::clock::now_ms;
 use weir_coordinator::group::GroupId;
+use weir_insight::groups::BOOKMARK_SUFFIX;
 use weir_insight::history::Lag;
 use weir_storage::manager::LogManager;
 
 use super::ledger::{Counters, Ledger, Reading};
 use crate::cluster::administration::Administration;
-use crate::cluster::survey::Surveys;
+use crate::cluster::survey::{GroupLag, Surveys};
 use crate::net::NetworkMetrics;
 use crate::partition::{PartitionTable, Traffic};
 
@@ -52,7 +53,9 @@ impl Sampler<'_> {
 
     async fn lags(&self) -> AHashMap<GroupId, Lag> {
         let mut groups = AHashMap::<_, Lag>::new();
-        for lag in self.surveys.lags().await {
+        // The bookmark of a redrive reads nothing, so no record waits for it.
+        let is_bookmark = |lag: &GroupLag| lag.backlog.is_some() && lag.group.ends_with(BOOKMARK_SUFFIX);
+        for lag in self.surveys.lags().await.into_iter().filter(|lag| !is_bookmark(lag)) {
             let seconds = lag.age_ms.unwrap_or(0) as f64 / 1000.0;
             *groups.entry(lag.group).or_default() += Lag { records: lag.records as f64, seconds };
         }
