@@ -2,7 +2,7 @@
 #
 # Every node is broker and controller. Clients on this machine use localhost:19092, :29092 and :39092; those in the
 # network use weir-a:9092, weir-b:9092 and weir-c:9092. Any two of the three keep serving reads and writes.
-# Schemas and records over HTTP are at localhost:9080, :9081 and :9082, and in the network at port 9080 of each node.
+# The console, schemas and records over HTTP are at localhost:9080, :9081 and :9082, and in the network at port 9080 of each node.
 
 x-node: &node
   image: ${WEIR_IMAGE:-weir:latest}
@@ -16,6 +16,8 @@ x-environment: &environment
   # One listener for the network, one for this machine, one for controllers.
   WEIR_LISTENERS: PLAINTEXT://:9092,HOST://:19092,CONTROLLER://:9093
   WEIR_LISTENER_SECURITY_PROTOCOL_MAP: PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT,CONTROLLER:PLAINTEXT
+  # The console needs no login, so its port is published on loopback alone.
+  WEIR_CONSOLE_MODE: read-write
 
 services:
   weir-a:

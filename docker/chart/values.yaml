@@ -70,7 +70,8 @@ users:
   admins: [admin]
   others: []
 
-# The schema registry and records over HTTP, at port 9080 of the bootstrap Service, with `tls` and `users`.
+# The console, the schema registry and records over HTTP, at port 9080 of the bootstrap Service, with `tls` and `users`.
+# Without `users`, the console is off unless `settings` has `console.mode`. Behind an Ingress, add `web.public.url` there.
 web:
   enabled: true
   # Further names by which clients reach it, such as that of an Ingress. A certificate from the issuer covers them.
