@@ -5,7 +5,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use weir_client::{Client, ClientConfig, ClientError};
+use weir_client::{Client, ClientConfig};
 use weir_protocol::accounts::{AccountsRequest, AccountsResponse};
 use weir_protocol::acl::{ANONYMOUS, Operation, ResourceType};
 use weir_protocol::error_code::ErrorCode;

@@ -85,7 +85,11 @@ impl From<ClientError> for Problem {
 
 impl From<Failed> for Problem {
     fn from(failed: Failed) -> Self {
-        Self::coded(failed.source.code(), failed)
+        if failed.source.is_unknown_topic() {
+            Self::not_found(failed)
+        } else {
+            Self::coded(failed.source.code(), failed)
+        }
     }
 }
 

@@ -63,7 +63,8 @@ pub(crate) fn short_id(id: &str) -> &str {
 pub(crate) fn members(visit: &Visit, members: &[GroupMember], empty: Markup) -> Markup {
     let client = |it: &GroupMember| {
         let filter = &it.client_id[..it.client_id.floor_char_boundary(u8::MAX.into())];
-        html! { @if !filter.is_empty() { a href=(visit.link("clients").with("q", filter)) { (text::name(&it.client_id)) } } }
+        let link = visit.link("clients").with("q", filter);
+        html! { @if !filter.is_empty() { a href=(link) { (text::name(&it.client_id)) } } }
     };
     let instance = |it: &GroupMember| text::name(it.instance_id.as_deref().unwrap_or(figures::NONE));
     let partitions = Column::number("Partitions", |it: &GroupMember| figures::count(it.partitions.len()));

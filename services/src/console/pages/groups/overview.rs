@@ -104,7 +104,9 @@ fn partitions(visit: &Visit, rows: &[Row<'_>]) -> Markup {
     let lag = |row: &Row<'_>| {
         html! {
             (cells::count(row.records()))
-            @if most > 0 && rows.len() > 1 { " " (parts::meter(Tone::Plain, row.records().unwrap_or(0) as f64 / most as f64)) }
+            @if most > 0 && rows.len() > 1 {
+                " " (parts::meter(Tone::Plain, row.records().unwrap_or(0) as f64 / most as f64))
+            }
         }
     };
     let reader = |row: &Row<'_>| text::name(row.reader.map_or(figures::NONE, |it| cells::short_id(&it.id)));

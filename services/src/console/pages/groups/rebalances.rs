@@ -34,7 +34,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 }
 
 fn took(rebalance: &Rebalance) -> Markup {
-    html! { @if rebalance.took_ms.is_some() { (cells::span(rebalance.took_ms)) } @else { (parts::badge(Tone::Warning, "Running")) } }
+    rebalance.took_ms.map_or_else(|| parts::badge(Tone::Warning, "Running"), |ms| html! { (cells::span(Some(ms))) })
 }
 
 fn causes(rebalance: &Rebalance) -> Markup {
@@ -55,7 +55,8 @@ fn shifts(rebalance: &Rebalance) -> Markup {
         @for shift in &rebalance.shifts {
             div {
                 (text::name(short_id(&shift.member)))
-                span.muted { @if shift.is_gain { " got " } @else { " lost " } @if shift.is_task { "tasks of subtopology " } }
+                span.muted { @if shift.is_gain { " got " } @else { " lost " } }
+                @if shift.is_task { "tasks of subtopology " }
                 (text::name(&shift.source)) " " (partitions(shift))
             }
         }

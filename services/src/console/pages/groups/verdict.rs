@@ -143,8 +143,8 @@ impl<'a> Facts<'a> {
                 format!("No member reads {name}, whose next record is {age} old. The group may have left that topic.")
             }
             (_, Some(silence_ms)) => format!(
-                "The group stands still: its members are connected, but have committed nothing for {}. They may be stuck at \
-                 the next record of {name}.",
+                "The group stands still: its members are connected, but have committed nothing for {}. They may be \
+                 stuck at the next record of {name}.",
                 figures::span(silence_ms)
             ),
             (Some(reader), None) => {

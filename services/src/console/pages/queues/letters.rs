@@ -52,8 +52,8 @@ pub(crate) async fn of_queue(visit: &Visit) -> Result<Page, Problem> {
 
 pub(crate) async fn in_topic(visit: &Visit) -> Result<Page, Problem> {
     topics::find(visit).await?;
-    let explanation = "Letters are known by the headers of a queue, of Spring for Apache Kafka, or of Kafka Connect with \
-                       errors.deadletterqueue.context.headers.enable.";
+    let explanation = "Letters are known by the headers of a queue, of Spring for Apache Kafka, or of Kafka Connect \
+                       with errors.deadletterqueue.context.headers.enable.";
     let content = letters(visit, Query::new(visit.name("topic")), explanation).await?;
     Ok(topics::page(visit, "dead-letters").content(content))
 }
@@ -129,7 +129,9 @@ impl<'a> Row<'a> {
     fn cause(&self) -> Markup {
         html! {
             bdi { (text::line(self.letter.cause().unwrap_or(figures::NONE.as_bytes()), MAX_CAUSE_BYTES)) }
-            @if let Some(count) = self.letter.deliveries() { small.muted { "delivered " (figures::counted(count, "time")) } }
+            @if let Some(count) = self.letter.deliveries() {
+                small.muted { "delivered " (figures::counted(count, "time")) }
+            }
         }
     }
 

@@ -24,7 +24,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(list::words)
         .empty(parts::empty(
             "No queues yet",
-            "A queue hands each record to one of its consumers, tries it again, and keeps those that fail as dead letters.",
+            "A queue hands each record to one consumer, tries it again, and keeps those that fail as dead letters.",
             Command::new("queue create").word("jobs"),
         ));
     Ok(Page::new("Queues").remark(figures::count(queues.len())).refreshed().content(listing.render()))

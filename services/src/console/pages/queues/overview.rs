@@ -46,7 +46,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let no_consumers =
         parts::empty("No consumers", "This command takes records off the queue, and prints them.", consume);
     let content = html! {
-        @if let Some(sentence) = trouble(queue, &rows) { div #verdict { (parts::notice(Tone::Warning, &sentence, "")) } }
+        @if let Some(sentence) = trouble(queue, &rows) {
+            div #verdict { (parts::notice(Tone::Warning, &sentence, "")) }
+        }
         dl.stats {
             (parts::stat("Waiting", cells::count(waiting(queue)), "for a consumer"))
             (parts::stat("Held", cells::count(sum(queue, |it| it.held)), "by consumers"))

@@ -110,7 +110,8 @@ async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result
         }
         @if report.unsendable > 0 {
             @let finding = format!("{} could not be sent.", figures::counted(report.unsendable, "dead letter"));
-            (parts::notice(Tone::Warning, &finding, html! { @for remark in &remarks { p { (text::sentence(remark)) } } }))
+            @let causes = html! { @for remark in &remarks { p { (text::sentence(remark)) } } };
+            (parts::notice(Tone::Warning, &finding, causes))
         }
     }))
 }
