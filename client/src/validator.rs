@@ -77,6 +77,8 @@ pub struct Case {
 pub struct Findings {
     /// The index in the batch and the reason, for the first of them. No reason quotes a payload.
     pub named: Vec<(i32, String)>,
+    /// The subject that the very first was checked against.
+    pub subject: String,
     /// Records that name no schema of their subject.
     pub bad_ids: u64,
     /// Records whose payload does not fit its schema.

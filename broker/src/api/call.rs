@@ -17,7 +17,9 @@ use super::connection_state::Connection;
 use super::table::{self, ListenerKind};
 use crate::broker::Broker;
 use crate::cluster::administration::Administration;
+use crate::metering::clients::Direction;
 use crate::net::{Dispatch, Response};
+use crate::partition::Partition;
 use crate::security::access::Access;
 use crate::security::{Operation, Principal, Resource};
 
@@ -46,6 +48,11 @@ impl<N> Clone for Call<N> {
 }
 
 impl Call {
+    /// Counts records for the list of clients.
+    pub(super) fn count_records(&self, direction: Direction, partition: &Partition, records: u64, bytes: u64) {
+        self.connection.state.activity.borrow_mut().on_records(direction, partition.key().0, records, bytes);
+    }
+
     /// The same call, for an API that needs no broker.
     pub(super) fn administering(self) -> Call<Administration> {
         let Self { node, connection, listener_kind, header } = self;

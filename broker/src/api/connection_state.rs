@@ -1,7 +1,9 @@
 //! The state that the APIs keep for each connection. The network holds it, and never looks inside.
 
 use std::cell::{Cell, OnceCell, RefCell};
+use std::time::Instant;
 
+use crate::metering::clients::Activity;
 use crate::metering::quota::ConnectionAccounts;
 use crate::metering::telemetry::Instance;
 use crate::net;
@@ -17,6 +19,10 @@ pub struct ConnectionState {
     pub(super) session: Session,
     /// The accounts of the client's quotas.
     pub(super) accounts: ConnectionAccounts,
+    /// Its requests and records, for the list of clients.
+    pub(super) activity: RefCell<Activity>,
+    /// The client id under which it is in that list.
+    pub(super) client_id: RefCell<Option<Box<str>>>,
     /// Set by the ApiVersions handler.
     pub client_software: OnceCell<ClientSoftware>,
     /// Whether the client can connect again to the address that it has used, once that has been asked.
@@ -45,6 +51,8 @@ impl WithSession for ConnectionState {
         Self {
             session,
             accounts: ConnectionAccounts::default(),
+            activity: RefCell::new(Activity::new(Instant::now())),
+            client_id: RefCell::new(None),
             client_software: OnceCell::new(),
             can_use_address_again: OnceCell::new(),
             has_asked_for_metadata: Cell::new(false),

@@ -12,6 +12,7 @@ use weir_protocol::request::{self, RequestError, RequestHeader};
 use weir_protocol::{private_api, response};
 
 use super::call::Call;
+use super::clients::roster;
 use super::connection_state::{Connection, ConnectionState};
 use super::private_call::{PrivateCall, refuse_private};
 use super::table::{self, ApiHandler, ListenerKind};
@@ -72,6 +73,7 @@ impl Handler for Apis {
                 return refused;
             }
         };
+        roster::on_request(&self.broker, connection, &header, arrived);
         let (node, connection, api) = (self.broker.clone(), connection.clone(), header.api_key);
         let call = Call { node, connection, listener_kind: ListenerKind::Broker, header };
         if !call.meter(&request, frame.len(), arrived) {
@@ -91,6 +93,7 @@ impl Handler for Apis {
     }
 
     fn disconnected(&self, connection: &Connection) {
+        roster::leave(&self.broker, connection);
         if connection.state.has_share_session.get() {
             self.broker.queues.sessions.on_disconnected(connection.id);
         }

@@ -76,14 +76,10 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// Whether another broker has sent the request. Its client id tells that, except where records are paid for.
     fn is_of_broker(&self, request: &RequestKind) -> bool {
-        let is_named_so = || {
-            let parts = self.header.client_id.as_deref().and_then(|id| id.strip_prefix("broker-")?.split_once('-'));
-            parts.is_some_and(|(id, _)| id.parse::<u32>().is_ok())
-        };
         let claims_it = match request {
             RequestKind::Produce(_) => false,
             RequestKind::Fetch(request) => request.replica_id.0 >= 0 || request.replica_state.replica_id.0 >= 0,
-            _ => is_named_so(),
+            _ => self.header.client_id.as_deref().is_some_and(is_client_id_of_broker),
         };
         claims_it && self.allows(Operation::ClusterAction, Resource::Cluster)
     }
@@ -174,6 +170,12 @@ impl Call {
         tracing::warn!(principal, "a new group is refused: {limit} is reached; delete groups, or raise it");
         Err(ErrorCode::GroupMaxSizeReached)
     }
+}
+
+/// Whether a client id has the form of those with which brokers dial each other.
+pub(super) fn is_client_id_of_broker(client_id: &str) -> bool {
+    let parts = client_id.strip_prefix("broker-").and_then(|rest| rest.split_once('-'));
+    parts.is_some_and(|(id, _)| id.parse::<u32>().is_ok())
 }
 
 /// The message for a group that [`Call::admit_group`] has refused.

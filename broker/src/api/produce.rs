@@ -30,8 +30,10 @@ use super::call::Call;
 use super::topics::is_internal;
 use super::{produce_in_transaction, produced_batch};
 use crate::coordinators::transactions::Enlistment;
+use crate::metering::clients::Direction;
 use crate::net::{Dispatch, Frame, Response};
 use crate::partition::{Appended, Partition, PartitionError, Placement, ProduceOrigin};
+use crate::security::refusals::Fault;
 use crate::security::{Operation, Resource};
 use crate::validation::Verdict;
 use answer::{Pending, acknowledged, name_leaders, partition_answer, unanswered};
@@ -64,6 +66,7 @@ pub(super) fn handle(call: Call, mut request: ProduceRequest, frame: Frame) -> D
         request.acks = ACKS_ALL;
     }
     let (acks, timeout_ms) = (request.acks, request.timeout_ms);
+    call.connection.state.activity.borrow_mut().acks = Some(acks);
     let refusal = refusal(&call, &request);
     // Copied, so that it does not keep the frame alive.
     let transactional_id = request.transactional_id.as_ref().map(|id| StrBytes::from_string(id.to_string()));
@@ -121,6 +124,12 @@ impl Appends {
                 let appended = append(call, part, bytes, acks, verdict.take());
                 match (&appended, &part.partition) {
                     (Ok(appended), Ok(partition)) => {
+                        call.count_records(
+                            Direction::Written,
+                            partition,
+                            appended.info.record_count,
+                            appended.info.bytes,
+                        );
                         call.charge_append(partition, appended.info.bytes);
                         let flushed = flush(partition, appended);
                         let waits =
@@ -153,7 +162,7 @@ impl Appends {
                         None
                     }
                     Obstacle::Validator(partition, batch) => {
-                        Some(self.call.node.validation.judge(&partition, &self.frame.as_slice()[batch]).await)
+                        Some(judge(&self.call, &partition, &self.frame.as_slice()[batch]).await)
                     }
                     Obstacle::SharedFrame => {
                         tracing::error!("a produce request's frame is still shared");
@@ -185,6 +194,19 @@ impl Appends {
         let deadline = Instant::now() + Duration::from_millis(timeout_ms.max(0) as u64);
         call.later(move |call| acknowledged(call, response, pending, deadline))
     }
+}
+
+/// Has the validator judge a batch, and notes its first invalid record among the last refusals.
+async fn judge(call: &Call, partition: &Partition, batch: &[u8]) -> Verdict {
+    let findings = call.node.validation.judge(partition, batch).await?;
+    if let Some((_, reason)) = findings.named.first() {
+        call.access().note_refusal(Fault::Schema {
+            topic: &partition.topic().name,
+            subject: &findings.subject,
+            reason,
+        });
+    }
+    Ok(findings)
 }
 
 /// The offset at which the log must end, if this is a well-formed conditional append. Any other keeps its invalid `acks`.

@@ -61,6 +61,7 @@ impl<N: AsRef<Administration>> Call<N> {
             let time_ms = accounts.charge(quotas, key, (FRAME_LENGTH_BYTES + frame_bytes) as f64, arrived);
             // The answer may wait for replicas, or there may be none: the requests behind this one must not pass.
             mute(&self.connection, time_ms, arrived);
+            self.connection.state.activity.borrow_mut().on_throttle(key, time_ms);
             if request.acks == 0 {
                 quotas.note_throttle(key, accounts.account(key), time_ms);
             }
@@ -175,7 +176,10 @@ impl<N: AsRef<Administration>> Call<N> {
                 let account = accounts.as_ref().and_then(|accounts| accounts.account(key));
                 match &metered.refused_by {
                     Some(limit) => self.note_limit(limit),
-                    None => self.quotas().note_throttle(key, account, metered.throttle_time_ms),
+                    None => {
+                        self.quotas().note_throttle(key, account, metered.throttle_time_ms);
+                        self.connection.state.activity.borrow_mut().on_throttle(key, metered.throttle_time_ms);
+                    }
                 }
                 (Ok(*metered.response), metered.throttle_time_ms)
             }
@@ -190,6 +194,7 @@ impl<N: AsRef<Administration>> Call<N> {
         let of_time = wait(QuotaKey::RequestPercentage);
         let (time_ms, key) = own.map_or(of_time, |key| wait(key).max(of_time));
         self.quotas().note_throttle(key, accounts.account(key), time_ms);
+        self.connection.state.activity.borrow_mut().on_throttle(key, time_ms);
         time_ms.max(self.tenancy().map_or(0, |tenancy| tenancy.throttle_time_ms(now)))
     }
 

@@ -2,9 +2,11 @@
 //!
 //! - `quota`: the accounts of clients' quotas. `limits`, `usage`: in serverless mode, each tenant's limits and its bill.
 //! - `request_metrics`: the number and the duration of requests. `telemetry`: the metrics that clients push.
+//! - `clients`: the traffic of each connection, for the list of clients.
 //!
 //! `api/throttling.rs` and `api/limiting.rs` charge them. Nothing here knows an API or a log.
 
+pub(crate) mod clients;
 pub(crate) mod limits;
 pub(crate) mod quota;
 pub(crate) mod request_metrics;

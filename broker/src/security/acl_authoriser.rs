@@ -68,6 +68,13 @@ impl AclAuthoriser {
     }
 }
 
+/// An ACL that denies `operation` on `resource` to the asker.
+pub(super) fn denying(acls: &Acls, asker: Asker<'_>, operation: Operation, resource: Resource<'_>) -> Option<Acl> {
+    let patterns = acls.covering(resource.resource_type(), resource.name().unwrap_or(WILDCARD));
+    let mut acls = patterns.flat_map(|pattern| concerning(pattern, asker));
+    acls.find(|acl| acl.permission == Permission::Deny && names(acl, operation)).cloned()
+}
+
 /// Whether an ACL allows `operation` on a pattern of which no other ACL denies every resource. Reads all patterns of the
 /// type, and is asked once in the life of a producer.
 fn allows_any(acls: &Acls, asker: Asker<'_>, operation: Operation, kind: ResourceType) -> bool {

@@ -10,7 +10,7 @@
 //! 2. `sasl` checks the messages against the credentials in the image. The principal goes into the connection's
 //!    `Session`.
 //! 3. A handler calls `Call::authorise`. `acl_authoriser.rs` decides by the ACLs in the image, and the connection keeps
-//!    the decision until they change. `access.rs` tells the audit log.
+//!    the decision until they change. `access.rs` tells the audit log, and `refusals.rs` keeps the last denials.
 //! 4. A change that is forwarded to the active controller is not authorised again: `peers/quorum/listener.rs` takes it
 //!    only from a principal with ClusterAction.
 
@@ -22,6 +22,7 @@ mod decisions;
 mod delegation;
 pub(crate) mod gate;
 mod principal;
+pub(crate) mod refusals;
 mod resource;
 pub(crate) mod sasl;
 pub(crate) mod sealed_settings;
@@ -49,6 +50,7 @@ pub(crate) struct Security {
     pub(crate) authoriser: Option<Arc<dyn Authoriser>>,
     pub(crate) logins: sasl::Logins,
     pub(crate) audit: audit::Audit,
+    pub(crate) refusals: refusals::RecentRefusals,
     pub(crate) counters: Counters,
 }
 

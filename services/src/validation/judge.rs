@@ -28,6 +28,8 @@ const MAX_DECOMPRESSED_BYTES: usize = 512 << 20;
 const MAX_PASS_TIME: Duration = Duration::from_secs(20);
 /// The same once a record is certainly invalid: the rest can only add reasons.
 const MAX_REFUSAL_TIME: Duration = Duration::from_secs(2);
+/// Stands for the name of the record in a subject that depends on it.
+const ANY_RECORD_NAME: &str = "<record name>";
 
 /// A batch, and the schemas that were loaded for it.
 struct Inquiry {
@@ -120,6 +122,9 @@ impl Inquiry {
         }
         pass.has_certain_fault |= matches!(fault, Fault::NoId | Fault::Payload(..));
         pass.has_unknown_id |= matches!(fault, Fault::NotRegistered(_));
+        if pass.findings.named.is_empty() {
+            pass.findings.subject = subject(&self.case.topic, rule, ANY_RECORD_NAME);
+        }
         // Without a producer to tell, one example for the log is enough.
         if pass.findings.named.len() < if self.case.is_awaited { MAX_NAMED } else { 1 } {
             let reason = reason(&self.case.topic, rule, fault);
@@ -144,7 +149,7 @@ fn reason(topic: &str, rule: &Rule, fault: &Fault) -> String {
     match fault {
         Fault::NoId => format!("The {field} has no schema id: write it with a serializer of the schema registry"),
         Fault::NotRegistered(id) => {
-            let subject = subject(topic, rule, "<record name>");
+            let subject = subject(topic, rule, ANY_RECORD_NAME);
             format!("The {field} has schema {id}, which is not registered under the subject {subject}")
         }
         Fault::Unchecked(_) => format!("The batch names more than {MAX_LOADED} schemas: lower batch.size"),

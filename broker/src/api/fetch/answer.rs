@@ -13,6 +13,7 @@ use super::FetchParams;
 use super::read_partitions::{FetchResults, PartitionResult};
 use crate::api::call::Call;
 use crate::api::leaders::{Leader, node_endpoints};
+use crate::metering::clients::Direction;
 use crate::net::{Chunk, FileSlice, Response};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, NO_SESSION};
 use crate::partition::{Partition, PartitionError, Read, ReplicaSide};
@@ -123,6 +124,10 @@ fn with_read(
     (partition, read): (&Partition, &Read),
     records: Option<Chunk>,
 ) -> (PartitionData, Option<Chunk>) {
+    if !params.is_follower() {
+        let (count, bytes) = records.as_ref().map_or((0, 0), |records| (read.record_count, records.len() as u64));
+        call.count_records(Direction::Read, partition, count, bytes);
+    }
     if let Some(bytes) = records.as_ref().filter(|_| !params.is_follower()).map(|records| records.len() as u64) {
         partition.traffic().consumed.add(read.record_count, bytes);
         if let Some(tenancy) = call.tenancy_in(partition) {

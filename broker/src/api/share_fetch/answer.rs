@@ -12,6 +12,7 @@ use weir_protocol::share::DETACHED_TAG;
 use crate::api::call::Call;
 use crate::api::leaders::node_endpoints;
 use crate::api::share_call::{leader_for, leader_hint, on_wire, refusal};
+use crate::metering::clients::Direction;
 use crate::partition::{Partition, PartitionKey};
 use crate::queues::Taken;
 
@@ -50,6 +51,7 @@ impl Outcomes {
     pub(super) fn add_records(&mut self, call: &Call, partition: &Partition, taken: Taken) {
         let records = taken.acquired.iter().map(|it| (it.offsets.end - it.offsets.start) as u64).sum();
         partition.traffic().consumed.add(records, taken.size_bytes() as u64);
+        call.count_records(Direction::Read, partition, records, taken.size_bytes() as u64);
         if let Some(tenancy) = call.tenancy_in(partition) {
             tenancy.on_sent(partition.metered(), taken.size_bytes() as u64, Instant::now());
         }

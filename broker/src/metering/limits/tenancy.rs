@@ -22,7 +22,7 @@ pub(crate) struct Tenancy {
     tenant: Arc<Tenant>,
     /// Whether the connection counts among those of the tenant.
     is_counted: Cell<bool>,
-    waits_until: Cell<Option<Instant>>,
+    last_wait: Cell<Option<(Bound, Instant)>>,
     topics: RefCell<AHashMap<TopicId, Arc<Bytes>>>,
 }
 
@@ -30,8 +30,8 @@ impl Tenancy {
     /// A connection of `principal`, which does not count yet.
     pub(crate) fn new(limits: &Arc<Limits>, principal: &str, now: Instant) -> Self {
         let tenant = limits.tenants.lock().open(principal, limits.nanos(now));
-        let (is_counted, waits_until, topics) = Default::default();
-        Self { limits: limits.clone(), tenant, is_counted, waits_until, topics }
+        let (is_counted, last_wait, topics) = Default::default();
+        Self { limits: limits.clone(), tenant, is_counted, last_wait, topics }
     }
 
     /// Counts the connection, unless it does already. Returns false if there are too many.
@@ -54,7 +54,12 @@ impl Tenancy {
 
     /// The end of the longest wait that the connection was given.
     pub(crate) fn waits_until(&self) -> Option<Instant> {
-        self.waits_until.get()
+        self.last_wait().map(|(_, end)| end)
+    }
+
+    /// The limit that gave that wait, and its end.
+    pub(crate) fn last_wait(&self) -> Option<(Bound, Instant)> {
+        self.last_wait.get()
     }
 
     /// The rest of that wait.
@@ -128,7 +133,7 @@ impl Tenancy {
     fn wait(&self, bound: Bound, wait: Duration, now: Instant) {
         let from = self.waits_until().map_or(now, |until| until.max(now));
         if now + wait > from {
-            self.waits_until.set(Some(now + wait));
+            self.last_wait.set(Some((bound, now + wait)));
             self.note(bound, now + wait - from, now);
         }
     }

@@ -31,6 +31,7 @@ use weir_protocol::sasl::Mechanism;
 
 use crate::net::{Chunk, Connection, ConnectionContext, Dispatch, Frame, Handler, Response};
 use crate::security::audit::{Event, Kind};
+use crate::security::refusals::{Fault, Incident};
 use crate::security::sasl::{Attempt, Exchange, Identity, ListenerLogins, Refusal, Step};
 use crate::security::{Expiry, Principal, Progress, Security, Session, WithSession};
 
@@ -303,6 +304,9 @@ pub(crate) fn note_login(
         Ok(_) => &security.counters.logins,
         Err(Refusal { reason, user, .. }) => {
             tracing::info!(listener, %peer, mechanism = via, user = user.as_deref(), reason, "login failed");
+            let incident =
+                Incident { user: user.as_deref(), client_id: None, host: peer.ip(), fault: Fault::Login { reason } };
+            security.refusals.note(incident, format_args!("{via}"), now_ms());
             &security.counters.failed_logins
         }
     };
