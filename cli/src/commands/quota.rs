@@ -6,17 +6,13 @@ use std::collections::BTreeMap;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use weir_client::Admin;
-use weir_controller::balance::Resource;
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
 use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::text::quantity;
-
-/// The name that stands for the default of an entity type.
-const DEFAULT: &str = "*";
+use weir_admin::access::quotas::{self, DEFAULT, in_words, key, readable};
 
 /// Limit the bytes, time, topic changes and connections of clients.
 #[derive(Debug, Args)]
@@ -162,76 +158,29 @@ async fn change(
 
 impl Owner {
     fn entity(&self) -> QuotaEntity {
-        let parts = [(USER, &self.for_user), (CLIENT_ID, &self.for_client_id), (IP, &self.for_ip)].into_iter();
-        let given = parts.filter_map(|(entity_type, name)| Some((entity_type, name.as_deref()?)));
-        given.map(|(entity_type, name)| (entity_type, (name != DEFAULT).then_some(name))).collect()
+        quotas::entity(self.for_user.as_deref(), self.for_client_id.as_deref(), self.for_ip.as_deref())
     }
 
     /// The entity, if one is given that can have these quotas.
-    fn owning(&self, mut keys: impl Iterator<Item = QuotaKey>) -> Result<QuotaEntity, CommandError> {
+    fn owning(&self, keys: impl Iterator<Item = QuotaKey>) -> Result<QuotaEntity, CommandError> {
         let entity = self.entity();
-        let is_misplaced = |key: &QuotaKey| {
-            (*key == QuotaKey::ConnectionCreationRate) != self.for_ip.is_some()
-                || (key.is_of_tenant() && self.for_client_id.is_some())
-        };
-        let problem = match keys.find(is_misplaced) {
-            _ if entity == QuotaEntity::default() => {
-                "name an owner: --for-user, --for-client-id or --for-ip".to_owned()
-            }
-            Some(key @ QuotaKey::ConnectionCreationRate) => format!("{} needs --for-ip", key.name()),
-            Some(key) if key.is_of_tenant() => format!("{} needs --for-user alone", key.name()),
-            Some(key) => format!("{} needs --for-user or --for-client-id", key.name()),
-            None => return Ok(entity),
-        };
-        Err(CommandError::Usage(problem))
+        quotas::check_owner(&entity, keys).map_err(CommandError::Usage)?;
+        Ok(entity)
     }
-}
-
-fn key(name: &str) -> Result<QuotaKey, String> {
-    QuotaKey::from_name(name).ok_or_else(|| format!("the quotas are {}", QuotaKey::ALL.map(QuotaKey::name).join(", ")))
 }
 
 fn assignment(text: &str) -> Result<(QuotaKey, f64), String> {
     let (name, value) = text.split_once('=').ok_or("write NAME=VALUE, such as producer_byte_rate=10MiB")?;
     let key = key(name)?;
-    let value = if is_bytes(key) {
-        Some(quantity::size_bytes(value.strip_suffix("/s").unwrap_or(value))? as f64)
-    } else {
-        value.parse().ok()
-    };
-    let value = value.filter(|value: &f64| value.is_finite() && *value > 0.0);
-    Ok((key, value.ok_or("write a number above 0")?))
-}
-
-fn is_bytes(key: QuotaKey) -> bool {
-    matches!(
-        key,
-        QuotaKey::ProducerByteRate
-            | QuotaKey::ConsumerByteRate
-            | QuotaKey::ClusterProducerByteRate
-            | QuotaKey::ClusterConsumerByteRate
-    )
-}
-
-fn in_words(entity: &QuotaEntity) -> String {
-    let part = |(entity_type, words): (&str, &str)| {
-        Some(entity.name_of(entity_type)?.map_or(format!("the default {words}"), |name| format!("{words} {name}")))
-    };
-    let parts = [(USER, "user"), (CLIENT_ID, "client id"), (IP, "address")];
-    parts.into_iter().filter_map(part).collect::<Vec<_>>().join(" with ")
+    Ok((key, quotas::value(key, value)?))
 }
 
 fn table(listed: &[Listed]) -> String {
     let rows = listed.iter().flat_map(|Listed { entity, quotas }| {
         let cell = |entity_type| output::or_dash(entity.name_of(entity_type).map(|name| name.unwrap_or(DEFAULT)));
-        quotas.iter().map(move |(name, value)| {
-            let value = if QuotaKey::from_name(name).is_some_and(is_bytes) {
-                format!("{}/s", Resource::DiskBytes.figure(*value))
-            } else {
-                value.to_string()
-            };
-            [cell(USER), cell(CLIENT_ID), cell(IP), name.clone(), value]
-        })
+        quotas
+            .iter()
+            .map(move |(name, value)| [cell(USER), cell(CLIENT_ID), cell(IP), name.clone(), readable(name, *value)])
     });
     output::table([words("USER"), words("CLIENT ID"), words("IP"), words("QUOTA"), numbers("VALUE")], rows)
 }

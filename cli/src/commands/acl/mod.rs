@@ -14,7 +14,7 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
 use crate::terminal;
-use selection::{Selection, principal};
+use weir_admin::access::acls::principal;
 use weir_admin::text::acl_words::{operation_word, resource_option, resources, sentence};
 
 /// Most ACLs that the question before a deletion spells out.
@@ -64,7 +64,7 @@ struct New {
     #[arg(required = true, value_name = "PRINCIPAL", value_parser = principal)]
     principals: Vec<String>,
     #[command(flatten)]
-    selection: Selection,
+    options: selection::Options,
 }
 
 #[derive(Debug, Args)]
@@ -73,7 +73,7 @@ struct Existing {
     #[arg(value_name = "PRINCIPAL", value_parser = principal)]
     principals: Vec<String>,
     #[command(flatten)]
-    selection: Selection,
+    options: selection::Options,
     /// Only the ACLs that allow, or only those that deny.
     #[arg(long, value_enum, value_name = "KIND")]
     permission: Option<PermissionWord>,
@@ -115,12 +115,12 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Allow(new) | Action::Deny(new) => {
             let permission =
                 if matches!(arguments.action, Action::Allow(_)) { Permission::Allow } else { Permission::Deny };
-            let acls = new.selection.acls(&new.principals, permission).map_err(CommandError::Usage)?;
+            let acls = new.options.selection().acls(&new.principals, permission).map_err(CommandError::Usage)?;
             connect().await?.create_acls(&acls).await.map_err(|error| failed("create the ACLs", error))?;
             report("set", &acls, format)
         }
         Action::Delete { existing, if_exists, confirmation } => {
-            if existing.principals.is_empty() && existing.selection.resources().is_empty() {
+            if existing.principals.is_empty() && existing.options.selection().resources.is_empty() {
                 return Err(CommandError::Usage("name the principal or the resource of the ACLs to delete".to_owned()));
             }
             let admin = connect().await?;
@@ -147,7 +147,8 @@ impl Existing {
         let found = admin.describe_acls(&AclFilter { principal, permission, ..AclFilter::default() }).await;
         let mut acls = found.map_err(|error| failed("list the ACLs", error))?;
         acls.retain(|acl| self.principals.is_empty() || self.principals.iter().any(|it| **it == *acl.principal));
-        acls.retain(|acl| self.selection.selects(acl, is_wide));
+        let selection = self.options.selection();
+        acls.retain(|acl| selection.selects(acl, is_wide));
         acls.sort_by(|one, other| one.principal.cmp(&other.principal));
         Ok(acls)
     }

@@ -2,11 +2,11 @@
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use weir_admin::access::users::{access_keys, create_access_key, delete_access_key, user_name};
 use weir_client::{Client, PrivateApiError};
-use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
+use weir_protocol::accounts::AccessKeyListing;
 use weir_protocol::error_code::ErrorCode;
 
-use super::user_name;
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
@@ -70,7 +70,7 @@ pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) 
     match &arguments.action {
         Action::Create { name } => create(client, name, format).await,
         Action::List { name } => {
-            let mut keys = ask_for_all(client).await.map_err(|error| failed("list the access keys", error))?;
+            let mut keys = access_keys(client).await.map_err(|error| failed("list the access keys", error))?;
             keys.retain(|key| name.as_ref().is_none_or(|name| *name == key.user));
             let row = |key: &AccessKeyListing| [key.id.clone(), key.user.clone(), timestamp::format(key.created_ms)];
             match format {
@@ -84,7 +84,7 @@ pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) 
             confirmation.ask(&format!("delete the access key {}?", ids.join(", ")))?;
             let mut deletions = Deletions::of("access key");
             for id in ids {
-                match delete(client, id).await {
+                match delete_access_key(client, id).await {
                     Ok(()) => deletions.deleted(id.clone()),
                     Err(error) if *if_exists && is_absent(&error) => deletions.absent(id.clone()),
                     Err(error) => deletions.failed(failed(&format!("delete the access key {id}"), error)),
@@ -96,11 +96,7 @@ pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) 
 }
 
 async fn create(client: &Client, name: &str, format: Format) -> Result<(), CommandError> {
-    let doing = "create an access key";
-    let answer = client.ask_accounts(&AccountsRequest::CreateAccessKey { user: name.to_owned() }).await;
-    let AccountsResponse::Created(key, secret) = answer.map_err(|error| failed(doing, error))? else {
-        return Err(failed(doing, unexpected()));
-    };
+    let (key, secret) = create_access_key(client, name).await.map_err(|error| failed("create an access key", error))?;
     let (id, secret) = (key.id, String::from_utf8_lossy(secret.expose()));
     if format == Format::Json {
         return output::print_json(&json!({ "id": id, "user": key.user, "secret": secret }));
@@ -111,9 +107,9 @@ async fn create(client: &Client, name: &str, format: Format) -> Result<(), Comma
 
 /// All keys; none of a cluster that has no such thing.
 pub(super) async fn all(client: &Client) -> Result<Vec<AccessKeyListing>, CommandError> {
-    let answer = match ask_for_all(client).await {
+    let answer = match access_keys(client).await {
         // A broker that stops closes the connection too. Then another answers, or none is reached.
-        Err(PrivateApiError::Closed) => ask_for_all(client).await,
+        Err(PrivateApiError::Closed) => access_keys(client).await,
         answer => answer,
     };
     match answer {
@@ -122,26 +118,8 @@ pub(super) async fn all(client: &Client) -> Result<Vec<AccessKeyListing>, Comman
     }
 }
 
-async fn ask_for_all(client: &Client) -> Result<Vec<AccessKeyListing>, PrivateApiError> {
-    match client.ask_accounts(&AccountsRequest::ListAccessKeys).await? {
-        AccountsResponse::AccessKeys(keys) => Ok(keys),
-        _ => Err(unexpected()),
-    }
-}
-
-pub(super) async fn delete(client: &Client, id: &str) -> Result<(), PrivateApiError> {
-    match client.ask_accounts(&AccountsRequest::DeleteAccessKey { id: id.to_owned() }).await? {
-        AccountsResponse::Deleted => Ok(()),
-        _ => Err(unexpected()),
-    }
-}
-
 fn is_absent(error: &PrivateApiError) -> bool {
     matches!(error, PrivateApiError::Client(error) if error.code() == Some(ErrorCode::ResourceNotFound))
-}
-
-fn unexpected() -> PrivateApiError {
-    PrivateApiError::Unanswered("the broker has answered another question".to_owned())
 }
 
 pub(super) fn failed(doing: &str, error: PrivateApiError) -> CommandError {

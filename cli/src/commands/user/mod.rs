@@ -19,6 +19,7 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::deletions::Deletions;
 use crate::output::{self, Format, numbers, words};
+use weir_admin::access::users::{delete_access_key, user_name};
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_admin::text::shell::quoted;
 
@@ -100,12 +101,6 @@ impl Failure for UserError {
     }
 }
 
-/// Takes a user's name also in the form in which ACLs have it.
-fn user_name(text: &str) -> Result<String, String> {
-    let name = text.strip_prefix("User:").unwrap_or(text);
-    if name.is_empty() { Err("it names no user".to_owned()) } else { Ok(name.to_owned()) }
-}
-
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let (format, admin) = (arguments.cluster.output, Admin::new(arguments.cluster.connect().await?));
     match &arguments.action {
@@ -165,7 +160,7 @@ fn list(users: &ScramUsers, keys: &[AccessKeyListing], format: Format) -> Result
 /// Deletes the keys first: each needs a new login, which may be this user's.
 async fn delete(admin: &Admin, name: &str, users: &ScramUsers, keys: &[AccessKeyListing]) -> Result<(), CommandError> {
     for AccessKeyListing { id, .. } in keys.iter().filter(|key| key.user == name) {
-        let deleted = key::delete(admin.client(), id).await;
+        let deleted = delete_access_key(admin.client(), id).await;
         deleted.map_err(|error| key::failed(&format!("delete the access key {id} of {name}"), error))?;
         output::remark(&format!("deleted the access key {id} of {name}"));
     }

@@ -1,0 +1,11 @@
+//! Users, ACLs and quotas as people name them.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `users` | names of users; their access keys |
+//! | `acls` | the ACLs that resources, operations and hosts stand for |
+//! | `quotas` | the owners and the values of quotas |
+
+pub mod acls;
+pub mod quotas;
+pub mod users;
