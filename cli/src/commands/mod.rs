@@ -6,9 +6,11 @@
 mod acl;
 mod bench;
 mod bucket;
+mod client;
 mod cluster;
 pub(crate) mod completions;
 mod config;
+mod console;
 pub(crate) mod consume;
 mod context;
 pub(crate) mod group;
@@ -56,6 +58,8 @@ pub(crate) struct Arguments {
 pub(crate) enum Command {
     /// Run a broker.
     Serve(serve::Arguments),
+    /// Print the address of the console, as a link that signs you in.
+    Console(console::Arguments),
     /// Create, list, describe, alter, trim and delete topics.
     #[command(alias = "topics")]
     Topic(topic::Arguments),
@@ -75,6 +79,9 @@ pub(crate) enum Command {
     /// Show the transactions that keep readers waiting, and abort them.
     #[command(alias = "transactions")]
     Transaction(transaction::Arguments),
+    /// Show who is connected, and which requests were refused.
+    #[command(alias = "clients")]
+    Client(client::Arguments),
     /// Show and change the settings of topics, brokers and groups.
     #[command(alias = "configs")]
     Config(config::Arguments),
@@ -118,6 +125,7 @@ pub(crate) enum Command {
 pub(crate) fn carry_out(command: Command) -> Result<(), CommandError> {
     match command {
         Command::Serve(arguments) => serve::run(&arguments).map_err(CommandError::Serve),
+        Command::Console(arguments) => run(console::run(arguments)),
         Command::Topic(arguments) => run(topic::run(arguments)),
         Command::Produce(arguments) => run_with_schemas(|| produce::run(*arguments)),
         Command::Consume(arguments) => run(consume::run(arguments)),
@@ -125,6 +133,7 @@ pub(crate) fn carry_out(command: Command) -> Result<(), CommandError> {
         Command::Schema(arguments) => run_with_schemas(|| schema::run(arguments)),
         Command::Group(arguments) => run(group::run(arguments)),
         Command::Transaction(arguments) => run(transaction::run(arguments)),
+        Command::Client(arguments) => run(client::run(arguments)),
         Command::Config(arguments) => run(config::run(arguments)),
         Command::Security(arguments) => run(security::run(arguments)),
         Command::User(arguments) => run(user::run(arguments)),

@@ -1,0 +1,68 @@
+//! `weir client`: who is connected, and which requests were refused. Kafka has no API for either.
+
+mod list;
+mod refusals;
+
+use clap::{Args, Subcommand};
+use weir_admin::brokers::{self, Answers, Unanswered};
+use weir_insight::refusals::ListRefusals;
+use weir_protocol::ids::BrokerId;
+
+use crate::connection::ClusterOptions;
+use crate::error::{CommandError, Failure};
+use crate::input::help::examples;
+
+/// Show who is connected, and which requests were refused.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir client list", "weir client refusals"])]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    cluster: ClusterOptions,
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// List the clients with their libraries, rates, topics and throttles.
+    #[command(alias = "ls", after_help = examples!["weir client list", "weir client list --topic orders -o json"])]
+    List(list::Arguments),
+    /// List the last refusals: by an ACL, at a login, or by a schema.
+    #[command(after_help = examples!["weir client refusals"])]
+    Refusals,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot ask broker {0}: {1}")]
+struct Missing(BrokerId, Unanswered);
+
+impl Failure for Missing {
+    fn hint(&self) -> Option<String> {
+        let is_unreached = !matches!(self.1, Unanswered::Closed | Unanswered::Refused(_));
+        is_unreached.then(|| "`weir health` tells the state of the brokers".to_owned())
+    }
+}
+
+pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
+    let (format, client) = (arguments.cluster.output, arguments.cluster.connect().await?);
+    let failed = |error| CommandError::client("find the brokers", error);
+    match arguments.action {
+        Action::List(wanted) => {
+            let all = brokers::ask_all(&client, &wanted.question()).await.map_err(failed)?;
+            report(all, |answers| list::print(answers, format))
+        }
+        Action::Refusals => {
+            let all = brokers::ask_all(&client, &ListRefusals {}).await.map_err(failed)?;
+            report(all, |answers| refusals::print(answers, format))
+        }
+    }
+}
+
+/// Prints the answers that came. Then fails if any is missing, so that no script takes a part for the whole.
+fn report<A>(all: Answers<A>, print: impl FnOnce(Vec<A>) -> Result<(), CommandError>) -> Result<(), CommandError> {
+    if !all.answers.is_empty() {
+        print(all.answers.into_values().collect())?;
+    }
+    let errors = Vec::from_iter(all.missing.into_iter().map(|(broker, cause)| Missing(broker, cause).into()));
+    if errors.is_empty() { Ok(()) } else { Err(CommandError::Several(errors)) }
+}
