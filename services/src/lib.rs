@@ -9,11 +9,13 @@
 //! | `pool` | the Kafka clients that act for users |
 //! | `registry` | the schema registry |
 //! | `validation` | the check of records against the registry, for the broker |
+//! | `decoding` | records with a schema as JSON, for the broker's search |
 //! | `rest` | records over HTTP |
 //! | `console` | the pages for people |
 //! | `services` | puts them together |
 
 mod console;
+mod decoding;
 mod pool;
 mod registry;
 mod rest;

@@ -46,21 +46,32 @@ impl Part {
     /// Its JSON, or the reason why it does not fit `schema`.
     pub fn decode(self, record: &Record, schema: &Schema, style: JsonStyle) -> Result<Bytes, String> {
         let frame = self.frame(record).ok_or("it names no schema")?;
-        let framed_as = |format| {
-            let ((message, payload), mut json) = (frame.content(format)?, Vec::new());
-            schema.decode(&message, payload, style, &mut json).map(|()| json.into())
-        };
-        match framed_as(schema.format()) {
-            // The client of kafkajs writes no path of a message. A path up to three deep cannot be mistaken for a field.
-            Err(error) if self.tag(record).is_none() && schema.format() == Format::Protobuf => {
-                framed_as(Format::Avro).or(Err(error.0))
-            }
-            outcome => outcome.map_err(|error| error.0),
-        }
+        let mut json = Vec::new();
+        write_json(frame, self.tag(record).is_none(), schema, style, &mut json).map(|()| json.into())
     }
 
     fn tag(self, record: &Record) -> Option<&[u8]> {
         record.headers.iter().rfind(|(name, _)| name == self.header())?.1.as_deref()
+    }
+}
+
+/// Replaces `json` by the JSON of a payload. `is_prefix` tells that its id precedes it, and is not in a header.
+pub fn write_json(
+    frame: Frame<'_>,
+    is_prefix: bool,
+    schema: &Schema,
+    style: JsonStyle,
+    json: &mut Vec<u8>,
+) -> Result<(), String> {
+    let mut framed_as = |format| {
+        let (message, payload) = frame.content(format)?;
+        json.clear();
+        schema.decode(&message, payload, style, json)
+    };
+    match framed_as(schema.format()) {
+        // The client of kafkajs writes no path of a message. A path up to three deep cannot be mistaken for a field.
+        Err(error) if is_prefix && schema.format() == Format::Protobuf => framed_as(Format::Avro).or(Err(error.0)),
+        outcome => outcome.map_err(|error| error.0),
     }
 }
 

@@ -1,0 +1,28 @@
+//! Searches a topic, or reads it in pages: the leaders scan, and this side merges their matches by time.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `query` | the wish of a user, and its command line |
+//! | `driver` | the shell: rounds of steps at all leaders, metadata, pauses |
+//! | `merge` | the core: the next record, the next steps, the bound on memory |
+//! | `cursor` | the state of one partition |
+//! | `position` | the text from which a search continues |
+//! | `coverage` | the account of all that was searched and was not |
+//!
+//! The records of a partition keep their order. Partitions are merged by timestamp, which is exact as far as the
+//! timestamps in each of them ascend.
+
+mod coverage;
+mod cursor;
+mod driver;
+mod merge;
+mod position;
+mod query;
+#[cfg(test)]
+mod tests;
+
+pub use coverage::{Coverage, PartitionCoverage};
+pub use driver::{MAX_MEMORY_BYTES, MAX_PAGE_BYTES, Search, SearchError};
+pub use position::Position;
+pub use query::Query;
+pub use weir_insight::search::{Bound, Direction, FieldCondition, Filter, Found, HeaderCondition};

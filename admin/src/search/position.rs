@@ -1,0 +1,84 @@
+//! The text from which a search continues. It is Base64 for URLs, of:
+//!
+//! ```text
+//! version (1 byte)   scope (4)   a zigzag varint for each partition   checksum (4)
+//! ```
+//!
+//! A varint is the partition's offset minus that of the one before, since partitions mostly grow alike. The offset -1
+//! means that the search has not reached the partition.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use weir_client::murmur2;
+use weir_protocol::ids::TopicId;
+
+use super::Query;
+
+const VERSION: u8 = 1;
+
+/// The place just behind the records that a search has handed out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Position {
+    /// See [`scope`].
+    pub(super) scope: [u8; 4],
+    /// The edge of the remaining offsets in each chosen partition, by ascending index.
+    pub(super) offsets: Vec<Option<i64>>,
+}
+
+/// A hash of all that gives the offsets their meaning: the topic, the direction and the choice of partitions.
+pub(super) fn scope(topic_id: TopicId, query: &Query) -> [u8; 4] {
+    let mut bytes = topic_id.as_bytes().to_vec();
+    bytes.push(query.direction as u8);
+    bytes.extend(query.partitions.iter().flat_map(|index| index.to_be_bytes()));
+    murmur2(&bytes).to_be_bytes()
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (mut bytes, mut previous) = (vec![VERSION], 0);
+        bytes.extend(self.scope);
+        for offset in self.offsets.iter().map(|offset| offset.unwrap_or(-1)) {
+            write_varint(offset.wrapping_sub(previous), &mut bytes);
+            previous = offset;
+        }
+        bytes.extend(murmur2(&bytes).to_be_bytes());
+        f.write_str(&BASE64_URL_SAFE_NO_PAD.encode(bytes))
+    }
+}
+
+impl FromStr for Position {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let position = BASE64_URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| read(&bytes));
+        position.ok_or_else(|| "this is no position of a search: copy all of it, or begin the search again".to_owned())
+    }
+}
+
+fn read(bytes: &[u8]) -> Option<Position> {
+    let (body, _) = bytes.split_last_chunk().filter(|(body, checksum)| murmur2(body).to_be_bytes() == **checksum)?;
+    let (&scope, mut rest) = body.strip_prefix(&[VERSION])?.split_first_chunk()?;
+    let (mut offsets, mut offset) = (Vec::new(), 0_i64);
+    while !rest.is_empty() {
+        offset = offset.wrapping_add(read_varint(&mut rest)?);
+        offsets.push((offset >= 0).then_some(offset));
+    }
+    Some(Position { scope, offsets })
+}
+
+fn write_varint(number: i64, bytes: &mut Vec<u8>) {
+    let mut zigzag = ((number << 1) ^ (number >> 63)) as u64;
+    while zigzag >= 0x80 {
+        bytes.push(zigzag as u8 | 0x80);
+        zigzag >>= 7;
+    }
+    bytes.push(zigzag as u8);
+}
+
+fn read_varint(rest: &mut &[u8]) -> Option<i64> {
+    let last = rest.iter().take(10).position(|byte| byte & 0x80 == 0)?;
+    let zigzag = rest.split_off(..=last)?.iter().rev().fold(0, |value, byte| value << 7 | u64::from(byte & 0x7f));
+    Some((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
+}

@@ -1,0 +1,100 @@
+//! The conditions of a search, and their texts. They are data: a broker runs no script and no regular expression.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// The most conditions on headers and fields.
+const MAX_CONDITIONS: usize = 16;
+/// The longest text in a condition.
+const MAX_TEXT_BYTES: usize = 4096;
+
+/// A record matches if it meets all conditions. Upper and lower case differ.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+// A broker that skipped a condition of a later release would answer with wrong records.
+#[serde(deny_unknown_fields)]
+pub struct Filter {
+    /// The whole key, as it is stored or as its schema decodes it.
+    pub key: Option<String>,
+    /// A part of the key, of the value or of a header.
+    pub text: Option<String>,
+    /// Conditions on headers.
+    pub headers: Vec<HeaderCondition>,
+    /// Conditions on fields of the value.
+    pub fields: Vec<FieldCondition>,
+}
+
+impl Filter {
+    /// Whether every record matches.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Refuses a filter beyond the limits.
+    pub fn check(&self) -> Result<(), String> {
+        if self.headers.len() + self.fields.len() > MAX_CONDITIONS {
+            return Err(format!("a search takes at most {MAX_CONDITIONS} headers and fields: leave some out"));
+        }
+        let headers = self.headers.iter().flat_map(|header| header.value.iter().chain([&header.name]));
+        let fields = self.fields.iter().flat_map(|field| [&field.path, &field.value]);
+        if headers.chain(fields).chain(&self.key).chain(&self.text).any(|text| text.len() > MAX_TEXT_BYTES) {
+            return Err(format!("a search takes texts of at most {MAX_TEXT_BYTES} bytes: search for a part"));
+        }
+        Ok(())
+    }
+}
+
+/// `NAME` or `NAME=VALUE`: the record has such a header.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeaderCondition {
+    pub(super) name: String,
+    pub(super) value: Option<String>,
+}
+
+impl FromStr for HeaderCondition {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (name, value) = text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
+        if name.is_empty() {
+            return Err("write NAME or NAME=VALUE, such as source=web".to_owned());
+        }
+        Ok(Self { name: name.to_owned(), value: value.map(str::to_owned) })
+    }
+}
+
+impl fmt::Display for HeaderCondition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)?;
+        self.value.iter().try_for_each(|value| write!(f, "={value}"))
+    }
+}
+
+/// `PATH=VALUE`: the value is JSON or has a schema, and has this string, number, boolean or null at the dotted path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FieldCondition {
+    pub(super) path: String,
+    pub(super) value: String,
+}
+
+impl FromStr for FieldCondition {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        // The operators of other consoles would find nothing, without a word.
+        let is_operator = |path: &str, value: &str| path.ends_with(['!', '<', '>', ' ']) || value.starts_with('=');
+        match text.split_once('=') {
+            Some((path, value)) if !path.split('.').any(str::is_empty) && !is_operator(path, value) => {
+                Ok(Self { path: path.to_owned(), value: value.to_owned() })
+            }
+            _ => Err("write PATH=VALUE, such as customer.id=42; there is no other operator".to_owned()),
+        }
+    }
+}
+
+impl fmt::Display for FieldCondition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.path, self.value)
+    }
+}
