@@ -49,7 +49,7 @@ fn permission(acl: &Acl) -> Markup {
 fn without_authoriser() -> Page {
     Page::new("ACLs").content(parts::empty(
         "Every client may do everything",
-        "ACLs need authorizer.class.name on every node. This command makes the files of a cluster with TLS, logins and ACLs.",
+        "ACLs need authorizer.class.name on every node. This command makes the files of a secured cluster.",
         Command::new("security init"),
     ))
 }

@@ -52,13 +52,13 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(|row| format!("{} {}", in_words(row.entity), row.name))
         .empty(parts::empty(
             "No quotas",
-            "A quota slows a client down before it crowds out the others. The list of clients shows whom it holds back.",
+            "A quota slows a client down before it crowds out the others. The list of clients shows who waits.",
             Command::new("quota set").word("producer_byte_rate=10MiB").option("for-client-id", DEFAULT),
         ));
     let page = Page::new("Quotas").remark(figures::count(rows.len())).refreshed();
     Ok(page.button(can_change, "Set a quota", visit.link("new-quota")).content(html! {
         (listing)
-        (without_logins(visit, "Quotas can tell them apart only by client id, which each client chooses, or by address."))
+        (without_logins(visit, "Quotas can tell them apart only by client id or by address."))
     }))
 }
 

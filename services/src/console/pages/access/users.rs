@@ -88,5 +88,7 @@ fn buttons(visit: &Visit, (name, account): &Row, can_change: bool) -> Markup {
         (can_change && !account.mechanisms.is_empty(), "Change password", form("password")),
         (can_change, "Delete", form("delete")),
     ];
-    html! { @for (is_offered, label, link) in buttons { @if is_offered { " " a.button.small href=(link) { (label) } } } }
+    html! {
+        @for (is_offered, label, link) in buttons { @if is_offered { " " a.button.small href=(link) { (label) } } }
+    }
 }

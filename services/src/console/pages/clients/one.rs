@@ -34,13 +34,14 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     if all.clients.is_empty() && refused.is_empty() {
         return Err(Problem::not_found("No such client is connected, or it is another user's and you may not see it."));
     }
+    let limits = BTreeSet::from_iter(all.clients.iter().flat_map(|it| &it.throttled_by));
     let quota = visit.link("new-quota").with("for-user", user).with("for-client-id", id);
     let page = Page::new(cells::label(id))
         .below("Clients", visit.link("clients"))
         .remark(html! { "of the user " (text::name(user)) })
         .button(visit.can_change(Operation::AlterConfigs, Resource::Cluster), "Set a quota", quota);
     Ok(page.refreshed().content(html! {
-        @for limit in BTreeSet::from_iter(all.clients.iter().flat_map(|it| &it.throttled_by)) { (throttle(visit, limit)) }
+        @for limit in limits { (throttle(visit, limit)) }
         (list::stats(&all.clients, all.other_connections))
         (topics(visit, "Writes", "writes", all.clients.iter().map(|it| &it.writes)))
         (topics(visit, "Reads", "reads", all.clients.iter().map(|it| &it.reads)))
