@@ -63,13 +63,12 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
     let query = Query { direction: Direction::NewestFirst, cut_bytes: Some(CUT_BYTES), ..query };
     let position = visit.parsed("continue", str::parse::<Position>)?;
     let mut search = Search::start(visit.client(), query, position.as_ref()).await?;
-    let (all, mut rows) = (search.page(LETTERS_PER_PAGE, PATIENCE).await?, Vec::new());
+    let all = search.page(LETTERS_PER_PAGE, PATIENCE).await?;
     search.coverage().gaps().into_iter().for_each(|gap| visit.note_gap(gap));
-    for found in &all {
-        if let Some(letter) = Letter::of(&found.record) {
-            rows.push(Row { found, letter, preview: records::preview(visit, topic, &found.record).await });
-        }
-    }
+    let previews = all.iter().zip(records::previews(visit, topic, &all).await);
+    let rows: Vec<_> = previews
+        .filter_map(|(found, preview)| Some(Row { found, letter: Letter::of(&found.record)?, preview }))
+        .collect();
     let owners: BTreeSet<_> = rows.iter().filter_map(Row::owner).collect();
     let mut bookmarks = Vec::new();
     for owner in owners.into_iter().take(MAX_OWNERS) {

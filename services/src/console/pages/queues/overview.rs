@@ -133,9 +133,8 @@ async fn add_previews(visit: &Visit, rows: &mut [Row<'_>]) -> Result<(), Problem
             cut_bytes: Some(CUT_BYTES),
             ..Query::new(row.topic)
         };
-        if let Some(found) = Search::start(visit.client(), query, None).await?.page(1, PREVIEW_PATIENCE).await?.pop() {
-            row.preview = records::preview(visit, row.topic, &found.record).await;
-        }
+        let found = Search::start(visit.client(), query, None).await?.page(1, PREVIEW_PATIENCE).await?;
+        row.preview = records::previews(visit, row.topic, &found).await.pop().unwrap_or_default();
     }
     Ok(())
 }

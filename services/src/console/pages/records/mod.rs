@@ -8,7 +8,7 @@
 //! | `selection`, `reading` | the search that an address asks for; its memory and errors |
 //! | `schemas`, `content`, `hex` | the schemas that records name; a key or a value for people |
 //! | `list`, `bar`, `histogram`, `rows`, `progress` | the table of records, and its parts |
-//! | `record`, `export` | the page of one record; downloads |
+//! | `record`, `raw`, `export` | the page of one record; its bytes as a file; a selection as a file |
 //! | `headers`, `draft`, `write` | a record in the fields of a form; the forms that write it |
 
 mod bar;
@@ -20,6 +20,7 @@ mod hex;
 mod histogram;
 pub(crate) mod list;
 mod progress;
+mod raw;
 mod reading;
 pub(crate) mod record;
 mod rows;
@@ -27,5 +28,5 @@ mod schemas;
 mod selection;
 pub(crate) mod write;
 
-pub(crate) use rows::preview;
+pub(crate) use rows::previews;
 pub(crate) use selection::link;

@@ -70,10 +70,12 @@ fn value(content: Option<Content>) -> Markup {
     content.map_or_else(|| parts::badge(Tone::Plain, "tombstone"), |it| it.line(VALUE_BYTES))
 }
 
-/// The value of a record as one short decoded line.
-pub(crate) async fn preview(visit: &Visit, topic: &str, record: &Record) -> Markup {
-    let (schemas, record) = (Schemas::for_page(visit, topic, vec![record]).await, record.clone());
-    let size_bytes = record.value.as_ref().map_or(0, |value| value.len());
-    let line = compute(move || value(Content::of(&record, Part::Value, size_bytes, View::Decoded, &schemas))).await;
-    html! { span.preview { (line) } }
+/// The value of each record as one short decoded line.
+pub(crate) async fn previews(visit: &Visit, topic: &str, found: &[Found]) -> Vec<Markup> {
+    let schemas = Schemas::for_page(visit, topic, found.iter().map(|it| &it.record).collect()).await;
+    let records: Vec<_> = found.iter().map(|it| (it.record.clone(), it.value_bytes)).collect();
+    let line = move |(record, size_bytes): (Record, usize)| {
+        html! { span.preview { (value(Content::of(&record, Part::Value, size_bytes, View::Decoded, &schemas))) } }
+    };
+    compute(move || records.into_iter().map(line).collect()).await
 }
