@@ -13,10 +13,13 @@ def factory():
     """Yields a function that starts a cluster. At the end each is stopped, and fails the test if a node has panicked."""
     with ExitStack() as started:
 
-        def start(nodes=1, secured=False, settings=None):
+        def start(nodes=1, secured=False, settings=None, by_node=None):
             folder = tempfile.mkdtemp(prefix="weir-console-")
             started.callback(shutil.rmtree, folder, ignore_errors=True)
-            return started.enter_context(Cluster(folder, nodes, secured, settings))
+            cluster = Cluster(folder, nodes, secured, settings)
+            for node_id, own in (by_node or {}).items():
+                cluster.nodes[node_id].settings |= own
+            return started.enter_context(cluster)
 
         yield start
 

@@ -358,6 +358,16 @@ class Visitor:
             path += ("&" if "?" in path else "?") + query
         return self.request("GET", path, None, headers, follow)
 
+    def wait_for(self, path):
+        """Returns the page as soon as it comes with status 200."""
+
+        def attempt():
+            page = self.get(path)
+            assert page.status == 200, page
+            return page
+
+        return eventually(attempt)
+
     def post(self, path, fields=None, /, *, headers=None, follow=True, **more):
         return self.request("POST", path, urlencode({**(fields or {}), **more}, doseq=True), headers, follow)
 

@@ -18,6 +18,9 @@ class Route:
     def __str__(self):
         return self.path or "overview"
 
+    def matches(self, path):
+        return re.fullmatch(re.sub(r"\{\w+\}", "[^/]+", f"/console/{self.path}".rstrip("/")), path)
+
     def address(self, names):
         """Fills in the path. The `{group}` of a queue is `names["queue"]`."""
         path = self.path.replace("queues/{group}", "queues/{queue}")
@@ -35,3 +38,9 @@ def parse(source):
 ROUTES = list(parse((ROOT / "services/src/console/routes.rs").read_text()))
 VIEWS = [route for route in ROUTES if route.kind == "View"]
 ACTIONS = [route for route in ROUTES if route.kind == "Action"]
+
+
+def all_called(name, **others):
+    """Returns the names for `Route.address` in a cluster where everything has one name."""
+    kinds = ("topic", "group", "queue", "transaction", "subject", "user", "client")
+    return dict.fromkeys(kinds, name) | {"broker": 1, "partition": 0, "offset": 0} | others

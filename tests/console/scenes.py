@@ -1,11 +1,13 @@
 """States of a cluster that several files need."""
 
 import json
+from contextlib import closing, contextmanager
 from urllib.parse import quote
 
 from confluent_kafka import KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from harness import PATIENCE_S, eventually
+from routes import all_called
 
 
 def call(cluster, path, document):
@@ -34,6 +36,12 @@ def commit(cluster, group, topic, offsets):
 
     eventually(attempt)
     consumer.close()
+
+
+def committed(cluster, group, topic):
+    """Returns the group's offset in partition 0."""
+    with closing(cluster.consumer(group)) as consumer:
+        return consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)[0].offset
 
 
 def receive(cluster, queue):
@@ -72,3 +80,18 @@ def slow_move(cluster, topic):
     cluster.settle()
     cluster.produce(topic, [bytes(200_000)] * 40)
     cluster.weir("partition", "move", f"{topic}-0=1,3")
+
+
+@contextmanager
+def one_of_each(cluster, name):
+    """Makes something for every view to show, and yields the names for `Route.address`. Each begins with `name`."""
+    cluster.weir("topic", "create", name, "--partitions", 3)
+    queue_with_dead_letters(cluster, f"{name}-queue", [f"{name}-job"])
+    cluster.produce(name, [{"value": f"{name}-content", "partition": it} for it in range(3)])
+    commit(cluster, name, name, [0, 0, 0])
+    for schema in ('"int"', '"long"'):
+        register(cluster, f"{name}-value", schema)
+    producer = open_transaction(cluster, name, name)
+    user = cluster.admin.name if cluster.admin else "ANONYMOUS"
+    yield all_called(name, queue=f"{name}-queue", subject=f"{name}-value", user=user)
+    producer.purge()

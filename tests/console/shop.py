@@ -42,9 +42,9 @@ NAMES = {
     "queue": "emails",
     "transaction": "invoicing-1",
     "subject": "payments-value",
-    "version": 2,
     "broker": 1,
     "user": "checkout",
+    "client": "checkout-service",
 }
 # The routes that answer with a file or a stream.
 NO_PAGES = ("topics/{topic}/export",)
@@ -54,6 +54,18 @@ VARIANTS = {
     "topic-compacted": "topics/inventory",
     "records-avro": "topics/payments/records",
     "records-empty": "topics/returns/records",
+    "records-search": "topics/orders/records?field=city%3DOslo",
+    "records-live": "topics/orders/records?order=live",
+    "new-topic": "new-topic?name=reviews&partitions=6",
+    "topics-topic-trim": "topics/orders/trim?before=5",
+    "groups-group-reset": "groups/nightly-export/reset?to=latest",
+    "groups-group-delete": "groups/nightly-export/delete",
+    "moves-topic-partition-cancel": "moves/product-images/0/cancel",
+    "new-acl": "new-acl?principal=analytics&operation=consumer&topic=orders&group=analytics",
+    "acls-delete": "acls/delete?principal=User:checkout&operation=write&topic=orders&host=*&permission=allow",
+    "quotas-delete": "quotas/delete?for-user=storefront&quota=producer_byte_rate",
+    "topics-topic-dead-letters": "topics/dlq.emails/dead-letters",
+    "topics-topic-redrive": "topics/dlq.emails/redrive?to=emails",
     "group-lagging": "groups/analytics",
 }
 PAYMENT_FIELDS = [
@@ -88,7 +100,7 @@ def avro(value):
 
 
 class Shop:
-    """The shop stands still between calls of `trade`."""
+    """The shop stands still between its steps."""
 
     def __init__(self, cluster):
         self.cluster, self.random, self.steps = cluster, random.Random(1), itertools.count()
@@ -163,19 +175,22 @@ class Shop:
                 self.producers[writer].produce(topic, value, key, headers={"trace-id": self.random.randbytes(8).hex()})
             self.producers[writer].poll(0)
 
+    def step(self):
+        """Writes and reads for a moment. A third member of `billing` comes and goes."""
+        step = next(self.steps)
+        self._write(STEP_S, step * STEP_S)
+        for consumer, rate in self.members:
+            consumer.consume(round(rate * STEP_S), 0)
+        if step % STEPS_PER_REBALANCE == 0:
+            if len(self.members) > len(MEMBERS):
+                self.members.pop()[0].close()
+            else:
+                self.members.append(self._join(3, *MEMBERS[0]))
+        time.sleep(STEP_S - time.monotonic() % STEP_S)
+
     def trade(self, is_over):
-        """Writes and reads until `is_over()`. A third member of `billing` comes and goes."""
         while not is_over():
-            step = next(self.steps)
-            self._write(STEP_S, step * STEP_S)
-            for consumer, rate in self.members:
-                consumer.consume(round(rate * STEP_S), 0)
-            if step % STEPS_PER_REBALANCE == 0:
-                if len(self.members) > len(MEMBERS):
-                    self.members.pop()[0].close()
-                else:
-                    self.members.append(self._join(3, *MEMBERS[0]))
-            time.sleep(STEP_S - time.monotonic() % STEP_S)
+            self.step()
 
     def close(self):
         for consumer, _ in self.members:

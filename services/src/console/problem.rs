@@ -78,6 +78,7 @@ impl From<ClientError> for Problem {
             ClientError::Refused { code, subject, .. } => {
                 Self::coded(Some(*code), format_args!("The cluster refused {subject}: {}", code.message()))
             }
+            _ if error.is_unknown_topic() => Self::not_found(error),
             _ => Self::coded(error.code(), &error),
         }
     }

@@ -1,0 +1,116 @@
+"""For each action in the table of routes: the state that it needs, its fields, and a way to see its effect."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import scenes
+
+
+@dataclass(frozen=True)
+class Case:
+    """NAME in a text stands for the one name of the case's topic, group, subject or user."""
+
+    # Takes the cluster and the name. Its result is kept until the case ends.
+    prepare: Callable
+    # The fields of the form, as a query.
+    fields: str
+    # A command whose output the action changes.
+    probe: str
+    # The rights that the action needs beside that of its row. For a `Named` row, the first one decides.
+    needs: str = ""
+    destroys: bool = False
+
+
+def nothing(_cluster, _name):
+    pass
+
+
+def command(line):
+    return lambda cluster, name: cluster.shell(line.replace("NAME", name))
+
+
+def topic(cluster, name):
+    cluster.weir("topic", "create", name)
+    cluster.produce(name, ["one"])
+
+
+def dead_letter_topic(cluster, name):
+    cluster.weir("topic", "create", f"{name}-origin")
+    cluster.weir("topic", "create", name)
+    origin = {"topic": f"{name}-origin", "partition": "0", "offset": "0"}
+    cluster.produce(name, [{"value": "one", "headers": {f"__connect.errors.{key}": it for key, it in origin.items()}}])
+
+
+def group(cluster, name):
+    topic(cluster, name)
+    scenes.commit(cluster, name, name, [0])
+
+
+def queue(cluster, name):
+    cluster.weir("queue", "create", name)
+    cluster.produce(name, ["one"])
+
+
+def dead_letter(cluster, name):
+    scenes.queue_with_dead_letters(cluster, name, ["one"])
+
+
+def transaction(cluster, name):
+    topic(cluster, name)
+    return scenes.open_transaction(cluster, name, name)
+
+
+def subject(cluster, name):
+    scenes.register(cluster, name, '"int"')
+
+
+user = command("weir user create NAME")
+
+RECORDS = "weir consume NAME --from earliest --exit-at-end"
+TOPICS = "weir topic list NAME"
+GROUPS = "weir group list NAME"
+SUBJECTS = "weir schema list NAME"
+USERS = "weir user list"
+ACLS = "weir acl list NAME"
+QUOTAS = "weir quota list --for-user NAME"
+QUOTA = "for-user=NAME&quota=producer_byte_rate"
+PASSWORD = "password=a-new-password&again=a-new-password"
+LOGIN = "WEIR_PASSWORD=a-new-password weir topic list --user NAME; echo $?"
+
+CASES = {
+    "moves/{topic}/{partition}/cancel": Case(scenes.slow_move, "", "weir partition moves", destroys=True),
+    "new-topic": Case(nothing, "name=NAME", TOPICS, "Topic(Create)"),
+    "topics/{topic}/change": Case(topic, "retention.ms=400d", "weir config get topic NAME"),
+    "topics/{topic}/grow": Case(topic, "partitions=2", TOPICS, destroys=True),
+    "topics/{topic}/trim": Case(topic, "before=1", RECORDS, destroys=True),
+    "topics/{topic}/delete": Case(topic, "", TOPICS, destroys=True),
+    "topics/{topic}/write": Case(topic, "value=two", RECORDS),
+    "topics/{topic}/records/{partition}/{offset}/again": Case(topic, "", RECORDS, "Topic(Write)"),
+    "topics/{topic}/redrive": Case(
+        dead_letter_topic, "to=NAME-origin", RECORDS.replace("NAME", "NAME-origin"), "Topic(Write) Group(Read)"
+    ),
+    "groups/{group}/reset": Case(group, "to=latest", GROUPS, "Topic(Read)", destroys=True),
+    "groups/{group}/delete": Case(group, "", GROUPS, destroys=True),
+    "queues/{group}/reset": Case(queue, "to=latest", GROUPS, "Topic(Read)", destroys=True),
+    "queues/{group}/delete": Case(queue, "", GROUPS, destroys=True),
+    "queues/{group}/redrive": Case(dead_letter, "", RECORDS, "Topic(Write) Topic(Read) Group(Read) Group(DescribeConfigs)"),
+    "transactions/{transaction}/abort": Case(
+        transaction, "", "weir transaction list NAME | awk '/Ongoing/ { print $1 }'", destroys=True
+    ),
+    "new-schema": Case(nothing, 'subject=NAME&schema="int"', SUBJECTS, "Subject(Write)"),
+    "compatibility": Case(nothing, "level=none", "weir schema config"),
+    "schemas/{subject}/compatibility": Case(subject, "level=full", "weir schema config NAME"),
+    "schemas/{subject}/delete": Case(subject, "", SUBJECTS, destroys=True),
+    "new-user": Case(nothing, f"name=NAME&{PASSWORD}", USERS),
+    "users/{user}/password": Case(user, PASSWORD, LOGIN, destroys=True),
+    "users/{user}/delete": Case(user, "", USERS, destroys=True),
+    "new-acl": Case(nothing, "principal=NAME&operation=read&topic=NAME", ACLS),
+    "acls/delete": Case(
+        command("weir acl allow NAME --topic NAME --operation read"),
+        "principal=User:NAME&operation=read&topic=NAME&host=*&permission=allow",
+        ACLS,
+        destroys=True,
+    ),
+    "new-quota": Case(nothing, f"{QUOTA}&value=1MB", QUOTAS),
+    "quotas/delete": Case(command("weir quota set --for-user NAME producer_byte_rate=1MB"), QUOTA, QUOTAS, destroys=True),
+}
