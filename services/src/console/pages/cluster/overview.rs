@@ -37,7 +37,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let charts = html! { (past.traffic()) @if sees_cluster { (past.lag()) (past.resources()) } };
     let content = html! {
         (findings::section(&survey, sees_cluster))
-        @if is_empty { (first_steps(visit, &brokers)) } @else { (stats(&brokers, &survey.metadata, &past, sees_cluster)) }
+        @if is_empty {
+            (first_steps(visit, &brokers))
+        } @else {
+            (stats(&brokers, &survey.metadata, &past, sees_cluster))
+        }
         (picture.section(&brokers))
         @if let Some(size) = &size { (scaling::section(visit, size, &past)) }
         @if !is_empty {
@@ -96,7 +100,9 @@ fn first_steps(visit: &Visit, brokers: &[Broker]) -> Markup {
         ("Read it", "weir consume orders --from earliest"),
     ];
     let content = html! {
-        ol #first-steps { @for (step, command) in steps { li.card.stack { strong { (step) } (parts::command(command)) } } }
+        ol #first-steps {
+            @for (step, command) in steps { li.card.stack { strong { (step) } (parts::command(command)) } }
+        }
         p.muted { "Any Kafka client can do the same, with " code { "bootstrap.servers=" (text::plain(address)) } "." }
     };
     let can_create = visit.can_change(Operation::Create, Resource::Cluster);

@@ -2,9 +2,11 @@
 //!
 //! Both come from the last samples of the brokers, so their cost does not grow with the cluster.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maud::{Markup, html};
+use tokio::time::timeout;
 use weir_admin::health::{Answer, NoAnswer, Reader};
 use weir_insight::groups::SHARE;
 use weir_insight::history::{Lag, Rates};
@@ -19,6 +21,8 @@ use crate::console::visit::Visit;
 /// that are abandoned lag more than those in use.
 pub(super) const CANDIDATES: usize = 200;
 const ROWS: usize = 5;
+/// The longest wait for coordinators. In a cluster that has lost its majority, the client would try until its own timeout.
+const PATIENCE: Duration = Duration::from_secs(1);
 
 pub(super) struct LaggingGroup {
     name: String,
@@ -30,16 +34,19 @@ pub(super) struct LaggingGroup {
 
 /// Groups with members come first, and then those whose records are oldest.
 pub(super) async fn lagging_groups(visit: &Visit, past: &Past) -> Vec<LaggingGroup> {
-    let lags = Vec::from_iter(past.answers.values().flat_map(|it| &it.groups));
+    // Two brokers may name a group that has just changed its coordinator.
+    let lags: BTreeMap<_, _> = past.answers.values().flat_map(|it| &it.groups).map(|(name, lag)| (name, lag)).collect();
     if lags.is_empty() {
         return Vec::new();
     }
-    let names = Vec::from_iter(lags.iter().map(|(name, _)| name.as_str()));
-    let mut described = visit.admin().describe_groups_of_any_type(&names).await;
-    described.retain(|_, it| !it.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::GroupIdNotFound)));
+    let names = Vec::from_iter(lags.keys().map(|name| name.as_str()));
+    let described = timeout(PATIENCE, visit.admin().describe_groups_of_any_type(&names)).await.unwrap_or_default();
     let mut groups = Vec::from_iter(lags.into_iter().filter_map(|(name, lag)| {
-        let group = described.remove(name)?.ok();
-        let is_queue = group.as_ref().is_some_and(|it| it.group_type == SHARE);
+        let group = match described.get(name) {
+            Some(Err(error)) if error.code() == Some(ErrorCode::GroupIdNotFound) => return None,
+            answer => answer.and_then(|it| it.as_ref().ok()),
+        };
+        let is_queue = group.is_some_and(|it| it.group_type == SHARE);
         Some(LaggingGroup { name: name.clone(), lag: *lag, is_queue, members: group.map(|it| it.members.len()) })
     }));
     groups.sort_by(|one, other| other.lag.seconds.total_cmp(&one.lag.seconds));

@@ -51,16 +51,18 @@ impl Picture<'_> {
             _ => broker.state(),
         };
         let name = html! { strong { "Broker " (broker.id.get()) } };
+        let link = self.visit.link("brokers").join(broker.id);
+        let partitions = figures::counted(broker.replicas, "partition");
         let rates = self.past.present_on(broker.id).map(|it| it.rates);
         html! {
             div.card.tile.down[broker.is_down] {
                 div {
-                    @if self.has_links { a href=(self.visit.link("brokers").join(broker.id)) { (name) } } @else { (name) }
+                    @if self.has_links { a href=(link) { (name) } } @else { (name) }
                     span { @if broker.is_controller() { (parts::badge(Tone::Plain, "controller")) " " } (state) }
                 }
                 small {
                     span { "Leads" }
-                    span { (figures::count(broker.leaders)) " of its " (figures::counted(broker.replicas, "partition")) }
+                    span { (figures::count(broker.leaders)) " of its " (partitions) }
                 }
                 @if let Some(rates) = rates {
                     small {
