@@ -41,7 +41,7 @@ def test_a_topic_names_its_writers_over_all_brokers(secured):
     page = secured.visitor().get(f"topics/{topic}")
     [row] = page.rows("writers")
     assert row["Client"].startswith(name) and libversion()[0] in row["Library"]
-    assert (row["User"], row["Host"], row["Acks"], row["Records"]) == (user.name, "127.0.0.1", "all", "4")
+    assert (row["User"], row["Acks"], row["Records"]) == (f"{user.name} 127.0.0.1", "all", "4")
     assert page.rows("readers") == [], "followers are no readers"
     one = secured.visitor().get(page.link(name))
     assert {row["Topic"]: row["Records"] for row in one.rows("writes")} == {topic: "4", other: "1"}
@@ -120,7 +120,7 @@ def test_a_user_sees_only_own_clients_and_no_name_of_a_closed_topic(secured):
 
     assert {client["identity"]["user"] for client in secured.json("client", "list", "--internal", user=user)} == {user.name}
     page = secured.visitor(user).get(f"topics/{topic}")
-    assert [row["User"] for row in page.rows("writers")] == [user.name] and "your own user" in page
+    assert [row["User"] for row in page.rows("writers")] == [f"{user.name} 127.0.0.1"] and "your own user" in page
     assert secured.visitor(user).get(f"clients/admin/{name}").status == 404
     page = secured.visitor(user).get("clients/refusals")
     assert {row["User"] for row in page.rows("refusals")} == {user.name}

@@ -18,14 +18,10 @@ pub(super) fn listing<'a>(visit: &'a Visit, name: &'static str, clients: &'a [Cl
         let (user, id) = (&client.identity.user, &client.identity.client_id);
         html! { a href=(visit.link("clients").join(user).join(id)) { (text::name(label(id))) } (badges(client)) }
     };
+    let user = |it: &Client| html! { (text::name(&it.identity.user)) small { (it.identity.host) } };
     Listing::new(visit, name, clients)
         .column(Column::text("Client", link).sorted_by(|it| it.identity.client_id.clone()))
-        .column(
-            Column::text("User", |it: &Client| text::name(&it.identity.user)).sorted_by(|it| it.identity.user.clone()),
-        )
-        .column(
-            Column::text("Host", |it: &Client| it.identity.host.to_string()).sorted_by(|it| it.identity.host).minor(),
-        )
+        .column(Column::text("User", user).sorted_by(|it| (it.identity.user.clone(), it.identity.host)))
         .column(Column::text("Library", library).sorted_by(|it| it.identity.library.clone()).minor())
 }
 
@@ -44,7 +40,10 @@ pub(super) fn badges(client: &Client) -> Markup {
 }
 
 pub(super) fn library(client: &Client) -> Markup {
-    text::name(client.identity.library.as_deref().unwrap_or(figures::NONE))
+    match client.identity.library.as_deref().and_then(|library| library.split_once(' ')) {
+        Some((name, version)) => html! { (text::name(name)) small { (text::name(version)) } },
+        None => html! { (figures::NONE) },
+    }
 }
 
 pub(super) fn acks(client: &Client) -> String {

@@ -19,12 +19,12 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         ("Applications", visit.here().without("internal"), !with_internal),
         ("With nodes and console", visit.here().with("internal", "yes"), with_internal),
     ];
+    let connections = |it: &Client| html! { (it.connections) small { "first " (figures::ago(it.since_ms)) } };
     let listing = cells::listing(visit, "clients", &all.clients)
         .column(traffic(visit, "Writes", |it| &it.writes))
         .column(traffic(visit, "Reads", |it| &it.reads))
         .column(Column::text("Acks", cells::acks).sorted_by(|it| it.acks).minor())
-        .column(Column::number("Connections", |it: &Client| it.connections).sorted_by(|it| it.connections).minor())
-        .column(Column::number("Since", |it: &Client| figures::ago(it.since_ms)).sorted_by(|it| it.since_ms).minor())
+        .column(Column::number("Connections", connections).sorted_by(|it| it.connections).minor())
         // The brokers have applied the filter, also to the clients and topics that their answers leave out.
         .filter(|_| filter.to_owned())
         .tools(parts::choices("Kinds of clients", kinds))
