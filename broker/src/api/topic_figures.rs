@@ -2,7 +2,7 @@
 
 use tokio::task::coop::consume_budget;
 use weir_client::host::SCHEMAS_TOPIC;
-use weir_controller::image::{self, PartitionRegistration};
+use weir_controller::image::{self, MetadataImage, PartitionRegistration};
 use weir_insight::Outcome;
 use weir_insight::topics::{Answer, Replica, State, Topic, Topics, Uploaded};
 
@@ -25,12 +25,12 @@ pub(super) fn handle(call: PrivateCall) -> Dispatch {
 }
 
 async fn all(call: &PrivateCall) -> Answer {
-    let mut answer = Answer::default();
-    for topic in call.broker.image().topics_from("") {
+    let (image, mut answer) = (call.broker.image(), Answer::default());
+    for topic in image.topics_from("") {
         // Lets the other connections of this thread run between two stretches of topics.
         consume_budget().await;
         if call.allows(Operation::Describe, Resource::Topic(&topic.name)) {
-            answer.topics.extend(figures(call, topic));
+            answer.topics.extend(figures(call, &image, topic));
         }
     }
     answer
@@ -49,11 +49,11 @@ async fn one(call: &PrivateCall, name: &str) -> Outcome<Topics> {
             replicas.push(Replica { cleaning, ..replica(&partition, registration) });
         }
     }
-    Ok(Answer { topics: Vec::from_iter(figures(call, topic)), replicas })
+    Ok(Answer { topics: Vec::from_iter(figures(call, &image, topic)), replicas })
 }
 
 /// `None` for a topic that other brokers tell of.
-fn figures(call: &PrivateCall, topic: &image::Topic) -> Option<Topic> {
+fn figures(call: &PrivateCall, image: &MetadataImage, topic: &image::Topic) -> Option<Topic> {
     let (name, mut is_here) = (&*topic.name, false);
     let mut figures = Topic {
         name: topic.name.clone(),
@@ -63,7 +63,8 @@ fn figures(call: &PrivateCall, topic: &image::Topic) -> Option<Topic> {
         ..Topic::default()
     };
     for (index, registration) in topic.partitions() {
-        if !registration.has_leader() {
+        // A broker that has stopped cleanly stays the leader of the partitions that no other can lead.
+        if image.broker(registration.leader).is_none_or(|leader| leader.fenced) {
             figures.state = State::Offline;
         }
         let Some(partition) = call.broker.partitions.get(topic.id, index) else { continue };
