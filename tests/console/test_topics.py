@@ -104,6 +104,7 @@ def test_partitions_in_trouble_come_first_also_if_all_their_brokers_are_down(new
 def test_a_compacted_topic_tells_its_last_pass(laptop):
     topic, visitor = laptop.topic(settings={"cleanup.policy": "compact"}), laptop.visitor()
     laptop.produce(topic, [{"key": "k", "value": "v"}] * 9)
+    eventually(lambda: visitor.get(f"topics/{topic}").facts["Next pass"])
     page = visitor.get(f"topics/{topic}")
     assert page.facts["Records expire"] == "never"
     page.run_command(page.commands.index(f"weir topic clean {topic}"))
@@ -176,7 +177,7 @@ def test_only_a_change_that_deletes_records_asks_first(laptop):
     page = visitor.preview(path, unset="retention.ms")
     assert page.facts["retention.ms"] == "86400000 (1d) → 604800000 (7d)" and not page.select(".loss")
     page.run_command()
-    assert setting(visitor, topic, "retention.ms")["Set by"] == "default"
+    assert {"Value": "604800000 (7d)", "Set by": "default"}.items() <= setting(visitor, topic, "retention.ms").items()
 
 
 def test_partitions_are_added_after_a_warning_about_keys(laptop):
@@ -195,8 +196,10 @@ def test_a_trim_shows_the_offsets_that_it_deletes(laptop):
     laptop.shell(page.commands[0] + " --yes")
     visitor.act(page.path, before=1, sure=True)
     assert sorted(values(laptop, topic)) == list("bcz")
-    visitor.act(f"topics/{topic}/change", {"cleanup.policy": "compact", "settings": "min.compaction.lag.ms=1d"}, sure=True)
-    assert "add delete to its cleanup.policy" in visitor.act(page.path, before="latest", sure=True)
+
+    topic = laptop.topic(settings={"cleanup.policy": "compact"})
+    laptop.produce(topic, [{"key": "k", "value": "v"}])
+    assert "add delete to its cleanup.policy" in visitor.act(f"topics/{topic}/trim", before="latest", sure=True)
 
 
 def test_a_deletion_asks_first_and_spares_a_new_topic_of_the_same_name(laptop):

@@ -13,15 +13,20 @@ const SOONER: &str = "Compaction will delete replaced records or tombstones soon
 const IN_BUCKET: &str = "The records that are only in the bucket will be deleted.";
 const BY_ELECTION: &str = "An election of a replica that is out of sync will lose acknowledged records.";
 
+/// The default of `retention.ms`. Brokers list no synonym for it, because it belongs to `log.retention.hours`.
+const DEFAULT_RETENTION_MS: &str = "604800000";
+
 /// New values by key. With `None` the topic inherits its value again.
 pub type Changes = BTreeMap<String, Option<String>>;
 
-/// The value that applies unless the topic sets one, in the unit of the topic's key. `None` if no broker key supplies it.
+/// The value that applies unless the topic sets one, in the unit of the topic's key. `None` if brokers do not tell it.
 pub fn inherited(setting: &Setting) -> Option<String> {
     if setting.source != Source::Topic {
         return setting.value.clone();
     }
-    let next = setting.synonyms.iter().find(|it| it.source != Source::Topic)?;
+    let Some(next) = setting.synonyms.iter().find(|it| it.source != Source::Topic) else {
+        return (setting.name == "retention.ms").then(|| DEFAULT_RETENTION_MS.to_owned());
+    };
     let value = next.value.as_ref()?;
     let in_ms = unit_ms(&next.name).zip(value.parse().ok()).map(|(unit_ms, count)| unit_ms.saturating_mul(count));
     Some(in_ms.map_or_else(|| value.clone(), |ms| ms.to_string()))
