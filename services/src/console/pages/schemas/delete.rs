@@ -20,7 +20,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     };
     let fields = html! {
         (Field::hidden(visit, "version"))
-        (Field::new(visit, "permanent", "For good").hint("Forget the ids too, unless other subjects use them.").checkbox())
+        (Field::new(visit, "permanent", "For good").hint("Forget the ids too, unless they are shared.").checkbox())
     };
     let page = Page::new(&title).below("Schemas", visit.link("schemas")).below(name, link(visit, name));
     let delete = |()| async move {

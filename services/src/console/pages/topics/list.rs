@@ -1,4 +1,4 @@
-//! All topics that the user may describe. Each broker gets three requests, however many topics there are.
+//! All topics that the user may describe. The number of requests does not grow with the number of topics.
 
 use std::cmp::Reverse;
 

@@ -52,7 +52,7 @@ const ACTIONS: [(&str, &str, Operation); 4] = [
 /// A topic with one of these in its name gets a tab for dead letters.
 const DEAD_LETTER_WORDS: [&str; 4] = ["dlq", "dlt", "dead", "error"];
 
-/// The heading, tabs and buttons of the path's topic. `tab` is the last segment of a tab's path, or empty for the first.
+/// The heading, tabs and buttons of the path's topic. `tab` is the last segment of a tab's path; the first has none.
 pub(crate) fn page(visit: &Visit, tab: &str) -> Page {
     let name = visit.name("topic");
     let mut page = Page::new(name).below("Topics", visit.link("topics")).tab("Overview", link(visit), tab.is_empty());

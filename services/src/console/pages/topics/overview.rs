@@ -36,7 +36,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         (stats(&survey, rates.get(name).copied().unwrap_or_default()))
         (charts)
         (clients)
-        div.columns { (groups) (storage::sections(&survey, &settings)) }
+        (groups)
+        div.columns { (storage::sections(&survey, &settings)) }
         (schemas)
     }))
 }

@@ -35,7 +35,9 @@ pub(super) fn show(visit: &Visit, present: &[Setting]) -> Markup {
     html! {
         div.row {
             (Field::new(visit, POLICY, "Cleanup").select(policies))
-            @for (key, label, hint) in LIMITS { (Field::new(visit, key, label).example(&present(key)).hint(hint).text()) }
+            @for (key, label, hint) in LIMITS {
+                (Field::new(visit, key, label).example(&present(key)).hint(hint).text())
+            }
         }
         (others.hint("One KEY=VALUE a line.").area(3))
     }

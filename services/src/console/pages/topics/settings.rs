@@ -23,7 +23,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let buttons = |it: &Setting| {
         let change = link(visit).join("change");
         html! {
-            @if it.source == Source::Topic { a.button.small href=(change.clone().with("unset", &it.name)) { "Reset" } " " }
+            @if it.source == Source::Topic {
+                a.button.small href=(change.clone().with("unset", &it.name)) { "Reset" } " "
+            }
             a.button.small href=(change.with("key", &it.name)) { "Edit" }
         }
     };

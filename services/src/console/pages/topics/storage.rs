@@ -98,10 +98,11 @@ fn bucket(survey: &Survey, settings: &[Setting]) -> Markup {
     let offsets = |count: fn(&Replica) -> Option<i64>| {
         figures::counted(survey.leaders().filter_map(count).sum::<i64>(), "offset")
     };
+    let only_uploaded = offsets(|it| Some(it.uploaded?.local_start_offset - it.offsets.as_ref()?.start));
     let is_stopped = value(settings, "remote.log.copy.disable").eq_ignore_ascii_case("true");
     html! {
         dl.facts {
-            (fact("Only in the bucket", offsets(|it| Some(it.uploaded?.local_start_offset - it.offsets.as_ref()?.start))))
+            (fact("Only in the bucket", only_uploaded))
             (fact("To upload", offsets(to_upload)))
             @if is_stopped { (fact("Uploads", "stopped by remote.log.copy.disable")) }
             @if let Some(limits) = limits(settings, "local.retention") { (fact("Records leave the disks", limits)) }
