@@ -2,6 +2,7 @@
 
 use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottleChange, ThrottledResource};
+use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use super::any_has_left;
@@ -18,7 +19,11 @@ pub async fn find_set(admin: &Admin) -> Result<Throttle, Failed> {
     let set = admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await.map_err(failed)?;
     let throttled = set.into_iter().filter(|(_, configs)| !configs.is_empty());
     let mut resources: Vec<_> = throttled.map(|(topic, _)| ThrottledResource::Topic(topic.into())).collect();
-    let brokers = admin.client().metadata().brokers.keys().copied().map(ConfigResource::Broker).collect::<Vec<_>>();
+    // Metadata list a broker for a moment after its stop. Older clusters do not tell which are out of service.
+    let registered = admin.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
+    let is_up = |id: &BrokerId| !registered.iter().any(|it| it.is_fenced && it.broker_id.0 == id.get());
+    let brokers: Vec<_> =
+        admin.client().metadata().brokers.keys().copied().filter(is_up).map(ConfigResource::Broker).collect();
     for (resource, configs) in admin.describe_configs(&brokers).await.map_err(failed)? {
         let is_rate = |config: &DescribeConfigsResourceResult| {
             config.config_source == BROKER_CONFIG_SOURCE && RATE_CONFIGS.contains(&&*config.name)
@@ -48,9 +53,15 @@ pub async fn remove(admin: &Admin, throttle: &Throttle) -> Vec<Failed> {
 }
 
 /// The throttles that no move needs any more. Kafka's tool removes them after it has called moves off.
-pub async fn find_unused(admin: &Admin) -> Result<Throttle, Failed> {
+///
+/// The broker that is asked may still list the moves that have just `ended`.
+pub async fn find_unused(admin: &Admin, ended: &[TopicPartition]) -> Result<Throttle, Failed> {
     let moves = admin.list_reassignments().await.map_err(|error| Failed::new("list the moves", error))?;
-    if moves.is_empty() { find_set(admin).await } else { Ok(Throttle::from_iter([])) }
+    if moves.iter().all(|it| ended.contains(&it.partition)) {
+        find_set(admin).await
+    } else {
+        Ok(Throttle::from_iter([]))
+    }
 }
 
 async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<(), Failed> {

@@ -103,8 +103,9 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Cancel { partitions } => {
             let partitions = partitions.into_iter().map(|Named(partition)| partition).collect();
             let outcome = weir_admin::moves::cancel(&admin, partitions, output::remark).await?;
+            let ended: Vec<_> = outcome.iter().filter(|(_, done)| done.is_ok()).map(|(it, _)| it.clone()).collect();
             let each = each(outcome, format, "end the move of", "stays where it was");
-            CommandError::both(each, throttled::clear_if_nothing_moves(&admin).await)
+            CommandError::both(each, throttled::clear_if_nothing_moves(&admin, &ended).await)
         }
         Action::Unthrottle => throttled::clear(&admin, format).await,
         Action::Elect { partitions, unclean } => {

@@ -96,8 +96,8 @@ pub(super) async fn clear(admin: &Admin, format: Format) -> Result<(), CommandEr
 }
 
 /// Removes the throttles once no moves are left, as Kafka's tool does after it has called moves off.
-pub(super) async fn clear_if_nothing_moves(admin: &Admin) -> Result<(), CommandError> {
-    let left = throttle::find_unused(admin).await?;
+pub(super) async fn clear_if_nothing_moves(admin: &Admin, ended: &[TopicPartition]) -> Result<(), CommandError> {
+    let left = throttle::find_unused(admin, ended).await?;
     if !left.is_empty() {
         CommandError::all_of(throttle::remove(admin, &left).await)?;
         output::remark("nothing moves any more, and the throttle was taken away");

@@ -32,16 +32,16 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
 async fn cancel(visit: &Visit, partition: TopicPartition) -> Result<Reply, Problem> {
     let admin = visit.admin();
     admin.client().refresh(Some(&[]), false).await?;
-    for (_, done) in moves::cancel(&admin, vec![partition], |remark| visit.note_gap(remark.to_owned())).await? {
+    for (_, done) in moves::cancel(&admin, vec![partition.clone()], |remark| visit.note_gap(remark.to_owned())).await? {
         done?;
     }
-    let Err(failed) = remove_throttles(&admin).await else { return Ok(visit.link("moves").into()) };
+    let Err(failed) = remove_throttles(&admin, partition).await else { return Ok(visit.link("moves").into()) };
     let finding = format!("A throttle may be left: {failed}.");
     let notice = parts::notice(Tone::Warning, &finding, Command::new("partition unthrottle"));
     Ok(Page::new("The move is called off").below("Moves", visit.link("moves")).content(notice).into())
 }
 
-async fn remove_throttles(admin: &Admin) -> Result<(), Failed> {
-    let unused = throttle::find_unused(admin).await?;
+async fn remove_throttles(admin: &Admin, ended: TopicPartition) -> Result<(), Failed> {
+    let unused = throttle::find_unused(admin, &[ended]).await?;
     throttle::remove(admin, &unused).await.into_iter().next().map_or(Ok(()), Err)
 }
