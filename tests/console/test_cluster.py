@@ -122,6 +122,7 @@ def test_a_move_is_watched_and_called_off_and_a_broker_that_is_down_is_named(new
     assert (move["Partition"], move["From"], move["To"]) == ("orders-0", "brokers 1, 2", "brokers 1, 3")
     eventually(lambda: int(visitor.get("moves").rows("moves")[0]["Copied"].removesuffix(" %")) < 100)
     eventually(lambda: "1 partition on the move" in visitor.get())
+    eventually(lambda: visitor.get("brokers").rows("brokers")[2]["State"] == "in service")
     # Two brokers have 8 MB each, so only their sum is that large.
     eventually(lambda: (size := line(visitor.get(), "On disks")[-1]).endswith(" MB") and float(size[:-3]) >= 16)
 

@@ -4,7 +4,7 @@
 
 use maud::{Markup, html};
 use weir_admin::health::{self, Survey};
-use weir_client::Metadata;
+use weir_client::{Metadata, TopicMetadata};
 use weir_insight::history::{HistoryQuestion, Subject};
 use weir_protocol::acl::Operation;
 
@@ -16,7 +16,7 @@ use crate::console::pages::history::{self, Past};
 use crate::console::problem::Problem;
 use crate::console::ui::{Command, Page, figures, parts, text};
 use crate::console::visit::Visit;
-use crate::host::Resource;
+use crate::host::{Resource, SCHEMAS_TOPIC};
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let (admin, sees_cluster) = (visit.admin(), visit.caller.may(Operation::Describe, Resource::Cluster));
@@ -30,9 +30,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let size = async { if sees_cluster { scaling::ask(visit).await } else { None } };
     let (cluster, survey, (groups, past), size) = tokio::join!(admin.describe_cluster(), survey(visit), history, size);
     let survey = Survey { readers: rankings::readers(&past, &groups), ..survey? };
-    let brokers = roster::brokers(&cluster?, &survey.metadata, survey.quorum.as_ref().ok());
+    let moves = survey.moves.iter().flat_map(|moves| moves.values());
+    let brokers = roster::brokers(&cluster?, &survey.metadata, survey.quorum.as_ref().ok(), moves);
 
-    let is_empty = survey.metadata.topics.values().all(|topic| topic.is_internal);
+    let is_empty = users_topics(&survey.metadata).next().is_none();
     let picture = Picture { visit, survey: &survey, past: &past, has_links: sees_cluster };
     let charts = html! { (past.traffic()) @if sees_cluster { (past.lag()) (past.resources()) } };
     let content = html! {
@@ -63,8 +64,17 @@ async fn survey(visit: &Visit) -> Result<Survey, Problem> {
     health::ask(&admin, within, &may, async { Ok(Vec::new()) }).await.map_err(|error| Problem::coded(None, error))
 }
 
+/// The topics that the list of topics shows at first.
+fn users_topics(metadata: &Metadata) -> impl Iterator<Item = &TopicMetadata> {
+    metadata
+        .topics
+        .iter()
+        .filter(|(name, topic)| !topic.is_internal && &***name != SCHEMAS_TOPIC)
+        .map(|(_, topic)| topic)
+}
+
 fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: bool) -> Markup {
-    let topics = || metadata.topics.values().filter(|topic| !topic.is_internal);
+    let topics = || users_topics(metadata);
     let partitions: usize = topics().map(|topic| topic.partitions.len()).sum();
     let down = brokers.iter().filter(|broker| broker.is_down).count();
     let state = if down == 0 { "in service".to_owned() } else { format!("in service, {down} down") };

@@ -32,7 +32,7 @@ pub(super) struct LaggingGroup {
     members: Option<usize>,
 }
 
-/// Groups with members come first, and then those whose records are oldest.
+/// The group with the oldest unread record comes first.
 pub(super) async fn lagging_groups(visit: &Visit, past: &Past) -> Vec<LaggingGroup> {
     // Two brokers may name a group that has just changed its coordinator.
     let lags: BTreeMap<_, _> = past.answers.values().flat_map(|it| &it.groups).map(|(name, lag)| (name, lag)).collect();
@@ -50,7 +50,6 @@ pub(super) async fn lagging_groups(visit: &Visit, past: &Past) -> Vec<LaggingGro
         Some(LaggingGroup { name: name.clone(), lag: *lag, is_queue, members: group.map(|it| it.members.len()) })
     }));
     groups.sort_by(|one, other| other.lag.seconds.total_cmp(&one.lag.seconds));
-    groups.sort_by_key(|group| group.members == Some(0));
     groups
 }
 
@@ -95,5 +94,5 @@ pub(super) fn groups(visit: &Visit, groups: &[LaggingGroup]) -> Markup {
         .column(Column::number("Lag", |it: &LaggingGroup| figures::rough(it.lag.records)))
         .column(Column::number("Behind", |it: &LaggingGroup| figures::span((it.lag.seconds * 1000.0) as i64)))
         .empty(parts::empty("No group is behind", "A group or a queue appears here while records wait for it.", ""));
-    parts::section_with("Most lagging groups", html! { a href=(visit.link("groups")) { "All groups" } }, listing)
+    parts::section_with("Groups furthest behind", html! { a href=(visit.link("groups")) { "All groups" } }, listing)
 }

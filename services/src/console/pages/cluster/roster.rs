@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, Render, html};
 use weir_admin::quorum::Quorum;
-use weir_client::{Address, LogDir, Metadata};
+use weir_client::{Address, LogDir, Metadata, Reassignment};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterResponse;
 
@@ -22,7 +22,7 @@ pub(super) struct Broker {
     pub(super) is_down: bool,
     pub(super) leaders: usize,
     pub(super) replicas: usize,
-    /// Replicas that are not in sync.
+    /// Replicas that are not in sync, except those that a move is adding.
     pub(super) behind: usize,
     /// Its part in the metadata quorum, if that is known.
     pub(super) role: Option<&'static str>,
@@ -31,14 +31,24 @@ pub(super) struct Broker {
 /// Asks for the brokers, and for the quorum.
 pub(super) async fn ask(visit: &Visit) -> Result<(Vec<Broker>, Option<Quorum>), Problem> {
     let admin = visit.admin();
-    let (cluster, metadata, quorum) =
-        tokio::join!(admin.describe_cluster(), admin.client().refresh(None, false), admin.describe_quorum());
+    let (cluster, metadata, quorum, moves) = tokio::join!(
+        admin.describe_cluster(),
+        admin.client().refresh(None, false),
+        admin.describe_quorum(),
+        admin.list_reassignments()
+    );
     let quorum = visit.optional("metadata quorum", quorum).as_ref().map(Quorum::from);
-    Ok((brokers(&cluster?, &*metadata?, quorum.as_ref()), quorum))
+    let moves = visit.optional("moves", moves).unwrap_or_default();
+    Ok((brokers(&cluster?, &*metadata?, quorum.as_ref(), moves.iter()), quorum))
 }
 
 /// Sorted by id.
-pub(super) fn brokers(cluster: &DescribeClusterResponse, metadata: &Metadata, quorum: Option<&Quorum>) -> Vec<Broker> {
+pub(super) fn brokers<'a>(
+    cluster: &DescribeClusterResponse,
+    metadata: &Metadata,
+    quorum: Option<&Quorum>,
+    moves: impl Iterator<Item = &'a Reassignment>,
+) -> Vec<Broker> {
     let registered = cluster.brokers.iter().map(|it| Broker {
         id: BrokerId(it.broker_id.0),
         address: Address::new(it.host.to_string(), u16::try_from(it.port).unwrap_or(0)).to_string(),
@@ -58,6 +68,12 @@ pub(super) fn brokers(cluster: &DescribeClusterResponse, metadata: &Metadata, qu
             broker.replicas += 1;
             broker.leaders += usize::from(partition.leader == Some(*id) && !broker.is_down);
             broker.behind += usize::from(!partition.isr.contains(id));
+        }
+    }
+    for Reassignment { partition, adding, .. } in moves {
+        let Some(partition) = metadata.partition(&partition.topic, partition.partition) else { continue };
+        for id in adding.iter().filter(|id| partition.replicas.contains(id) && !partition.isr.contains(id)) {
+            brokers.entry(*id).and_modify(|broker| broker.behind = broker.behind.saturating_sub(1));
         }
     }
     brokers.into_values().collect()
