@@ -30,18 +30,24 @@ pub struct Found {
 impl Found {
     /// Copies a record out of its batch.
     pub(super) fn new(partition: i32, batch: &BatchHeader, view: &RecordView<'_>, cut_bytes: Option<u32>) -> Self {
-        let [mut for_key, mut for_value, mut for_headers] = [cut_bytes.map_or(usize::MAX, |bytes| bytes as usize); 3];
+        let max_bytes = cut_bytes.map_or(usize::MAX, |bytes| bytes as usize);
         let mut is_cut = false;
-        let mut copy = |bytes: &[u8], room: &mut usize| {
-            let kept = &bytes[..bytes.len().min(*room)];
-            is_cut |= kept.len() < bytes.len();
-            *room = room.saturating_sub(kept.len().max(1));
-            Bytes::copy_from_slice(kept)
+        let mut copy = |bytes: &[u8], max_bytes: usize| {
+            is_cut |= bytes.len() > max_bytes;
+            Bytes::copy_from_slice(&bytes[..bytes.len().min(max_bytes)])
         };
-        let key = view.key.map(|key| copy(key, &mut for_key));
-        let value = view.value.map(|value| copy(value, &mut for_value));
+        let [key, value] = [view.key, view.value].map(|part| part.map(|bytes| copy(bytes, max_bytes)));
+        let sizes = view.headers().take(MAX_HEADERS).map(|(name, value)| name.len() + value.map_or(0, <[u8]>::len));
+        let do_all_fit = sizes.sum::<usize>() <= max_bytes;
+        let mut take = |bytes: &[u8], room: &mut usize| {
+            // A long header leaves room for the later ones: a dead letter names its origin last.
+            let kept = copy(bytes, if do_all_fit { *room } else { room.div_ceil(4) });
+            *room = room.saturating_sub(kept.len().max(1));
+            kept
+        };
+        let mut room = max_bytes;
         let headers = view.headers().take(MAX_HEADERS).map_while(|(name, value)| {
-            (for_headers > 0).then(|| (copy(name, &mut for_headers), value.map(|value| copy(value, &mut for_headers))))
+            (room > 0).then(|| (take(name, &mut room), value.map(|value| take(value, &mut room))))
         });
         let headers: Vec<_> = headers.collect();
         Self {
