@@ -57,7 +57,7 @@ def eventually(attempt, patience_s=PATIENCE_S):
             result = attempt()
             assert result, f"still {result!r} after {patience_s} s"
             return result
-        except (AssertionError, LookupError, ConnectionError):
+        except (AssertionError, LookupError, ConnectionError, http.client.IncompleteRead):
             if time.monotonic() > deadline:
                 raise
         time.sleep(pause_s)

@@ -8,7 +8,7 @@ import struct
 import time
 
 import scenes
-from harness import User
+from harness import PATIENCE_S, User
 from routes import ROUTES
 
 COMPACTED = ["cleanup.policy=compact", "segment.ms=20000", "min.cleanable.dirty.ratio=0.1"]
@@ -113,6 +113,7 @@ class Shop:
         self.producers = {it: cluster.producer({"client.id": f"{it}-service"}, self.users[it]) for it in writers}
         self.members = [self._join(number, *member) for number, member in enumerate(MEMBERS, 1)]
         self._write(seconds=3)
+        self.producers["checkout"].flush(PATIENCE_S)
         self._cause_trouble()
 
     def _register_schemas(self):

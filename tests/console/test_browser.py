@@ -12,6 +12,7 @@ from playwright.sync_api import expect
 
 AXE = ROOT / "tests/.cache/console-node/node_modules/axe-core/axe.min.js"
 SERIOUS_FINDINGS = """async (options) => {
+  for (const animation of document.getAnimations()) animation.cancel();
   const { violations } = await axe.run({ resultTypes: ["violations"], preload: false, ...options });
   return violations
     .filter(({ impact }) => impact === "serious" || impact === "critical")
@@ -112,6 +113,16 @@ def test_a_page_is_accessible_in_light_and_dark_and_fits_a_phone(still_tab, name
     assert not found, "\n".join(found)
 
 
+def test_every_tone_is_readable_whether_or_not_the_shop_has_its_state(still_tab):
+    tones = ("plain", "good", "warning", "bad")
+    badges = "".join(f'<span class="badge {tone}">state</span>' for tone in tones)
+    content = '<p>A finding with <a href="#main">a link</a> in it</p><p class="muted">A remark</p>'
+    notices = "".join(f'<div class="notice {tone}">{content}</div>' for tone in tones)
+    still_tab.goto("new-topic")
+    still_tab.locator(".content").evaluate("(element, html) => element.innerHTML = html", f"<p>{badges}</p>{notices}")
+    assert flaws(still_tab) == []
+
+
 def test_the_root_leads_through_signing_in_to_the_overview_and_signing_out_ends_that(browser, cluster):
     with watched_tab(browser, cluster) as tab:
         tab.goto("/")
@@ -154,7 +165,7 @@ def test_a_topic_is_created_written_to_and_deleted(tab, cluster):
 
 def test_a_search_that_is_stopped_and_continued_shows_each_match_once(tab, cluster):
     topic = cluster.topic()
-    records = [f"{'hay' if number % 5 else 'needle'} {number}" for number in range(400)]
+    records = [f"{'hay' if number % 5 else 'needle'} {number}" for number in range(1000)]
     cluster.produce(topic, records)
     tab.goto(f"topics/{topic}/records")
     tab.get_by_role("searchbox").fill("needle")
@@ -170,14 +181,16 @@ def test_a_search_that_is_stopped_and_continued_shows_each_match_once(tab, clust
         return new Promise((_, reject) => signal.addEventListener("abort", reject));
       };
     }""")
-    for label in ("Continue", "Stop", "Continue"):
+    for label in ("Continue", "Stop"):
         tab.get_by_role("button", name=label).click()
-    expect(tab.locator("#coverage")).to_contain_text("80 records in 400 offsets of partition 0: the whole range")
+    while tab.locator("#next").is_visible():
+        tab.get_by_role("button", name="Continue").click()
+        expect(tab.locator("#next")).to_have_text("Continue")
+    expect(tab.locator("#coverage")).to_contain_text("200 records in 1,000 offsets of partition 0: the whole range")
     expect(tab.locator(f"{ROWS} .value")).to_have_text(records[::5][::-1])
-    expect(tab.locator("#next")).to_be_hidden()
     with tab.expect_download() as download:
         tab.get_by_role("link", name="JSON lines").click()
-    assert len(download.value.path().read_text().splitlines()) == 80
+    assert len(download.value.path().read_text().splitlines()) == 200
 
 
 def test_the_live_view_shows_new_records_as_text_and_ends_with_the_session(tab, cluster):

@@ -99,14 +99,14 @@ def assert_harmless(pages):
 
 
 def crawl(visitor):
-    """Follows all links from the overview, but to each path only once with the same names of parameters."""
+    """Follows all links from the overview, but to each path only once with each first parameter."""
     waiting, seen = ["/console"], set()
     while waiting:
         page = visitor.get(waiting.pop(0))
         yield page
         for link in page.select("a[href^='/console']:not(th a)"):
             address = urlsplit(link["href"])
-            kind = (address.path, min(parse_qs(address.query), default=None))
+            kind = (address.path, next(iter(parse_qs(address.query)), None))
             if kind not in seen and "/topics/_" not in address.path:
                 seen.add(kind)
                 waiting.append(address._replace(fragment="").geturl())
