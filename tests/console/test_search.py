@@ -6,8 +6,10 @@ import os
 import re
 import signal
 import socket
+import socketserver
 import struct
 import subprocess
+import threading
 import time
 from contextlib import contextmanager, suppress
 
@@ -15,6 +17,7 @@ import pytest
 from harness import PATIENCE_S, eventually, unique
 
 BEGAN_MS = int(time.time() * 1000) - 3_600_000
+SEARCH_KEY = 20_016
 FORWARDS, BACKWARDS = "--until=latest", "--newest-first"
 
 
@@ -22,15 +25,27 @@ class Search:
     """One run. `keys` are those of its matches, and `told` is its standard error."""
 
     def __init__(self, cluster, topic, *options, user=None, status=0):
-        done = cluster.weir("consume", topic, "--format", r"%k\n", *options, user=user, check=False)
+        done = cluster.weir(
+            "consume", topic, "--format", r"%k\n", *options, user=user, check=False
+        )
         assert done.returncode == status, done.stderr
         self.keys, self.told = [int(key) for key in done.stdout.split()], done.stderr
         self.rest = re.findall(r"--continue \S+|$", self.told)[0].split()
 
 
 def order(number, partitions=1, padding=0):
-    value = json.dumps({"id": 2**62 + number, "customer": {"tier": number % 7}, "note": f"note-{number}." + "x" * padding})
-    fields = {"key": str(number), "value": value, "headers": {"parity": str(number % 2)}}
+    value = json.dumps(
+        {
+            "id": 2**62 + number,
+            "customer": {"tier": number % 7},
+            "note": f"note-{number}." + "x" * padding,
+        }
+    )
+    fields = {
+        "key": str(number),
+        "value": value,
+        "headers": {"parity": str(number % 2)},
+    }
     return fields | {"partition": number % partitions, "timestamp": BEGAN_MS + number}
 
 
@@ -52,8 +67,23 @@ def assert_finds(cluster, topic, expected, *options):
 def following(cluster, topic, *options):
     """Yields a search that follows the end, and a function that returns the keys that it has printed."""
     path = cluster.folder / unique("matches")
-    command = [cluster.binary, "consume", topic, "--bootstrap", cluster.bootstrap, "--follow", "--format", r"%k\n", *options]
-    with open(path, "w") as output, subprocess.Popen(command, stdout=output, stderr=subprocess.PIPE, text=True, env={}) as process:
+    command = [
+        cluster.binary,
+        "consume",
+        topic,
+        "--bootstrap",
+        cluster.bootstrap,
+        "--follow",
+        "--format",
+        r"%k\n",
+        *options,
+    ]
+    with (
+        open(path, "w") as output,
+        subprocess.Popen(
+            command, stdout=output, stderr=subprocess.PIPE, text=True, env={}
+        ) as process,
+    ):
         try:
             yield process, lambda: sorted(map(int, path.read_text().split()))
         finally:
@@ -66,15 +96,24 @@ def orders(laptop):
     topic = laptop.topic(partitions=3)
     for index, codec in enumerate(["none", "gzip", "snappy", "lz4", "zstd"]):
         records = [order(number, 3) for number in range(600 * index, 600 * index + 600)]
-        laptop.produce(topic, records, {"compression.type": codec, "batch.num.messages": 37})
+        laptop.produce(
+            topic, records, {"compression.type": codec, "batch.num.messages": 37}
+        )
     return topic
 
 
 @pytest.fixture(scope="module")
 def archive(module_cluster):
     """One node that encrypts its disk and its bucket, and that compacts and uploads at once."""
-    intervals = ["bucket.upload.interval.ms", "log.retention.check.interval.ms", "log.cleaner.backoff.ms"]
-    settings = {"bucket.url": "./bucket", "encryption.key": "MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY="}
+    intervals = [
+        "bucket.upload.interval.ms",
+        "log.retention.check.interval.ms",
+        "log.cleaner.backoff.ms",
+    ]
+    settings = {
+        "bucket.url": "./bucket",
+        "encryption.key": "MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY=",
+    }
     settings |= {"audit.log.file": "audit.log", "audit.log.events": "access"}
     settings |= {"log.initial.task.delay.ms": 0, "log.segment.delete.delay.ms": 0}
     return module_cluster(settings=settings | dict.fromkeys(intervals, 400))
@@ -82,9 +121,14 @@ def archive(module_cluster):
 
 def test_a_record_must_meet_every_condition(laptop, orders):
     assert Search(laptop, orders, "--key", 170).keys == [170]
-    assert Search(laptop, orders, "--contains", "note-299").keys == [299, *range(2990, 3000)]
+    assert Search(laptop, orders, "--contains", "note-299").keys == [
+        299,
+        *range(2990, 3000),
+    ]
     assert Search(laptop, orders, "--field", f"id={2**62 + 1001}").keys == [1001]
-    assert Search(laptop, orders, "--field", "customer.tier=0", "--header", "parity=1").keys == list(range(7, 3000, 14))
+    assert Search(
+        laptop, orders, "--field", "customer.tier=0", "--header", "parity=1"
+    ).keys == list(range(7, 3000, 14))
 
 
 @pytest.mark.complaint(1)
@@ -95,12 +139,26 @@ def test_a_search_stops_and_continues_without_a_gap_or_a_repetition(laptop, orde
 
 @pytest.mark.complaint(2)
 def test_a_search_without_a_match_tells_its_range(laptop, orders):
-    assert "0 records in 3000 offsets of 3 partitions, the whole range" in Search(laptop, orders, "--key", "none").told
-    assert "offsets 10 to 19 of partition 1" in Search(laptop, orders, "--key=none", "-p1", "--from=10", "--until=20").told
+    assert (
+        "0 records in 3000 offsets of 3 partitions, the whole range"
+        in Search(laptop, orders, "--key", "none").told
+    )
+    assert (
+        "offsets 10 to 19 of partition 1"
+        in Search(laptop, orders, "--key=none", "-p1", "--from=10", "--until=20").told
+    )
 
 
 def test_times_bound_the_offsets_that_are_read(laptop, orders):
-    search = Search(laptop, orders, "--from", f"@{BEGAN_MS + 1000}", "--until", f"@{BEGAN_MS + 1010}", BACKWARDS)
+    search = Search(
+        laptop,
+        orders,
+        "--from",
+        f"@{BEGAN_MS + 1000}",
+        "--until",
+        f"@{BEGAN_MS + 1010}",
+        BACKWARDS,
+    )
     assert search.keys == list(range(1009, 999, -1)) and "in 10 offsets" in search.told
 
 
@@ -153,9 +211,13 @@ def test_a_followed_search_takes_up_new_partitions(laptop):
 
 def test_records_that_are_larger_than_an_answer_come_whole(laptop):
     topic = laptop.topic(partitions=2, settings={"max.message.bytes": 4_000_000})
-    records = [order(number, 2, padding=2_200_000 * (number < 2)) for number in range(4)]
+    records = [
+        order(number, 2, padding=2_200_000 * (number < 2)) for number in range(4)
+    ]
     laptop.produce(topic, records, {"message.max.bytes": 4_000_000})
-    assert laptop.weir("consume", topic, BACKWARDS).splitlines() == [record["value"] for record in reversed(records)]
+    assert laptop.weir("consume", topic, BACKWARDS).splitlines() == [
+        record["value"] for record in reversed(records)
+    ]
 
 
 def write_transactions(cluster, topic):
@@ -167,7 +229,9 @@ def write_transactions(cluster, topic):
         for number in range(first, first + 10):
             producer.produce(topic, **order(number))
         producer.flush(PATIENCE_S)
-        (producer.abort_transaction if first % 20 else producer.commit_transaction)(PATIENCE_S)
+        (producer.abort_transaction if first % 20 else producer.commit_transaction)(
+            PATIENCE_S
+        )
     return producer
 
 
@@ -185,7 +249,10 @@ def test_only_committed_records_count_unless_others_are_asked_for(laptop):
 @pytest.mark.parametrize(
     ("ending", "schema"),
     [
-        ("avsc", '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}'),
+        (
+            "avsc",
+            '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}',
+        ),
         ("proto", 'syntax = "proto3"; message Order { int64 id = 1; }'),
         ("json", '{"type":"object","properties":{"id":{"type":"integer"}}}'),
     ],
@@ -198,7 +265,16 @@ def test_records_are_searched_by_a_schema_of_their_own_topic(laptop, ending, sch
     laptop.weir("schema", "register", f"{topic}-value", file)
     lines = "".join(f'{number}|{{"id":{2**62 + number}}}\n' for number in range(3))
     for name in (topic, other):
-        laptop.weir("produce", name, "--schema=latest", "--subject", f"{topic}-value", "--key-separator", "|", input=lines)
+        laptop.weir(
+            "produce",
+            name,
+            "--schema=latest",
+            "--subject",
+            f"{topic}-value",
+            "--key-separator",
+            "|",
+            input=lines,
+        )
     eventually(lambda: Search(laptop, topic, "--field", f"id={2**62 + 1}").keys == [1])
     eventually(lambda: Search(laptop, topic, "--contains", 2**62 + 2).keys == [2])
     foreign = Search(laptop, other, "--field", f"id={2**62 + 1}")
@@ -211,40 +287,80 @@ def test_a_continued_search_tells_of_deleted_offsets(laptop):
     rest = Search(laptop, topic, FORWARDS, "--max", 5).rest
     laptop.weir("topic", "trim", topic, "--before", 12, "--yes")
     search = Search(laptop, topic, *rest)
-    assert search.keys == list(range(12, 20)) and "Skipped 7 offsets of partition 0: deleted" in search.told
+    assert (
+        search.keys == list(range(12, 20))
+        and "Skipped 7 offsets of partition 0: deleted" in search.told
+    )
 
 
 @pytest.mark.complaint(14)
 def test_pages_of_a_compacted_topic_are_full(archive):
-    settings = {"cleanup.policy": "compact", "segment.bytes": 1 << 20, "min.cleanable.dirty.ratio": 0}
+    settings = {
+        "cleanup.policy": "compact",
+        "segment.bytes": 1 << 20,
+        "min.cleanable.dirty.ratio": 0,
+    }
     topic = archive.topic(settings=settings)
     kept = range(500, 6000, 500)
-    records = [order(number, padding=500) | ({} if number in kept else {"key": "5999"}) for number in range(6000)]
+    records = [
+        order(number, padding=500) | ({} if number in kept else {"key": "5999"})
+        for number in range(6000)
+    ]
     # The last two records do not fit into one segment, so all others can be compacted.
     records += [order(number, padding=600_000) for number in (6000, 6001)]
     archive.produce(topic, records, {"batch.num.messages": 50})
     expected = [*kept, 5999, 6000, 6001]
-    eventually(lambda: Search(archive, topic, "--from=earliest", "--exit-at-end").keys == expected)
+    eventually(
+        lambda: (
+            Search(archive, topic, "--from=earliest", "--exit-at-end").keys == expected
+        )
+    )
     assert_finds(archive, topic, expected)
 
 
 def test_a_search_goes_through_an_encrypted_bucket_and_disk(archive):
-    topic = archive.topic(settings={"remote.storage.enable": "true", "local.retention.bytes": 1, "segment.bytes": 1 << 20})
+    topic = archive.topic(
+        settings={
+            "remote.storage.enable": "true",
+            "local.retention.bytes": 1,
+            "segment.bytes": 1 << 20,
+        }
+    )
     write_transactions(archive, topic)
     # The markers have the present time, and the index finds them too.
     later_ms = int(time.time() * 1000) + 600_000
-    records = [order(number, padding=1000) | {"timestamp": later_ms + number} for number in range(40, 3000)]
+    records = [
+        order(number, padding=1000) | {"timestamp": later_ms + number}
+        for number in range(40, 3000)
+    ]
     archive.produce(topic, records, {"batch.num.messages": 20})
     folder = archive.nodes[1].folder / "data" / f"{topic}-0"
-    eventually(lambda: min((int(file.name[:20]) for file in folder.glob("0*")), default=0) > 1500)
-    assert_finds(archive, topic, [0, 7, 21, 28, *range(42, 3000, 7)], "--field", "customer.tier=0")
-    assert Search(archive, topic, "--from", f"@{later_ms + 500}", "--until", f"@{later_ms + 503}").keys == [500, 501, 502]
+    eventually(
+        lambda: (
+            min((int(file.name[:20]) for file in folder.glob("0*")), default=0) > 1500
+        )
+    )
+    assert_finds(
+        archive,
+        topic,
+        [0, 7, 21, 28, *range(42, 3000, 7)],
+        "--field",
+        "customer.tier=0",
+    )
+    assert Search(
+        archive, topic, "--from", f"@{later_ms + 500}", "--until", f"@{later_ms + 503}"
+    ).keys == [500, 501, 502]
 
 
 def test_the_audit_log_hears_of_a_search(archive):
     topic = archive.topic()
     Search(archive, topic, "--key", 1)
-    eventually(lambda: any((event.get("via"), event.get("resource")) == ("Search", topic) for event in archive.audit()))
+    eventually(
+        lambda: any(
+            (event.get("via"), event.get("resource")) == ("Search", topic)
+            for event in archive.audit()
+        )
+    )
 
 
 def test_a_search_needs_the_right_to_read(secured):
@@ -257,19 +373,79 @@ def test_a_search_needs_the_right_to_read(secured):
     assert sorted(Search(secured, topic, BACKWARDS, user=user).keys) == list(range(9))
 
 
+def read_frame(stream):
+    size = stream.read(4)
+    return size + stream.read(int.from_bytes(size, "big"))
+
+
+class WithoutSearch(socketserver.StreamRequestHandler):
+    """Passes requests on to a node, and closes the connection at a search, as Apache Kafka does."""
+
+    def handle(self):
+        with (
+            suppress(OSError),
+            socket.create_connection(self.server.node) as node,
+            node.makefile("rb") as answers,
+        ):
+            while (request := read_frame(self.rfile)) and request[4:6] != struct.pack(
+                ">h", SEARCH_KEY
+            ):
+                node.sendall(request)
+                self.wfile.write(read_frame(answers))
+
+
+def test_brokers_that_cannot_search_are_named_with_a_way_out(new_cluster):
+    cluster = new_cluster()
+    topic, node = cluster.topic(), cluster.nodes[1]
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), WithoutSearch) as proxy:
+        proxy.node, proxy.daemon_threads = node.address.split(":"), True
+        threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
+        node.stop()
+        node.settings["advertised.listeners"] = (
+            f"PLAINTEXT://127.0.0.1:{proxy.server_address[1]}"
+        )
+        node.start()
+        told = Search(cluster, topic, "--key", 1, status=1).told
+        proxy.shutdown()
+    assert "Apache Kafka" in told and "grep" in told
+
+
 def step(cluster, name, topic_id, client_id):
     """Asks for one step that matches nothing, and returns the outcome."""
-    span = {"partition": 0, "from": "Start", "until": "End", "max_matches": 1, "min_one": True}
-    question = {"topic": name, "topic_id": topic_id, "client_id": client_id, "direction": "OldestFirst", "spans": [span]}
-    question |= {"filter": {"key": "none", "headers": [], "fields": []}, "uncommitted": False, "max_bytes": 1000}
-    frame = struct.pack(">hhih", 20_016, 0, 1, -1) + json.dumps(question).encode()
-    with socket.create_connection(cluster.bootstrap.split(":"), PATIENCE_S) as connection, connection.makefile("rb") as answer:
+    span = {
+        "partition": 0,
+        "from": "Start",
+        "until": "End",
+        "max_matches": 1,
+        "min_one": True,
+    }
+    question = {
+        "topic": name,
+        "topic_id": topic_id,
+        "client_id": client_id,
+        "direction": "OldestFirst",
+        "spans": [span],
+    }
+    question |= {
+        "filter": {"key": "none", "headers": [], "fields": []},
+        "uncommitted": False,
+        "max_bytes": 1000,
+    }
+    frame = struct.pack(">hhih", SEARCH_KEY, 0, 1, -1) + json.dumps(question).encode()
+    with (
+        socket.create_connection(
+            cluster.bootstrap.split(":"), PATIENCE_S
+        ) as connection,
+        connection.makefile("rb") as answer,
+    ):
         connection.sendall(struct.pack(">i", len(frame)) + frame)
-        return json.loads(answer.read(int.from_bytes(answer.read(4), "big"))[4:])
+        return json.loads(read_frame(answer)[8:])
 
 
 def id_of(cluster, topic):
-    text = (cluster.nodes[1].folder / "data" / f"{topic}-0" / "partition.metadata").read_text()
+    text = (
+        cluster.nodes[1].folder / "data" / f"{topic}-0" / "partition.metadata"
+    ).read_text()
     return base64.urlsafe_b64decode(text.split()[-1] + "==").hex()
 
 
@@ -278,7 +454,12 @@ def test_scanned_bytes_count_against_the_quota_even_without_a_match(laptop):
     laptop.produce(topic, [order(0, padding=500_000)])
     laptop.weir("quota", "set", "--for-client-id", client_id, "consumer_byte_rate=1024")
     topic_id = id_of(laptop, topic)
-    eventually(lambda: step(laptop, topic, topic_id, client_id)["Ok"] == {"partitions": [], "throttle_time_ms": 250})
+    eventually(
+        lambda: (
+            step(laptop, topic, topic_id, client_id)["Ok"]
+            == {"partitions": [], "throttle_time_ms": 250}
+        )
+    )
     assert step(laptop, topic, topic_id, "another")["Ok"]["partitions"]
 
 
@@ -291,22 +472,46 @@ def test_a_search_follows_a_new_leader_and_names_a_partition_without_one(new_clu
     cluster = new_cluster(nodes=3)
     safe, lone = unique("safe"), unique("lone")
     for topic, replicas in ((safe, 3), (lone, 1)):
-        cluster.weir("topic", "create", topic, "--partitions", 3, "--replication-factor", replicas)
+        cluster.weir(
+            "topic",
+            "create",
+            topic,
+            "--partitions",
+            3,
+            "--replication-factor",
+            replicas,
+        )
         cluster.settle()
-        cluster.produce(topic, [order(number, 3) for number in range(30)], {"enable.idempotence": True})
+        cluster.produce(
+            topic,
+            [order(number, 3) for number in range(30)],
+            {"enable.idempotence": True},
+        )
     with following(cluster, safe, "--header", "parity=0") as (process, keys):
         eventually(lambda: keys() == list(range(0, 30, 2)))
         cluster.nodes[3].stop()
-        cluster.produce(safe, [order(number, 3) for number in range(30, 60)], {"enable.idempotence": True})
+        cluster.produce(
+            safe,
+            [order(number, 3) for number in range(30, 60)],
+            {"enable.idempotence": True},
+        )
         eventually(lambda: keys() == list(range(0, 60, 2)))
         process.send_signal(signal.SIGTERM)
-        assert re.search(r"Found 30 records.*\n.*--continue", process.communicate(timeout=PATIENCE_S)[1])
+        assert re.search(
+            r"Found 30 records.*\n.*--continue",
+            process.communicate(timeout=PATIENCE_S)[1],
+        )
 
     def without_one_partition():
         search = Search(cluster, lone, BACKWARDS, "--timeout", "1s", status=1)
         return len(search.keys) == 20 and search.rest and search
 
     partial = eventually(without_one_partition)
-    assert "Could not finish partition" in partial.told and "the whole range" not in partial.told
+    assert (
+        "Could not finish partition" in partial.told
+        and "the whole range" not in partial.told
+    )
     cluster.nodes[3].start()
-    assert sorted(partial.keys + Search(cluster, lone, BACKWARDS, *partial.rest).keys) == list(range(30))
+    assert sorted(
+        partial.keys + Search(cluster, lone, BACKWARDS, *partial.rest).keys
+    ) == list(range(30))

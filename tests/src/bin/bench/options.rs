@@ -148,6 +148,10 @@ pub(crate) enum Scenario {
     Validation,
     /// Produce over HTTP against Kafka's protocol.
     HttpProduce,
+    /// The pages of the console with 10,000 topics, groups and connections, and its cost while none is open.
+    Console,
+    /// A search through uncompressed records, and 1,000 records/s beside it.
+    Search,
     /// Three nodes, replication 3: produce, 1,000 records/s one at a time, memory, idle CPU, 10,000 partitions.
     Cluster,
     /// Three nodes under load, one of them killed, frozen or restarted: the longest gap in acknowledged writes.

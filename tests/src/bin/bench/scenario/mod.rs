@@ -19,6 +19,7 @@ mod paced;
 mod partitions;
 mod queues;
 mod restart;
+mod search;
 mod serverless;
 mod throughput;
 mod tls;
@@ -45,7 +46,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 49] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 51] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
@@ -88,6 +89,8 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 49] = [
     (Scenario::ManySchemas, "100,000 schemas", web::many_schemas::measure, false),
     (Scenario::Validation, "produce with validation", web::validation::measure, false),
     (Scenario::HttpProduce, "produce over HTTP", web::produce::measure, false),
+    (Scenario::Console, "the console with many topics, groups and connections", web::console::measure, false),
+    (Scenario::Search, "a search for records", search::measure, false),
     (Scenario::Cluster, "three nodes", cluster::measure, true),
     (Scenario::Failover, "three nodes, one of them struck", failover::measure, true),
     (Scenario::CatchUp, "three nodes, one of them far behind", catch_up::measure, false),

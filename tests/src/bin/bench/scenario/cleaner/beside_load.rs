@@ -50,7 +50,7 @@ fn seconds_of_a_pass(subject: &Subject) -> io::Result<f64> {
 }
 
 /// The 99th percentile of acknowledgements, in milliseconds.
-fn p99(subject: &mut Subject, topic: String, seconds: u64) -> io::Result<f64> {
+pub(in crate::scenario) fn p99(subject: &mut Subject, topic: String, seconds: u64) -> io::Result<f64> {
     subject.create_topic(&topic, PARTITIONS, &[])?;
     memory::make_ready(seconds * RECORDS_PER_SECOND * VALUE_BYTES as u64);
     let run = load::run(&subject.load(Work::Paced {

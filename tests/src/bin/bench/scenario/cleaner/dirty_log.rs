@@ -30,10 +30,10 @@ const PATIENCE: Duration = Duration::from_secs(1800);
 
 /// What the records are like.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Shape {
-    pub(super) codec: Codec,
-    pub(super) value_bytes: usize,
-    pub(super) keys: u64,
+pub(in crate::scenario) struct Shape {
+    pub(in crate::scenario) codec: Codec,
+    pub(in crate::scenario) value_bytes: usize,
+    pub(in crate::scenario) keys: u64,
 }
 
 impl Shape {
@@ -43,7 +43,7 @@ impl Shape {
     }
 
     /// Bytes of values in the log.
-    pub(super) fn bytes(self) -> u64 {
+    pub(in crate::scenario) fn bytes(self) -> u64 {
         self.records() * self.value_bytes as u64
     }
 
@@ -74,7 +74,7 @@ impl Shape {
 
 /// A topic of one partition that is not compacted yet.
 #[derive(Debug)]
-pub(super) struct DirtyLog {
+pub(in crate::scenario) struct DirtyLog {
     topic: String,
     /// Offset of the last record. The cleaner is done when it has come this far.
     end: i64,
@@ -82,7 +82,7 @@ pub(super) struct DirtyLog {
 
 impl DirtyLog {
     /// Creates the topic and writes its records.
-    pub(super) fn write(subject: &Subject, topic: &str, shape: Shape) -> io::Result<DirtyLog> {
+    pub(in crate::scenario) fn write(subject: &Subject, topic: &str, shape: Shape) -> io::Result<DirtyLog> {
         subject.create_topic(topic, 1, &[("segment.ms", &SEGMENT_MS.to_string())])?;
         let mut wire = subject.wire()?;
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).map_err(io::Error::other)?;

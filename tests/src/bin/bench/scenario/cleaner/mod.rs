@@ -4,7 +4,7 @@
 pub(super) mod beside_load;
 mod codec_floor;
 pub(super) mod committed_offsets;
-mod dirty_log;
+pub(super) mod dirty_log;
 pub(super) mod many_keys;
 pub(super) mod speed;
 
