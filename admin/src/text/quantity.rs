@@ -87,7 +87,7 @@ pub fn readable_value_of_setting(name: &str, value: &str) -> String {
 }
 
 /// The unit of a duration by the last word of its setting's name.
-fn unit_ms(name: &str) -> Option<u64> {
+pub(crate) fn unit_ms(name: &str) -> Option<u64> {
     match name.rsplit('.').next()? {
         "ms" => Some(1),
         "seconds" => Some(1000),
