@@ -75,10 +75,14 @@ pub(crate) fn page(visit: &Visit, tab: &str) -> Page {
 /// The path's topic.
 pub(crate) async fn find(visit: &Visit) -> Result<TopicMetadata, Problem> {
     let (admin, name) = (visit.admin(), visit.name("topic"));
-    let Some(topic) = lookup::find(&admin, name).await? else {
+    let Some(mut topic) = lookup::find(&admin, name).await? else {
         let similar = did_you_mean(&lookup::similar(&admin, name).await);
         return Err(Problem::not_found(format_args!("There is no topic {name}{similar}")));
     };
+    // The metadata still name a leader that has stopped, if no other replica can lead.
+    for partition in topic.partitions.values_mut() {
+        partition.leader = partition.leader.filter(|leader| !partition.offline_replicas.contains(leader));
+    }
     Ok(topic)
 }
 
