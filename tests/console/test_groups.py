@@ -80,6 +80,7 @@ def test_the_timeline_tells_who_caused_a_rebalance_and_what_moved(laptop, protoc
 
     def settled_after(cause, move):
         rows = visitor.get(f"groups/{group}/rebalances").rows("rebalances")
+        rows = [row for row in rows if "till" in row["Cause"] and "till" in row["Moved"]]
         return any(cause in row["Cause"] and move in row["Moved"] and row["Took"] != "Running" for row in rows)
 
     with closing(laptop.consumer(group, {"group.protocol": protocol, "client.id": "<b>till</b>"})) as consumer:

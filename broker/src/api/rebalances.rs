@@ -26,7 +26,7 @@ fn timeline(call: &PrivateCall, group: &str) -> Outcome<Rebalances> {
     }
     Ok(Timeline {
         rebalances: history.rebalances.into_iter().map(|rebalance| told(rebalance, sees_all)).collect(),
-        awaited: history.awaited.map(|member| member.to_string()),
+        awaited: history.awaited,
         last_commit_ms: history.last_commit_ms,
     })
 }

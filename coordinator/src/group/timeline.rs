@@ -3,7 +3,6 @@
 //! A rebalance lasts from its first cause until the group has settled, so members that start together make one entry.
 //! Only a group's latest rebalance can be running. All shards together keep [`MAX_TOTAL_BYTES`].
 
-use super::rebalance_cause::RebalanceCause;
 use crate::clock::Now;
 
 /// Most memory of the timelines of a broker, even if it has every shard.
@@ -57,7 +56,7 @@ pub struct Shifts {
 /// Partitions of one topic that a member has got or lost.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Shift {
-    /// The member's id.
+    /// The member's name.
     pub member: Box<str>,
     /// Whether it has got them.
     pub is_gain: bool,
@@ -77,6 +76,12 @@ pub struct NamedUnit<'a> {
     pub(crate) source: &'a str,
     pub(crate) is_task: bool,
     pub(crate) partition: i32,
+}
+
+impl NotedCause {
+    pub(crate) fn new(member: Option<&str>, event: &'static str, reason: Option<&str>) -> Self {
+        Self { member: member.map(cut), event, reason: reason.filter(|reason| !reason.is_empty()).map(cut) }
+    }
 }
 
 impl Shifts {
@@ -127,10 +132,7 @@ impl Timeline {
     }
 
     /// Begins a rebalance, or adds a cause to the one that runs.
-    pub(crate) fn on_cause(&mut self, now: Now, group: &str, cause: &RebalanceCause, reason: Option<&str>) {
-        let (member, event) = cause.parts();
-        let reason = reason.filter(|reason| !reason.is_empty()).map(cut);
-        let cause = NotedCause { member: member.map(|id| cut(id)), event, reason };
+    pub(crate) fn on_cause(&mut self, now: Now, group: &str, cause: NotedCause) {
         if let Some(running) = self.running(group) {
             if running.causes.len() == MAX_CAUSES {
                 running.causes.remove(1);

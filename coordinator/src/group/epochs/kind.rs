@@ -66,6 +66,9 @@ pub trait Kind: Clone + Debug + Default + Eq {
 
 /// The facts that members of all kinds tell about themselves.
 pub trait Subscription: Clone + Debug + Default + Eq {
+    /// The `client.id` of the member.
+    fn client_id(&self) -> &str;
+
     /// The instance id of a static member.
     fn instance_id(&self) -> Option<&InstanceId>;
 

@@ -108,6 +108,12 @@ impl<K: Kind> EpochGroup<K> {
         self.members.get_key_value(member_id)
     }
 
+    /// A member's name for people. Its id is random, so the name has the client's id and only the start of that.
+    pub(crate) fn name_of(&self, member_id: &str) -> Option<String> {
+        let client = self.member(member_id)?.1.subscription.client_id();
+        Some(if member_id.starts_with(client) { member_id.to_owned() } else { format!("{client}-{member_id:.8}") })
+    }
+
     /// The member with this instance id.
     pub(crate) fn static_member(&self, instance_id: &str) -> Option<(&MemberId, &Arc<EpochMember<K>>)> {
         self.member(self.static_members.get(instance_id)?.last()?)

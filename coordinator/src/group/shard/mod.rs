@@ -61,7 +61,7 @@ use super::record::{CoordinatorRecord, GroupMetadataValue};
 use super::share::ShareGroup;
 use super::state::{DurableState, Group};
 use super::streams::StreamsGroup;
-use super::timeline::Timeline;
+use super::timeline::{NotedCause, Timeline};
 use super::timers::{Timer, Timers};
 use crate::clock::Now;
 use crate::{CONSUMER_OFFSETS, CoordinatorShard, DeletedTopic, InternalTopic};
@@ -99,7 +99,9 @@ struct OperationContext<'a> {
 impl OperationContext<'_> {
     /// Notes a cause in the timeline. The client's words belong to the first cause of its request.
     fn note(&mut self, group: &ClassicGroup, cause: &RebalanceCause) {
-        self.timeline.on_cause(self.now, group.id(), cause, self.reason.take().as_deref());
+        let (member, event) = cause.parts();
+        let cause = NotedCause::new(member.map(|id| id.as_str()), event, self.reason.take().as_deref());
+        self.timeline.on_cause(self.now, group.id(), cause);
     }
 }
 

@@ -35,7 +35,7 @@ pub struct GroupHistory {
     /// Its rebalances, newest first.
     pub rebalances: Vec<Rebalance>,
     /// A member that the present rebalance waits for.
-    pub awaited: Option<MemberId>,
+    pub awaited: Option<String>,
     /// The wall-clock time of its last commit.
     pub last_commit_ms: Option<i64>,
 }
@@ -64,8 +64,10 @@ impl GroupCoordinatorShard {
     pub fn history(&self, group_id: &str) -> Option<GroupHistory> {
         let awaited = match self.view(group_id)? {
             GroupView::Live(group) => match group.state() {
-                ClassicState::PreparingRebalance => group.members().find(|it| !it.is_awaiting_join()).map(|it| &it.id),
-                ClassicState::CompletingRebalance => group.leader(),
+                ClassicState::PreparingRebalance => {
+                    group.members().find(|it| !it.is_awaiting_join()).map(|it| it.id.to_string())
+                }
+                ClassicState::CompletingRebalance => group.leader().map(MemberId::to_string),
                 ClassicState::Empty | ClassicState::Stable => None,
             },
             GroupView::Stored(_) | GroupView::Share(_) => None,
@@ -76,7 +78,7 @@ impl GroupCoordinatorShard {
         Some(GroupHistory {
             summary: self.summary(group_id)?,
             rebalances: self.soft.timeline.of(group_id).cloned().collect(),
-            awaited: awaited.cloned(),
+            awaited,
             last_commit_ms: offsets.map(|offset| offset.value.commit_timestamp_ms).max(),
         })
     }
@@ -87,9 +89,9 @@ fn members_and_topics<K: Kind>(group: &EpochGroup<K>) -> (usize, Vec<StrBytes>) 
 }
 
 /// A member that is behind its target, and does not itself wait for another.
-fn awaited<K: Kind>(group: &EpochGroup<K>) -> Option<&MemberId> {
+fn awaited<K: Kind>(group: &EpochGroup<K>) -> Option<String> {
     let mut behind = group.members().filter(|(_, member)| !group.is_reconciled(member));
-    behind.find(|(_, member)| member.current.state != MemberState::Unreleased).map(|(id, _)| id)
+    behind.find(|(_, member)| member.current.state != MemberState::Unreleased).and_then(|(id, _)| group.name_of(id))
 }
 
 /// The differences between the stored generation of a classic group and its new one. Only consumers' assignments can be read.

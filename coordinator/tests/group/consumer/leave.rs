@@ -90,7 +90,7 @@ fn the_timeline_follows_a_leave_until_another_member_has_the_partitions() {
     bench.advance(300);
     bench.beat(&mut a);
     let last = &bench.shard.history(GROUP).unwrap().rebalances[0];
-    let shifts: Vec<_> = last.shifts.listed.iter().map(|it| (&*it.member, it.is_gain, it.count)).collect();
+    let shifts: Vec<_> = last.shifts.listed.iter().map(|it| (it.member.chars().last(), it.is_gain, it.count)).collect();
     assert_eq!((last.causes[0].event, last.took_ms), ("left", Some(300)));
-    assert_eq!(shifts, [("b", false, 3), ("a", true, 3)]);
+    assert_eq!(shifts, [(Some('b'), false, 3), (Some('a'), true, 3)]);
 }

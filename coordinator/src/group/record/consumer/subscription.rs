@@ -62,6 +62,10 @@ impl MemberSubscription {
 }
 
 impl Subscription for MemberSubscription {
+    fn client_id(&self) -> &str {
+        &self.client_id
+    }
+
     fn instance_id(&self) -> Option<&InstanceId> {
         self.instance_id.as_ref()
     }

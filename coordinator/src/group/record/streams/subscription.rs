@@ -39,6 +39,10 @@ pub struct StreamsSubscription {
 }
 
 impl Subscription for StreamsSubscription {
+    fn client_id(&self) -> &str {
+        &self.client_id
+    }
+
     fn instance_id(&self) -> Option<&InstanceId> {
         self.instance_id.as_ref()
     }

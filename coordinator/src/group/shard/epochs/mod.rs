@@ -142,7 +142,8 @@ impl GroupCoordinatorShard {
     /// Ends an operation that has succeeded.
     pub(super) fn emit<K: Kind>(&mut self, mut draft: Draft<K>, effects: &mut Effects) {
         if !draft.records.is_empty() {
-            draft.report_to(&mut self.soft.timeline);
+            let before = self.durable.group(&draft.id).and_then(K::of);
+            draft.report_to(&mut self.soft.timeline, before.map(Arc::as_ref));
         }
         effects.records.append(&mut draft.records);
         self.keep_watch(draft);

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use weir_protocol::messages::StrBytes;
 
 use super::Draft;
-use crate::group::epochs::Kind;
+use crate::group::epochs::{EpochGroup, Kind};
 use crate::group::ids::MemberId;
 use crate::group::rebalance_cause::RebalanceCause;
 use crate::group::record::{CurrentAssignment, MemberState};
-use crate::group::timeline::{Shifts, Timeline};
+use crate::group::timeline::{NotedCause, Shifts, Timeline};
 
 /// The part of an operation that belongs into the timeline.
 #[derive(Default)]
@@ -33,14 +33,19 @@ impl<K: Kind> Draft<K> {
     pub(super) fn note_target(&mut self, member_id: &str, new: Option<&BTreeSet<K::Unit>>) {
         let (member, none) = (self.member(member_id), BTreeSet::new());
         let (old, new) = (member.target.as_ref().unwrap_or(&none), new.unwrap_or(&none));
+        let name = self.group.name_of(member_id).unwrap_or_else(|| member_id.to_owned());
         for (is_gain, units) in [(false, old.difference(new)), (true, new.difference(old))] {
-            self.news.shifts.note(member_id, is_gain, units.filter_map(|unit| K::named(unit, &self.image)));
+            self.news.shifts.note(&name, is_gain, units.filter_map(|unit| K::named(unit, &self.image)));
         }
     }
 
-    pub(super) fn report_to(&mut self, timeline: &mut Timeline) {
+    /// The group `before` the operation still has the members that have gone.
+    pub(super) fn report_to(&mut self, timeline: &mut Timeline, before: Option<&EpochGroup<K>>) {
         let News { causes, reason, shifts, step } = std::mem::take(&mut self.news);
-        causes.iter().for_each(|cause| timeline.on_cause(self.now, &self.id, cause, reason.as_deref()));
+        for (member, event) in causes.iter().map(RebalanceCause::parts) {
+            let name = member.and_then(|id| self.group.name_of(id).or_else(|| before?.name_of(id)));
+            timeline.on_cause(self.now, &self.id, NotedCause::new(name.as_deref(), event, reason.as_deref()));
+        }
         timeline.on_shifts(&self.id, shifts);
         let group = &self.group;
         let is_settled = !group.needs_target()

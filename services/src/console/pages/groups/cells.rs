@@ -60,6 +60,12 @@ pub(crate) fn short_id(id: &str) -> &str {
     random.map_or(id, |(stem, _)| &id[..stem.len() + RANDOM_LETTERS])
 }
 
+/// A member's name as in the timeline. Only in a classic group does its id begin with the client's.
+pub(super) fn member_name(GroupMember { id, client_id, progress, .. }: &GroupMember) -> String {
+    let is_telling = progress.is_none() || id.starts_with(client_id);
+    if is_telling { short_id(id).to_owned() } else { format!("{client_id}-{id:.RANDOM_LETTERS$}") }
+}
+
 pub(crate) fn members(visit: &Visit, members: &[GroupMember], empty: Markup) -> Markup {
     let client = |it: &GroupMember| {
         let filter = &it.client_id[..it.client_id.floor_char_boundary(u8::MAX.into())];

@@ -109,7 +109,7 @@ fn partitions(visit: &Visit, rows: &[Row<'_>]) -> Markup {
             }
         }
     };
-    let reader = |row: &Row<'_>| text::name(row.reader.map_or(figures::NONE, |it| cells::short_id(&it.id)));
+    let reader = |row: &Row<'_>| text::name(row.reader.map(cells::member_name).as_deref().unwrap_or(figures::NONE));
     Listing::new(visit, "partitions", rows)
         .column(Column::text("Topic", |row: &Row<'_>| parts::named(visit.link("topics"), row.topic)))
         .column(Column::number("Partition", |row: &Row<'_>| row.partition))

@@ -63,8 +63,9 @@ impl<'a> Facts<'a> {
             Self::restless,
             Self::late,
         ];
-        let keeps_up = || (Tone::Good, "The group keeps up.".to_owned(), None);
-        rules.iter().find_map(|rule| rule(self)).unwrap_or_else(keeps_up)
+        let age = cells::span(self.group.age_ms());
+        let behind = || (Tone::Plain, format!("The group is {age} behind."), None);
+        rules.iter().find_map(|rule| rule(self)).unwrap_or_else(behind)
     }
 
     fn rebalancing(&self) -> Option<Verdict<'a>> {
@@ -148,7 +149,7 @@ impl<'a> Facts<'a> {
                 figures::span(silence_ms)
             ),
             (Some(reader), None) => {
-                format!("The group is {age} behind in {name}, which {} reads.", short_id(&reader.id))
+                format!("The group is {age} behind in {name}, which {} reads.", cells::member_name(reader))
             }
             (None, None) => format!("The group is {age} behind in {name}."),
         };
@@ -175,7 +176,7 @@ mod tests {
     /// The sentence at minute 5 about a group with three records left.
     fn sentence(state: &str, age_ms: u64, timeline: &Timeline) -> String {
         let (records, members) = (Some(3), usize::from(state != "Empty"));
-        let topics = vec![TopicLag { records, ..TopicLag::default() }];
+        let topics = vec![TopicLag { records, age_ms: Some(age_ms), ..TopicLag::default() }];
         let group = Group { state: state.to_owned(), members, topics, ..Group::default() };
         let lag = PartitionLag { partition: 0, offset: 2, end: Some(5), records, age_ms: Some(age_ms) };
         let rows = [Row { topic: "t", partition: 0, lag: Some(lag), reader: None }];
@@ -185,7 +186,7 @@ mod tests {
     #[test]
     fn a_group_stands_still_only_if_its_records_and_its_last_commit_are_both_old() {
         let [silent, busy] = [0, 299_000].map(|ms| Timeline { last_commit_ms: Some(ms), ..Timeline::default() });
-        assert_eq!(sentence("Stable", 1_000, &silent), "The group keeps up.");
+        assert_eq!(sentence("Stable", 1_000, &silent), "The group is 1s behind.");
         assert_eq!(sentence("Stable", 120_000, &busy), "The group is 2m behind in t-0.");
         assert!(sentence("Stable", 120_000, &silent).contains("have committed nothing for 5m"));
         assert!(sentence("Empty", 120_000, &silent).contains("stands still: it has no members"));
