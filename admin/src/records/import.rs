@@ -2,6 +2,8 @@
 //!
 //! A line needs only `value`. A key or a value that is neither null, a string nor `{"base64": "..."}` stands for its own text.
 
+use std::str::FromStr;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use serde::Deserialize;
@@ -28,10 +30,10 @@ pub struct Imported {
 struct Line<'a> {
     #[serde(rename = "topic")]
     _topic: Option<IgnoredAny>,
-    partition: Option<i32>,
+    partition: Option<&'a RawValue>,
     #[serde(rename = "offset")]
     _offset: Option<IgnoredAny>,
-    timestamp: Option<i64>,
+    timestamp: Option<&'a RawValue>,
     #[serde(borrow)]
     key: Option<&'a RawValue>,
     value: &'a RawValue,
@@ -60,6 +62,9 @@ pub fn record(line: &[u8]) -> Result<Imported, String> {
     if line.starts_with(super::line::BROKEN_OFF) {
         return Err("the export broke off here, so it lacks records".to_owned());
     }
+    if line.trim_start().starts_with('[') {
+        return Err("it begins a list: `jq -c '.[]'` gives each record a line".to_owned());
+    }
     if !line.trim_start().starts_with('{') {
         return Err("it is no JSON object".to_owned());
     }
@@ -77,14 +82,21 @@ pub fn record(line: &[u8]) -> Result<Imported, String> {
     };
     let key = read(Part::Key, line.key.unwrap_or(RawValue::NULL), line.key_schema)?;
     let value = read(Part::Value, line.value, line.value_schema)?;
-    let partition = line.partition.filter(|&index| index >= 0).map(PartitionIndex);
-    let timestamp = line.timestamp.filter(|&time_ms| time_ms >= 0);
+    let partition = integer("partition", line.partition)?.filter(|&index: &i32| index >= 0).map(PartitionIndex);
+    let timestamp = integer("timestamp", line.timestamp)?.filter(|&time_ms: &i64| time_ms >= 0);
     Ok(Imported { record: NewRecord { partition, timestamp, key, value, headers }, decoded })
 }
 
 /// Reads the list of headers alone.
 pub fn headers(json: &str) -> Result<Vec<Header>, String> {
     bytes_of_headers(serde_json::from_str(json).map_err(reason)?)
+}
+
+/// Tools for tables write an integer back as `7.0` or `"7"`.
+fn integer<T: FromStr>(field: &str, json: Option<&RawValue>) -> Result<Option<T>, String> {
+    let Some(text) = json.map(|json| json.get().trim_matches('"')) else { return Ok(None) };
+    let number = text.strip_suffix(".0").unwrap_or(text).parse();
+    number.map(Some).map_err(|_| format!("its {field} must be an integer, not {text:.40}"))
 }
 
 fn bytes_of_headers(headers: Vec<LineHeader<'_>>) -> Result<Vec<Header>, String> {
@@ -140,7 +152,8 @@ mod tests {
             (r#"{"value":{"base64":"!"}}"#, "base64"),
             (r#"{"value":"v"}{"value":"w"}"#, "trailing"),
             (r#"{"value":"v"#, "in the middle"),
-            (r#"[{"value":"v"}]"#, "no JSON object"),
+            (r#"[{"value":"v"}]"#, "a list"),
+            (r#"{"value":"v","partition":"1.0","timestamp":1.5}"#, "timestamp must be an integer, not 1.5"),
             (crate::records::line::BROKEN_OFF, "broke off"),
         ] {
             assert!(record(line.as_bytes()).unwrap_err().contains(expected), "{line}");

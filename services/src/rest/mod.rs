@@ -32,6 +32,7 @@ use crate::registry::Registry;
 use crate::web::{self, Body, Memory, Refusal, Request, Response};
 use formats::JSON;
 pub(crate) use produce::write::write;
+pub(crate) use read::fetch::batch_at;
 use routes::{Action, Names};
 pub(crate) use topics::Topic;
 

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::coop::consume_budget;
 use weir_client::{Client, Isolation};
-use weir_protocol::ids::{BrokerId, PartitionIndex};
+use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::FetchRequest;
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use weir_protocol::messages::fetch_response::PartitionData;
@@ -64,6 +65,22 @@ pub(super) async fn send(
     let partitions: Vec<_> = response.responses.into_iter().flat_map(|topic| topic.partitions).collect();
     let bytes = partitions.iter().flat_map(|data| &data.records).map(|records| records.len()).sum();
     Ok(Fetched { partitions, _charge: memory.charge(bytes)? })
+}
+
+/// The batch that has `offset`, committed or not. It is empty if the leader has nothing to send yet.
+pub(crate) async fn batch_at(
+    client: &Client,
+    partition: &TopicPartition,
+    offset: i64,
+    memory: &Memory,
+) -> Result<Bytes, Refusal> {
+    let topic = Topic::find(client, &partition.topic, Some(partition.partition)).await?;
+    topic.partition(partition.partition)?;
+    let (leader, _) = client.leader(partition).await.map_err(|error| of_client(&error))?;
+    let fetch = Fetch { isolation: Isolation::ReadUncommitted, max_bytes: 1, wait: MAX_WAIT };
+    let request = fetch.request(&topic, &[(partition.partition, offset)]);
+    let data = send(client, leader, request, memory).await?.partitions.pop().unwrap_or_default();
+    check(&data, offset).map(|()| data.records.unwrap_or_default())
 }
 
 /// The refusal in a partition's answer, if there is one.

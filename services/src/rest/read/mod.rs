@@ -2,7 +2,7 @@
 //! and `events` streams the same records.
 
 pub(super) mod events;
-mod fetch;
+pub(super) mod fetch;
 mod position;
 
 use tokio::time::{Instant, sleep};

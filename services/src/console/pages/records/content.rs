@@ -50,7 +50,7 @@ pub(super) enum Kind {
 
 pub(super) struct Content {
     pub(super) kind: Kind,
-    /// The stored bytes, or the JSON that a schema has made of them.
+    /// The stored bytes, or their JSON for people.
     pub(super) bytes: Bytes,
     /// The reason why the schema that it names was not used.
     pub(super) remark: Option<String>,
@@ -78,6 +78,7 @@ impl Content {
             View::Text => Kind::Text,
             View::Decoded | View::Hex => Kind::Binary,
         };
+        let bytes = if matches!(kind, Kind::Json) { unescaped(&String::from_utf8_lossy(&bytes)).into() } else { bytes };
         Self { kind, bytes, remark: None }
     }
 
@@ -126,6 +127,24 @@ impl Content {
 fn is_document(bytes: &[u8]) -> bool {
     matches!(bytes.trim_ascii_start(), [b'{' | b'[', ..])
         && str::from_utf8(bytes).is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok())
+}
+
+/// The same JSON with `ü` for `\u00fc`, which Python writes by default.
+fn unescaped(json: &str) -> String {
+    let (mut shown, mut rest) = (String::new(), json);
+    while let Some(at) = rest.find('\\') {
+        shown.push_str(&rest[..at]);
+        let code = rest[at..].strip_prefix("\\u").and_then(|digits| u32::from_str_radix(digits.get(..4)?, 16).ok());
+        if let Some(letter) = code.and_then(char::from_u32).filter(|&it| !it.is_ascii() && !text::is_hidden(it)) {
+            shown.push(letter);
+            rest = &rest[at + 6..];
+        } else {
+            // In valid JSON, a letter of ASCII follows each backslash.
+            shown.push_str(&rest[at..at + 2]);
+            rest = &rest[at + 2..];
+        }
+    }
+    shown + rest
 }
 
 /// A text with a few broken or control bytes is still easier to read than its digits.

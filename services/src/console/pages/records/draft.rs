@@ -63,6 +63,9 @@ impl Draft {
     pub(super) fn of(record: &Record, part: Part, schemas: &Schemas) -> Self {
         let mut draft = Self { unedited: Some(part.of(record).cloned()), ..Self::empty(part, None) };
         let content = part.of(record).and_then(|it| Content::of(record, part, it.len(), View::Decoded, schemas));
+        // Without a schema, the user edits the stored bytes.
+        let stored = || part.of(record).map(|bytes| Content::plain(bytes.clone(), View::Text));
+        let content = content.filter(|it| matches!(it.kind, Kind::Schema(_))).or_else(stored);
         (draft.encoding, draft.text) = match &content {
             None => (if part == Part::Key { Encoding::Text } else { Encoding::Null }, String::new()),
             Some(content) if content.bytes.len() > MAX_EDITED_BYTES => (Encoding::Kept, String::new()),
@@ -146,7 +149,8 @@ impl Draft {
             _ if let Some(original) = &self.unedited => return Ok(original.clone()),
             _ if self.is_null() => return Ok(None),
             (Encoding::Schema, Some((Registered { id, has_write_rules: true, .. }, _))) => Err(format!(
-                "Schema {id} has rules, which may encrypt fields, and the console runs none: write with a client that does."
+                "Schema {id} has rules, which may encrypt fields, and the console runs none: \
+                 write with a client that does."
             )),
             (Encoding::Schema, _) if text.is_empty() => Err(format!("Write the {part} as JSON.")),
             (Encoding::Schema, Some((Registered { id, schema, .. }, message))) => {

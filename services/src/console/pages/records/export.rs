@@ -124,6 +124,10 @@ impl Export {
         while out.get_ref().as_ref().len() < CHUNK_BYTES
             && let Some(found) = self.waiting.pop_front()
         {
+            if found.is_cut {
+                let place = format!("offset {} of partition {}", found.record.offset, found.partition);
+                return Err(io::Error::other(format!("The record at {place} is too large: use weir consume.")));
+            }
             self.write(&mut out, found)?;
         }
         Ok(Bytes::from_owner(out.into_inner()?))

@@ -117,7 +117,8 @@ fn draw(bars: &[Bar], records: &Link) -> Markup {
             figcaption {
                 span { (parameter(first.from_ms)) }
                 span.minor {
-                    "All offsets, up to " (figures::count(highest)) " in " (figures::span(second.until_ms - second.from_ms))
+                    "All offsets, up to " (figures::count(highest))
+                    " in " (figures::span(second.until_ms - second.from_ms))
                     ". A bar leads to its records."
                 }
                 span { (parameter(last.until_ms)) }

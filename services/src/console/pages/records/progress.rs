@@ -47,7 +47,9 @@ impl Progress {
             many => counted(many.len(), "partition"),
         };
         html! {
-            @if query.until.is_some() && *searched < all { (parts::meter(Tone::Plain, *searched as f64 / all as f64)) " " }
+            @if query.until.is_some() && *searched < all {
+                (parts::meter(Tone::Plain, *searched as f64 / all as f64)) " "
+            }
             strong { (counted(found, "record")) } " in "
             @if query.until.is_none() {
                 (counted(searched, "new offset")) " of " (place) "."

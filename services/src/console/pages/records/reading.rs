@@ -63,12 +63,13 @@ impl<'a> Address<'a> {
     }
 
     /// The query for this record alone, committed or not.
-    pub(super) fn query(self, cut_bytes: Option<u32>) -> Query {
+    pub(super) fn query(self, cut_bytes: u32) -> Query {
+        let (partitions, cut_bytes) = (vec![self.partition], Some(cut_bytes));
         let (from, until) = (Bound::Offset(self.offset), Some(Bound::Offset(self.offset + 1)));
-        Query { partitions: vec![self.partition], from, until, uncommitted: true, cut_bytes, ..Query::new(self.topic) }
+        Query { partitions, from, until, uncommitted: true, cut_bytes, ..Query::new(self.topic) }
     }
 
-    pub(super) async fn read(self, visit: &Visit, cut_bytes: Option<u32>) -> Result<Found, Problem> {
+    pub(super) async fn read(self, visit: &Visit, cut_bytes: u32) -> Result<Found, Problem> {
         first(visit, self.query(cut_bytes)).await?.ok_or_else(|| self.absence())
     }
 

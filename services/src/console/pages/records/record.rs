@@ -1,4 +1,4 @@
-//! The page of one record, its raw bytes, and the way to its neighbours.
+//! The page of one record, and the way to its neighbours.
 
 use maud::{Markup, html};
 use weir_admin::records::payload::Part;
@@ -6,7 +6,7 @@ use weir_admin::search::{Bound, Direction, Found, Query};
 use weir_protocol::records::Header;
 
 use super::content::{Content, Kind, View};
-use super::export::attachment;
+use super::raw::download;
 use super::reading::{Address, first};
 use super::rows;
 use super::schemas::Schemas;
@@ -16,7 +16,6 @@ use crate::console::problem::Problem;
 use crate::console::ui::{Page, Reply, Tone, figures, parts, text};
 use crate::console::visit::Visit;
 use crate::threads::compute;
-use crate::web::{self, Response};
 
 /// The largest key or value that is decoded. The leader cuts a larger one.
 const MAX_DECODED_BYTES: u32 = 1 << 20;
@@ -48,18 +47,7 @@ async fn neighbour(visit: &Visit, address: Address<'_>, side: &str) -> Result<Op
         "newer" => (Direction::OldestFirst, Bound::Offset(address.offset + 1), Bound::End),
         _ => return Err(Problem::input("The field “go” is older or newer.")),
     };
-    first(visit, Query { direction, from, until: Some(until), ..address.query(Some(0)) }).await
-}
-
-async fn download(visit: &Visit, address: Address<'_>, part: Part) -> Result<Response, Problem> {
-    // The size comes first, so that a record is charged before it arrives.
-    let sizes = address.read(visit, Some(0)).await?;
-    let _charge = visit.memory.charge(sizes.key_bytes + sizes.value_bytes)?;
-    let record = address.read(visit, None).await?.record;
-    let bytes =
-        part.of(&record).ok_or_else(|| Problem::not_found(format_args!("The {part} of this record is null.")))?;
-    let name = format!("{}-{}-{}-{part}.bin", address.topic, address.partition, address.offset);
-    Ok(attachment(web::whole("application/octet-stream", visit.memory.hold(bytes.to_vec())?), &name))
+    first(visit, Query { direction, from, until: Some(until), ..address.query(0) }).await
 }
 
 async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
@@ -71,11 +59,11 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
         .below(&format!("Partition {partition}"), topic_page(visit, "records").with("partition", partition))
         .button(true, "Older", here.clone().with("go", "older"))
         .button(true, "Newer", here.clone().with("go", "newer"));
-    let Some(found) = first(visit, address.query(Some(MAX_DECODED_BYTES))).await? else {
+    let Some(found) = first(visit, address.query(MAX_DECODED_BYTES)).await? else {
         let Problem { status, message, .. } = address.absence();
         return Ok(page.status(status).content(parts::empty("No record", &message, "")));
     };
-    if first(visit, Query { uncommitted: false, ..address.query(Some(0)) }).await?.is_none() {
+    if first(visit, Query { uncommitted: false, ..address.query(0) }).await?.is_none() {
         page = page.remark(parts::badge(Tone::Warning, "aborted, or held up by an open transaction"));
     }
     let _charge = visit.memory.charge(3 * MAX_DECODED_BYTES as usize)?;
@@ -92,7 +80,7 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
         (facts)
         div.tools {
             (parts::choices("Show", views))
-            a.button.small href=(export.with("from", offset).with("until", offset + 1)) download { "Export as JSON" }
+            a.button.small href=(export.with("from", offset).with("until", offset + 1)) { "Export as JSON" }
         }
         (parts)
         (parts::section("The same as a command", address.command()))
@@ -100,15 +88,17 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
 }
 
 fn facts(visit: &Visit, Found { record, is_log_append_time, .. }: &Found) -> Markup {
+    let clock = if *is_log_append_time { "broker" } else { "producer" };
     let time = html! {
         (rows::time(record))
-        span.muted { " · " (record.timestamp) " · set by the " @if *is_log_append_time { "broker" } @else { "producer" } }
+        span.muted { " · " (record.timestamp) " · set by the " (clock) }
     };
     let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok());
     let key = key.filter(|key| !key.is_empty() && text::plain(key) == *key);
     let records = topic_page(visit, "records");
+    let onward = records.clone().with("partition", visit.name("partition")).with("from", record.offset);
     let related = html! {
-        a href=(records.clone().with("partition", visit.name("partition")).with("from", record.offset)) { "From here on" }
+        a href=(onward) { "From here on" }
         @if let Some(key) = key { " · " a href=(records.with("key", key)) { "With this key" } }
     };
     html! { dl.facts { (parts::fact("Time (UTC)", time)) (parts::fact("Other records", related)) } }
@@ -141,7 +131,7 @@ impl Sheet {
         let content = Content::of(&self.found.record, part, size_bytes, self.view, &self.schemas)?;
         let aside = html! {
             span { (self.kind(&content.kind, part)) " · " (figures::bytes(size_bytes as u64)) }
-            a.button.small href=(self.here.clone().with("download", part)) download { "Download the " (part) }
+            a.button.small href=(self.here.clone().with("download", part)) { "Download the " (part) }
         };
         let shown = text::lines(&content.lines(max_bytes), max_bytes);
         let body = html! {

@@ -47,7 +47,7 @@ pub(crate) async fn again(visit: &Visit) -> Result<Reply, Problem> {
     let source = Address::of(visit)?;
     let topic = visit.field("to").map_or(source.topic, str::trim);
     let _charge = visit.memory.charge(3 * MAX_RESENT_BYTES as usize)?;
-    let found = source.read(visit, Some(MAX_RESENT_BYTES)).await?;
+    let found = source.read(visit, MAX_RESENT_BYTES).await?;
     if found.is_cut {
         let command = produce(topic, home(source, topic)).flag("records").piped_from(&source.command());
         let problem = Problem::input("This record is too large for the console. A command sends it again.");
