@@ -15,8 +15,8 @@ use crate::crossings::stage::{Stage, eventually, require};
 #[derive(Clone, Debug)]
 pub(crate) struct Note {
     pub(crate) schema_id: u32,
-    offset: i64,
-    value: Value,
+    pub(crate) offset: i64,
+    pub(crate) value: Value,
 }
 
 /// The final answer to a write.

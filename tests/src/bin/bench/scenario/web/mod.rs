@@ -1,8 +1,9 @@
-//! The services of the web listener: the schema registry, the validation of records, and records over HTTP.
+//! The services of the web listener: the schema registry, the validation of records, records over HTTP, the console.
 
 pub(super) mod by_id;
 mod catalogue;
 mod clients;
+pub(super) mod console;
 pub(super) mod many_schemas;
 mod orders;
 pub(super) mod produce;

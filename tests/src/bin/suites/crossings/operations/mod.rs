@@ -7,6 +7,7 @@ mod bucket;
 mod certificates;
 mod cleaning;
 mod configs;
+mod console;
 mod deletion;
 mod drain;
 mod http;
@@ -106,6 +107,10 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     row("validation-count", 1, 1, validation::count),
     row("http", 1, 4, http::write_and_read),
     row("http-refused", 1, 2, http::offer_bad_record),
+    row("console", 1, 4, console::look),
+    row("console-search", 1, 2, console::search),
+    row("console-send-again", 1, 2, console::send_again),
+    row("console-trim", 1, 1, console::trim),
     with_bucket("tiering-off", 2, bucket::off_and_on),
     with_bucket("stop-copying", 1, bucket::stop_copying),
     with_bucket("local-retention", 2, bucket::local_retention),

@@ -14,14 +14,17 @@ pub(super) fn any(stage: &Stage, random: &mut StdRng) -> Outcome {
     partition(stage, random, topic, drawn.state.partition)
 }
 
-/// Trims a partition to its end, or to any offset, also within a batch or an open transaction.
 pub(super) fn partition(stage: &Stage, random: &mut StdRng, topic: &str, partition: i32) -> Outcome {
+    let Some(before) = draw_offset(stage, random, topic, partition) else { return Ok(Effect::Missed) };
+    effect(stage.attempt(&format!("topic trim {topic} --partition {partition} --before {before} --yes"))?)
+}
+
+/// Draws the end of a partition, or any offset, also within a batch or an open transaction. The model allows a trim to it.
+pub(super) fn draw_offset(stage: &Stage, random: &mut StdRng, topic: &str, partition: i32) -> Option<i64> {
     let offsets = stage.leader(topic, partition).and_then(|leader| leader.offsets());
-    let Some(offsets) = offsets.ok().filter(|it| it.log_start_offset < it.high_watermark) else {
-        return Ok(Effect::Missed);
-    };
+    let offsets = offsets.ok().filter(|it| it.log_start_offset < it.high_watermark)?;
     let (start, end) = (offsets.log_start_offset, offsets.high_watermark);
     let before = if random.random_ratio(1, 4) { end } else { random.random_range(start + 1..=end) };
     stage.keyed(topic).model().allow_trim(partition, before);
-    effect(stage.attempt(&format!("topic trim {topic} --partition {partition} --before {before} --yes"))?)
+    Some(before)
 }
