@@ -25,6 +25,13 @@ pub(crate) enum Unit {
 }
 
 impl Unit {
+    /// The end of the axis for values up to `greatest`.
+    fn top_above(self, greatest: f64) -> f64 {
+        let scales: &[f64] = if matches!(self, Self::Seconds) { &[86_400.0, 3600.0, 60.0] } else { &[] };
+        let scale = scales.iter().copied().find(|scale| greatest > *scale).unwrap_or(1.0);
+        round_up(greatest / scale) * scale
+    }
+
     fn show(self, value: f64) -> String {
         match self {
             Self::Count => figures::rough(value),
@@ -75,7 +82,7 @@ impl Chart {
 impl Render for Chart {
     fn render(&self) -> Markup {
         let (times, lines) = self.columns();
-        let top = round_up(lines.iter().flatten().copied().fold(2.0, f64::max));
+        let top = self.unit.top_above(lines.iter().flatten().copied().fold(2.0, f64::max));
         html! {
             figure.chart {
                 figcaption {
