@@ -1,8 +1,8 @@
 //! The server: listeners, one file per API, partitions, replication, metrics.
 //!
 //! A room imports only rooms before it in this list: `net`, `config`, `process`, `security`, `metering`, `partition`,
-//! `peers`, `coordinators`, `replication`, `cluster`, `tiering`, `backup`, `scrub`, `queues`, `validation`, `search`, `sign_in`, `history`, `broker`,
-//! `api`, `observe`, `serverless`, `server`.
+//! `peers`, `coordinators`, `replication`, `cluster`, `tiering`, `backup`, `scrub`, `queues`, `validation`, `search`,
+//! `sign_in`, `history`, `broker`, `api`, `observe`, `serverless`, `server`.
 
 pub mod api;
 mod backup;

@@ -8,11 +8,23 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The product's crates. Each depends only on those before it.
-const CRATES: [&str; 10] =
-    ["protocol", "client", "storage", "bucket", "controller", "coordinator", "broker", "schema", "services", "cli"];
+const CRATES: [&str; 12] = [
+    "protocol",
+    "insight",
+    "client",
+    "storage",
+    "bucket",
+    "controller",
+    "coordinator",
+    "broker",
+    "schema",
+    "admin",
+    "services",
+    "cli",
+];
 
 /// The broker's rooms. Each imports only those before it.
-const BROKER_ROOMS: [&str; 20] = [
+const BROKER_ROOMS: [&str; 23] = [
     "net",
     "config",
     "process",
@@ -28,6 +40,9 @@ const BROKER_ROOMS: [&str; 20] = [
     "scrub",
     "queues",
     "validation",
+    "search",
+    "sign_in",
+    "history",
     "broker",
     "api",
     "observe",
