@@ -21,6 +21,8 @@ pub(crate) fn name(visit: &Visit, group: &Group) -> Markup {
 pub(crate) fn state(group: &Group) -> Markup {
     let tone = match group.state.as_str() {
         "Stable" => Tone::Good,
+        // Kafka's word would say that the queue has no records.
+        "Empty" if group.is_queue() => return parts::badge(Tone::Plain, "No members"),
         "Empty" => Tone::Plain,
         _ => Tone::Warning,
     };
