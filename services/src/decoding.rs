@@ -1,20 +1,20 @@
 //! Turns records with a schema into JSON for the broker's search, on the broker's thread.
 //!
-//! A schema counts only under a subject that a serializer would choose for the topic. Otherwise a user could write the id
-//! of another topic's schema into a record, and learn that schema from the searches that match.
+//! A schema counts only under a subject that a serializer would choose for the topic, and that the user may read.
+//! Otherwise a user could write the id of another schema into a record, and learn that schema from the searches that match.
 
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use ahash::HashMap;
 use weir_admin::records::payload::write_json;
-use weir_insight::search::{self, Decoding, Part};
+use weir_insight::search::{self, Decoding, Part, TopicRights};
 use weir_protocol::records::RecordView;
 use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
 use weir_schema::limits::STACK_BYTES;
 use weir_schema::{JsonStyle, Schema};
 
-use crate::registry::Registry;
+use crate::registry::{Registry, may_read};
 use crate::threads::{Threads, contain};
 
 /// The longest wait for the registry. All searches of the broker wait meanwhile.
@@ -34,10 +34,11 @@ impl search::Schemas for Schemas {
         STACK_BYTES
     }
 
-    fn decoder(&self, topic: &str) -> Box<dyn search::Decoder> {
+    fn decoder(&self, topic: &str, rights: TopicRights) -> Box<dyn search::Decoder> {
         Box::new(Decoder {
             schemas: self.clone(),
             topic: topic.to_owned(),
+            rights,
             known: HashMap::default(),
             has_caught_up: false,
         })
@@ -56,6 +57,7 @@ impl Schemas {
 struct Decoder {
     schemas: Schemas,
     topic: String,
+    rights: TopicRights,
     known: HashMap<(Part, SchemaId), Option<Arc<Schema>>>,
     has_caught_up: bool,
 }
@@ -102,7 +104,7 @@ impl Decoder {
     fn load(&self, subject: &str, frame: Frame<'_>) -> Option<Arc<Schema>> {
         let (registry, id, in_subject) = (self.schemas.registry.clone(), frame.id, subject.to_owned());
         let schema = self.schemas.wait_for(async move { registry.parsed(id, &in_subject).await.ok() })?;
-        let has = |subject: &str| self.schemas.registry.has(subject, id);
+        let has = |subject: &str| self.schemas.registry.has(subject, id) && may_read(subject, &self.rights);
         let record_name = frame.content(schema.format()).ok().and_then(|(message, _)| schema.record_name(&message));
         let is_of_topic =
             has(subject) || record_name.is_some_and(|name| has(&name) || has(&format!("{}-{name}", self.topic)));

@@ -1,16 +1,22 @@
 """Signing in, sessions, the modes of the console, proxies, and the audit log."""
 
 import json
+import shutil
+import socket
+import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http.client import HTTPConnection
 from urllib.parse import urlsplit
 
 import pytest
-from harness import User, eventually, unique
+from harness import BINARY, PATIENCE_S, User, eventually, unique
 from provider import Provider
 
 BROWSER = {"Accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"}
 REFRESH = {"Weir-Refresh": "1"}
+SASL_HANDSHAKE_KEY, SIGN_IN_KEY = 17, 20_017
 
 
 @pytest.fixture(scope="module")
@@ -23,7 +29,7 @@ def provider(tmp_path_factory):
 @pytest.fixture(scope="module")
 def federated(module_cluster, provider):
     """Three nodes with passwords and single sign-on, and without a key file."""
-    mechanisms = {"listener.name.clients_tls.sasl.enabled.mechanisms": "SCRAM-SHA-512,OAUTHBEARER"}
+    mechanisms = {"listener.name.clients_tls.sasl.enabled.mechanisms": "SCRAM-SHA-512,PLAIN,OAUTHBEARER"}
     return module_cluster(nodes=3, secured=True, settings={**provider.settings, **mechanisms, "secrets.key.file": ""})
 
 
@@ -137,6 +143,47 @@ def test_sessions_and_links_end_with_their_password_or_user(secured, change):
     assert not who(by_link) and who(other) and open_link(secured.stranger(), unused).status == 401
 
 
+@pytest.mark.parametrize("change", [["password"], ["delete", "--yes"]])
+def test_a_connection_that_has_outlived_its_password_gets_no_link(federated, change):
+    user, (host, port) = federated.user(), federated.nodes[1].address.split(":")
+    connection = federated.stranger().tls.wrap_socket(socket.create_connection((host, port), PATIENCE_S), server_hostname=host)
+    with connection, connection.makefile("rb") as answers:
+
+        def exchange(frame):
+            connection.sendall(struct.pack(">i", len(frame)) + frame)
+            return answers.read(int.from_bytes(answers.read(4), "big"))
+
+        def ask_for_link():
+            return json.loads(exchange(struct.pack(">hhih", SIGN_IN_KEY, 0, 1, -1) + b'"Link"')[4:])
+
+        exchange(struct.pack(">hhihh", SASL_HANDSHAKE_KEY, 0, 0, -1, 5) + b"PLAIN")
+        exchange(f"\0{user.name}\0{user.password}".encode())
+        assert eventually(lambda: ask_for_link()["Ok"])["Link"]["user"] == user.name
+        federated.weir("user", *change, user.name)
+        eventually(lambda: "log in again" in ask_for_link()["Err"]["message"])
+
+
+def test_a_restore_revives_no_session(new_cluster):
+    cluster = new_cluster(secured=True, settings={"bucket.url": "./bucket", "bucket.upload.interval.ms": 1000})
+    node, visitor = cluster.nodes[1], signed_in(cluster)
+
+    def has_backup():
+        with closing(HTTPConnection(node.settings["http.listener"], timeout=PATIENCE_S)) as connection:
+            connection.request("GET", "/metrics")
+            return b"\nweir_backup_timestamp_seconds" in connection.getresponse().read()
+
+    eventually(has_backup)
+    assert who(visitor)
+    node.stop()
+    shutil.rmtree(node.folder / "data")
+    cluster.binary = cluster.folder / "restore"
+    cluster.binary.write_text(f'#!/bin/sh\nexec "{BINARY}" "$@" --restore\n')
+    cluster.binary.chmod(0o700)
+    node.start()
+    eventually(lambda: who(signed_in(cluster)))
+    assert not who(visitor)
+
+
 def test_a_link_signs_its_caller_in_once_in_the_whole_cluster(secured):
     user = secured.user()
     link = secured.weir("console", user=user)
@@ -158,6 +205,7 @@ def test_nodes_without_a_key_file_agree_on_a_hidden_secret(federated):
     eventually(lambda: all(who(at(node, visitor)) for node in federated.nodes for visitor in visitors))
     assert "session.secret" not in federated.weir("config", "get", "brokers")
     assert federated.weir("config", "set", "brokers", "console.session.secret.v1=a", check=False).returncode
+    assert "--end-sessions" in federated.weir("config", "unset", "brokers", "console.session.secret.v1", check=False).stderr
     federated.weir("console", "--end-sessions")
     eventually(lambda: not any(map(who, visitors)))
 

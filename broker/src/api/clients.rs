@@ -19,10 +19,7 @@ const MAX_TOPICS: usize = 4 * MAX_CLIENTS;
 
 pub(super) fn handle(call: PrivateCall) -> Dispatch {
     let Some(question) = call.question::<ListClients>() else { return refuse_private(&call.connection) };
-    // A census takes memory, so a connection has one at a time.
-    let turn = call.connection.hold_later_requests();
     Dispatch::Waiting(Box::pin(async move {
-        let _turn = turn;
         let is_own_only = !sees_all(&call);
         let census = count(&call, &question, is_own_only).await;
         // Sorting and encoding thousands of clients would hold up the other connections of this thread.

@@ -60,8 +60,10 @@ impl Handler for Apis {
             }
             return match request.and_then(|request| Some((table::find_private(request.api)?, request))) {
                 Some((row, request)) => {
-                    let (node, broker, connection) = (administration.clone(), self.broker.clone(), connection.clone());
-                    (row.handler)(PrivateCall { node, broker, connection, request })
+                    let (node, broker) = (administration.clone(), self.broker.clone());
+                    let dispatched =
+                        (row.handler)(PrivateCall { node, broker, connection: connection.clone(), request });
+                    if row.runs_alone() { alone(connection, dispatched) } else { dispatched }
                 }
                 None => refuse_private(connection),
             };
@@ -142,6 +144,16 @@ impl Handler for ControllerApis {
         call.meter(&request, frame.len(), arrived);
         timed(&self.administration, api, arrived, answer(call, request, frame))
     }
+}
+
+/// Holds the later requests of a connection until this one has its answer.
+fn alone(connection: &Rc<Connection>, dispatched: Dispatch) -> Dispatch {
+    let Dispatch::Waiting(response) = dispatched else { return dispatched };
+    let hold = connection.hold_later_requests();
+    Dispatch::Waiting(Box::pin(async move {
+        let _hold = hold;
+        response.await
+    }))
 }
 
 /// Notes the duration of a request that has run its ordered stage, and of its waiting stage once that has ended.

@@ -12,9 +12,9 @@ use weir_insight::refusals::{Cause, Denial, ListRefusals, Refusal, Refusals};
 
 use super::clients::sees_all;
 use super::private_call::{PrivateCall, refuse_private};
-use crate::net::{ConnectionContext, Dispatch, User};
+use crate::net::{Dispatch, User};
 use crate::security::access::Access;
-use crate::security::{Operation, Resource, ResourceType, Session};
+use crate::security::{Operation, Resource, ResourceType};
 
 pub(super) fn handle(call: PrivateCall) -> Dispatch {
     let Some(ListRefusals {}) = call.question() else { return refuse_private(&call.connection) };
@@ -36,11 +36,8 @@ fn prepare(call: &PrivateCall, refusal: &mut Refusal, is_own_only: bool) -> bool
         Cause::Acl(_) if is_own_only => {}
         Cause::Acl(denial) => {
             let user = User { name: refusal.user.clone().unwrap_or_default(), address: (refusal.host, 0).into() };
-            let context = ConnectionContext::outside_network("", user.address, user.address);
-            let session = Session::of(&context);
-            session.act_for(&user);
-            let access = Access::of_session(&call.node.security, &context, &session, &call.request.api, None);
-            denial.standing = Some(access.standing(&call.node.image(), denial.operation, resource(denial)));
+            let standing = |access: Access<'_>| access.standing(&call.node.image(), denial.operation, resource(denial));
+            denial.standing = Some(Access::of_user(&call.node.security, &user, standing));
         }
     }
     true

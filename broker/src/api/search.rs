@@ -12,8 +12,9 @@
 use std::rc::Rc;
 use std::time::Instant;
 
+use ahash::AHashSet;
 use weir_insight::Refused;
-use weir_insight::search::{MAX_SPANS, Span, Step, StepAnswer};
+use weir_insight::search::{MAX_SPANS, Span, Step, StepAnswer, TopicRights};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::quota::QuotaKey;
@@ -21,8 +22,9 @@ use weir_protocol::quota::QuotaKey;
 use super::private_call::{PrivateCall, refuse_private};
 use crate::metering::limits::Tenancy;
 use crate::metering::quota::ClientAccounts;
-use crate::net::{Dispatch, Response};
+use crate::net::{Dispatch, Response, User};
 use crate::search::{Done, Job};
+use crate::security::access::Access;
 use crate::security::{Operation, Resource};
 
 /// The longest wait that one answer asks for, so that a throttled search still reports its progress.
@@ -51,6 +53,7 @@ pub(super) fn handle(call: PrivateCall) -> Dispatch {
     let job = Job {
         partitions: step.spans.iter().map(find).collect(),
         step,
+        rights: rights(&call),
         tiering: call.broker.tiering.get().cloned(),
         allowed_bytes: accounts.as_ref().and_then(|it| it.max_fetch_bytes(&call.node.quotas)).map(|bytes| bytes as u64),
         arrived,
@@ -74,6 +77,10 @@ fn check(call: &PrivateCall, step: &Step) -> Result<(), Refused> {
     if step.spans.len() > MAX_SPANS || step.client_id.len() > i16::MAX as usize {
         return Err(invalid(format!("a step takes at most {MAX_SPANS} partitions, and a client id that Kafka allows")));
     }
+    let mut named = AHashSet::new();
+    if let Some(Span { partition, .. }) = step.spans.iter().find(|span| !named.insert(span.partition)) {
+        return Err(invalid(format!("a step names partition {partition} twice")));
+    }
     // The right is for the name, and the partitions are found by the id.
     if call.node.image().topic_id(&step.topic) != Some(step.topic_id) {
         return Err(ErrorCode::UnknownTopicOrPartition.into());
@@ -83,6 +90,15 @@ fn check(call: &PrivateCall, step: &Step) -> Result<(), Refused> {
         return Err(ErrorCode::NotLeaderOrFollower.into());
     }
     Ok(())
+}
+
+/// The client's rights for the thread of the search, which alone learns of the schemas that records name.
+fn rights(PrivateCall { node, connection, .. }: &PrivateCall) -> TopicRights {
+    let (security, image, session) = (node.security.clone(), node.image(), &connection.state.session);
+    let user = User { name: session.principal().name().to_owned(), address: session.address(connection) };
+    Box::new(move |operation, topic| {
+        Access::of_user(&security, &user, |it| it.allows(|| Some(image.clone()), operation, Resource::Topic(topic)))
+    })
 }
 
 /// The accounts of the user with `client_id`; `None` if no quota or limit applies to the connection.

@@ -152,6 +152,14 @@ pub(super) struct PrivateRow {
     pub(super) handler: fn(PrivateCall) -> Dispatch,
 }
 
+impl PrivateRow {
+    /// Whether a connection's later requests wait for the answer. A few bytes ask for much work and memory here, and a
+    /// quota is charged only afterwards.
+    pub(super) fn runs_alone(&self) -> bool {
+        matches!(self.key, PrivateApi::Clients | PrivateApi::Groups | PrivateApi::Search | PrivateApi::Topics)
+    }
+}
+
 macro_rules! private_api {
     ($key:ident, $file:ident::$handler:ident, [$($operation:ident on $($resource:ident)|+),*]) => {
         PrivateRow {

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use weir_insight::search::{Bound, Found, MAX_ANSWER_BYTES, Matcher, Scan, Scanned, Schemas, Step, StepAnswer};
+use weir_insight::search::{
+    Bound, Found, MAX_ANSWER_BYTES, Matcher, Scan, Scanned, Schemas, Step, StepAnswer, TopicRights,
+};
 use weir_insight::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
@@ -23,6 +25,7 @@ const MAX_STEP_BYTES: u64 = 256 << 20;
 /// A step that its client may take.
 pub(crate) struct Job {
     pub(crate) step: Step,
+    pub(crate) rights: TopicRights,
     /// The partition of each span, if it is here.
     pub(crate) partitions: Vec<Option<Arc<Partition>>>,
     pub(crate) tiering: Option<Arc<Tiering>>,
@@ -48,7 +51,7 @@ impl Job {
         let is_late = || Instant::now() >= deadline;
         let max_read_bytes = self.allowed_bytes.unwrap_or(u64::MAX).clamp(1, MAX_STEP_BYTES);
         let turn_bytes = max_read_bytes.div_ceil(step.spans.len().max(1) as u64);
-        let mut matcher = Matcher::new(&step.filter, schemas.decoder(&step.topic));
+        let mut matcher = Matcher::new(&step.filter, schemas.decoder(&step.topic, self.rights));
         let (mut buffers, mut room_bytes) = (Buffers::default(), step.max_bytes.min(MAX_ANSWER_BYTES));
         let (mut answer, mut read_bytes, mut sent_bytes) = (StepAnswer::default(), 0, Vec::new());
         for (&span, partition) in step.spans.iter().zip(&self.partitions) {

@@ -11,7 +11,7 @@ use weir_insight::refusals::Standing;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::usage::USAGE_TOPIC;
 
-use crate::net::{Connection, ConnectionContext};
+use crate::net::{Connection, ConnectionContext, User};
 use crate::security::acl_authoriser::denying;
 use crate::security::audit::{Event, Kind};
 use crate::security::refusals::{Fault, Incident};
@@ -50,6 +50,14 @@ impl<'a> Access<'a> {
         client_id: Option<&'a str>,
     ) -> Self {
         Self { security, connection, session, api, client_id }
+    }
+
+    /// Asks about the rights of `user`, away from its connection.
+    pub(crate) fn of_user<T>(security: &Security, user: &User, ask: impl FnOnce(Access<'_>) -> T) -> T {
+        let context = ConnectionContext::outside_network("", user.address, user.address);
+        let session = Session::of(&context);
+        session.act_for(user);
+        ask(Access::of_session(security, &context, &session, &(), None))
     }
 
     /// Decides as [`Access::allows`], and records the decision. The error is Kafka's code for the answer.

@@ -16,7 +16,7 @@ use weir_protocol::sasl::Mechanism;
 
 use super::audit::Seen;
 use super::decisions::Decisions;
-use super::sasl::Exchange;
+use super::sasl::{Exchange, StoredLogin};
 use super::{Asker, Principal};
 use crate::net::{ConnectionContext, InProcessClient, User};
 
@@ -36,6 +36,8 @@ pub(crate) struct Session {
     user: OnceCell<Box<(Principal, SocketAddr)>>,
     is_node: bool,
     is_by_delegation_token: Cell<bool>,
+    /// The password or access key of the last login, if the metadata had it.
+    pub(crate) stored_login: RefCell<Option<StoredLogin>>,
     pub(crate) progress: RefCell<Progress>,
     decisions: Decisions,
     /// The events that the audit log has of this connection.
@@ -99,6 +101,7 @@ impl Session {
             user: OnceCell::new(),
             is_node: false,
             is_by_delegation_token: Cell::new(false),
+            stored_login: RefCell::default(),
             progress: progress.into(),
             decisions,
             audited,

@@ -5,6 +5,7 @@
 //! | `secrets.key.file`, if the nodes have one | a copy of the metadata does not suffice to sign |
 //! | a secret in the metadata | stands in for that file; a new one ends all sessions |
 //! | the cluster's id | clusters may share that file |
+//! | the number of its restores | a backup brings former secrets and passwords back, and must not revive their sessions |
 //! | the user's credentials | a new password or the user's deletion ends its sessions |
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -31,7 +32,8 @@ pub(crate) fn current(node: &Administration, Owner { listener, user, is_by_link 
     let (accounts, secret) = (image.accounts(), session_secret(&image));
     let of_file = logins.sealing_key.as_ref().map(|key| key.derived("sessions of the console"));
     let root = of_file.or_else(|| secret.map(Secret::new))?;
-    let names = [secret.unwrap_or_default(), node.controller.cluster_id(), user].map(str::as_bytes);
+    let restores = image.bucket().state().ordinal().saturating_sub(1).to_string();
+    let names = [secret.unwrap_or_default(), node.controller.cluster_id(), &restores, user].map(str::as_bytes);
     let scram = ScramMechanism::ALL.into_iter().filter_map(|it| Some(&accounts.credential(user, it)?.stored_key));
     let plain = logins.listeners.get(listener).and_then(|it| it.plain_users.get(user));
     let access_keys = is_by_link.then(|| accounts.access_keys()).into_iter().flatten();

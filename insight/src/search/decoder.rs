@@ -1,7 +1,11 @@
 //! The traits by which a broker gets records with a schema as JSON. A service implements them, so that neither imports
 //! the other.
 
+use weir_protocol::acl::Operation;
 use weir_protocol::records::RecordView;
+
+/// Tells whether the client of a search may perform an operation on a topic.
+pub type TopicRights = Box<dyn Fn(Operation, &str) -> bool + Send>;
 
 /// The schema registry, as a search sees it.
 pub trait Schemas: Send + Sync + 'static {
@@ -9,7 +13,7 @@ pub trait Schemas: Send + Sync + 'static {
     fn stack_bytes(&self) -> usize;
 
     /// A decoder for one step in `topic`. It costs nothing until a record names a schema.
-    fn decoder(&self, topic: &str) -> Box<dyn Decoder>;
+    fn decoder(&self, topic: &str, rights: TopicRights) -> Box<dyn Decoder>;
 }
 
 /// Decodes the records of one topic.

@@ -49,7 +49,7 @@ use self::cache::Cache;
 use self::decide::Proposal;
 use self::names::DEFAULT_CONTEXT;
 use self::parser::CachingParser;
-pub(crate) use self::rights::Rights;
+pub(crate) use self::rights::{Rights, may_read};
 pub(crate) use self::state::{Entry, Level, Mode, name_of, named};
 use self::state::{Shown, State};
 use self::store::log::Log;

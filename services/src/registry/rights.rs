@@ -127,6 +127,11 @@ impl Rights<'_> {
     }
 }
 
+/// Whether a user with these rights on topics may read `subject`.
+pub(crate) fn may_read(subject: &str, may: impl Fn(Operation, &str) -> bool) -> bool {
+    matches!(resource(subject), Resource::Topic(topic) if may(Operation::Read, topic) || may(Operation::Write, topic))
+}
+
 fn resource(scope: &str) -> Resource<'_> {
     match names::split(scope).1 {
         "" => Resource::Cluster,

@@ -263,6 +263,7 @@ fn log_in(
     let renewable_from = if session.awaits_login() { now } else { now + MIN_RENEWAL_INTERVAL };
     let expiry = lifetime.map(|lifetime| Expiry { at: now + lifetime, renewable_from, mechanism });
     if session.log_in(&Principal::user(&identity.user), identity.is_by_delegation_token, expiry) {
+        session.stored_login.replace(identity.stored.clone());
         return Ok(lifetime);
     }
     let (before, after) = (session.principal().name(), &identity.user);

@@ -17,7 +17,7 @@ use uuid::Uuid;
 use weir_protocol::sasl::ScramMechanism::Sha256;
 use weir_protocol::sasl::Secret;
 
-use super::{Attempt, Identity, Refusal, Step};
+use super::{Attempt, Identity, Refusal, Step, StoredLogin};
 
 const VERSION: &str = "2020_10_22";
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
@@ -95,7 +95,7 @@ fn check(attempt: &Attempt<'_>, fields: &Fields) -> Result<Identity, Refusal> {
     }
     let valid_s = signed_s - MAX_CLOCK_SKEW_S..=signed_s + lifetime_s.clamp(0, MAX_LIFETIME_S);
     if valid_s.contains(&(attempt.now_ms / 1000)) {
-        Ok(Identity::of(&*key.user))
+        Ok(Identity { stored: Some(StoredLogin::AccessKey(key.id.clone())), ..Identity::of(&*key.user) })
     } else {
         Err(refused("the signature has expired, or a clock is wrong"))
     }

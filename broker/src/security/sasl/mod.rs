@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::sasl::{Mechanism, ScramCredential, Secret};
+use weir_protocol::sasl::{Mechanism, ScramCredential, ScramMechanism, Secret};
 
 use super::{DelegationTokens, SealingKey};
 pub(crate) use credentials::Credentials;
@@ -124,11 +124,35 @@ pub(crate) struct Identity {
     /// The time at which its token expires, in milliseconds since 1970.
     pub(crate) expires_ms: Option<i64>,
     pub(crate) is_by_delegation_token: bool,
+    pub(crate) stored: Option<StoredLogin>,
 }
 
 impl Identity {
-    fn of(user: impl Into<String>) -> Self {
-        Self { user: user.into(), expires_ms: None, is_by_delegation_token: false }
+    pub(crate) fn of(user: impl Into<String>) -> Self {
+        Self { user: user.into(), expires_ms: None, is_by_delegation_token: false, stored: None }
+    }
+
+    /// A user who knows the password of its credential for `mechanism`.
+    fn by_password(attempt: &Attempt<'_>, user: &str, mechanism: ScramMechanism) -> Self {
+        let credential = attempt.image.and_then(|image| image.accounts().credential(user, mechanism));
+        Self { stored: credential.map(|it| StoredLogin::Password(mechanism, it.clone())), ..Self::of(user) }
+    }
+}
+
+/// The entry of the metadata against which a login was checked. As in Kafka, a connection outlives it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum StoredLogin {
+    Password(ScramMechanism, Arc<ScramCredential>),
+    AccessKey(Arc<str>),
+}
+
+impl StoredLogin {
+    /// Whether `user` could no longer log in that way.
+    pub(crate) fn is_revoked(&self, image: &MetadataImage, user: &str) -> bool {
+        match self {
+            Self::Password(mechanism, credential) => image.accounts().credential(user, *mechanism) != Some(credential),
+            Self::AccessKey(id) => image.accounts().access_key(id).is_none(),
+        }
     }
 }
 

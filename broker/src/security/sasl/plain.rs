@@ -29,7 +29,9 @@ pub(super) async fn check(attempt: &Attempt<'_>, message: &str) -> Result<Identi
         return malformed("Authentication failed: password not specified");
     }
     let listed = attempt.listener.plain_users.get(user);
-    if listed != Some(&digest(password.as_bytes())) {
+    let identity = if listed == Some(&digest(password.as_bytes())) {
+        Identity::of(user)
+    } else {
         let credentials = &attempt.logins.credentials;
         let stored = ScramMechanism::ALL.into_iter().rev().find_map(|it| Some((it, attempt.credential(user, it)?)));
         let is_known = listed.is_some() || stored.is_some();
@@ -40,10 +42,7 @@ pub(super) async fn check(attempt: &Attempt<'_>, message: &str) -> Result<Identi
                 if is_known { Refusal::new("wrong password").of_user(user) } else { Refusal::new("no such user") };
             return Err(refusal.telling("Authentication failed: Invalid username or password"));
         }
-    }
-    if acts_as.is_empty() || acts_as == user {
-        Ok(Identity::of(user))
-    } else {
-        Err(Refusal::other_identity().of_user(user))
-    }
+        Identity::by_password(attempt, user, mechanism)
+    };
+    if acts_as.is_empty() || acts_as == user { Ok(identity) } else { Err(Refusal::other_identity().of_user(user)) }
 }

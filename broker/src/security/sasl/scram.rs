@@ -74,7 +74,9 @@ impl Challenge {
         let found = if first.is_token {
             token(attempt, mechanism, &first.user).await
         } else {
-            (attempt.credential(&first.user, mechanism).map(|it| (it, Identity::of(&*first.user))))
+            attempt
+                .credential(&first.user, mechanism)
+                .map(|it| (it, Identity::by_password(attempt, &first.user, mechanism)))
                 .ok_or_else(|| Refusal::new("no such user, or it has no credential of this mechanism"))
         };
         let (credential, outcome) = match found {
@@ -134,6 +136,6 @@ async fn token(
     if token.is_expired(attempt.now_ms) {
         return Err(Refusal::new("the delegation token has expired").of_user(user));
     }
-    let identity = Identity { user: user.into(), expires_ms: Some(token.expiry_ms), is_by_delegation_token: true };
+    let identity = Identity { expires_ms: Some(token.expiry_ms), is_by_delegation_token: true, ..Identity::of(user) };
     Ok((attempt.logins.credentials.of_token(tokens, id, mechanism).await?, identity))
 }

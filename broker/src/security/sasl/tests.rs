@@ -164,7 +164,10 @@ fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
     world.image.apply(&token.into()).unwrap();
     let password = BASE64_STANDARD.encode(world.logins.delegation_tokens.as_ref().unwrap().hmac("abc").expose());
     let Ok(Step::Done(_, identity)) = world.scram("n=abc,r=x,tokenauth=true", &password, |same| same) else { panic!() };
-    assert_eq!(identity, Identity { user: "alice".into(), expires_ms: Some(expiry_ms), is_by_delegation_token: true });
+    assert_eq!(
+        identity,
+        Identity { expires_ms: Some(expiry_ms), is_by_delegation_token: true, ..Identity::of("alice") }
+    );
     assert!(told(world.scram("n=abc,r=x", &password, |same| same)).starts_with("no such user"));
     world.now_ms += 2;
     assert_eq!(
@@ -357,6 +360,19 @@ fn with_access_key() -> World {
     let key = AccessKeyRecord { id: "WEIRKEY".into(), user: "alice".into(), sealed_secret, created_ms: 0 };
     world.image.apply(&key.into()).unwrap();
     world
+}
+
+#[test]
+fn a_login_is_revoked_with_its_password_or_access_key() {
+    let (with_password, with_key) = (World::with_alice(), with_access_key());
+    let token = format!("n,,\x01auth=Bearer {}\x01\x01", BASE64_URL_SAFE_NO_PAD.encode(SIGNED_URL));
+    for (world, step) in [
+        (&with_password, with_password.scram("n=alice,r=x", "pencil", |same| same)),
+        (&with_key, with_key.step(&mut Exchange::new(Mechanism::OAuthBearer), token)),
+    ] {
+        let Ok(Step::Done(_, Identity { stored: Some(login), .. })) = step else { panic!("{step:?}") };
+        assert!(!login.is_revoked(&world.image, "alice") && login.is_revoked(&World::new().image, "alice"));
+    }
 }
 
 #[test]

@@ -102,9 +102,7 @@ impl WebSessions {
         let used = || refused("This link is used up or older than a minute. Run weir console for a new one.");
         let issuer = issuer_of(ticket).filter(|id| self.entrance.host.node.image().is_active(*id)).ok_or_else(used)?;
         match self.ask(issuer, &SignIn::Redeem(ticket.to_owned())).await {
-            Ok(Answer::Redeemed(Some(Grant { user, expires_ms }))) => {
-                Ok(Identity { user, expires_ms, is_by_delegation_token: false })
-            }
+            Ok(Answer::Redeemed(Some(Grant { user, expires_ms }))) => Ok(Identity { expires_ms, ..Identity::of(user) }),
             Ok(_) => Err(used()),
             Err(error) => {
                 tracing::info!(%issuer, %error, "a broker did not confirm its link to the console");
