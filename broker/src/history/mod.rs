@@ -7,9 +7,11 @@
 //! | `series` | steps of time at three resolutions, and figures over them |
 //! | `subjects` | topics or groups: the present figures of all, and series for the largest |
 //! | `ledger` | the core: from readings to samples |
+//! | `pace` | the number of readings that one survey of lag serves |
 //! | `sampler` | the shell: takes a reading at each multiple of the interval |
 
 mod ledger;
+mod pace;
 mod sampler;
 mod series;
 mod subjects;

@@ -6,14 +6,15 @@ use std::time::{Duration, Instant};
 
 use ahash::AHashMap;
 use parking_lot::RwLock;
+use weir_controller::image::MetadataImage;
 use weir_coordinator::CONSUMER_OFFSETS;
 use weir_coordinator::clock::now_ms;
-use weir_coordinator::group::GroupId;
 use weir_insight::groups::BOOKMARK_SUFFIX;
 use weir_insight::history::Lag;
 use weir_storage::manager::LogManager;
 
 use super::ledger::{Counters, Ledger, Reading};
+use super::pace::PacedLags;
 use crate::cluster::administration::Administration;
 use crate::cluster::survey::{GroupLag, Surveys};
 use crate::net::NetworkMetrics;
@@ -33,6 +34,7 @@ impl Sampler<'_> {
     /// Runs until it is dropped. The ledger must not be off.
     pub(crate) async fn run(self) {
         let (began, interval_ms) = (Instant::now(), self.ledger.read().interval_ms());
+        let mut lags = PacedLags::default();
         loop {
             tokio::time::sleep(Duration::from_millis((interval_ms - now_ms() % interval_ms).unsigned_abs())).await;
             let image = self.node.image();
@@ -45,21 +47,26 @@ impl Sampler<'_> {
                 stored_bytes: self.logs.usage().iter().map(|dir| dir.size_bytes).sum(),
                 connections: self.network.total(|thread| &thread.connections),
                 brokers: image.brokers().filter(|broker| !broker.fenced).count(),
-                groups: if has_groups { self.lags().await } else { AHashMap::new() },
+                ..Reading::default()
             };
+            if has_groups && lags.is_used_up() {
+                lags = self.survey(&image).await;
+            }
+            let reading = Reading { groups: lags.read(), ..reading };
             self.ledger.write().add(reading, |topic| image.topic_by_name(topic).is_some());
         }
     }
 
-    async fn lags(&self) -> AHashMap<GroupId, Lag> {
-        let mut groups = AHashMap::<_, Lag>::new();
+    async fn survey(&self, image: &MetadataImage) -> PacedLags {
+        let (mut groups, mut offsets) = (AHashMap::<_, Lag>::new(), 0);
         // The bookmark of a redrive reads nothing, so no record waits for it.
         let is_bookmark = |lag: &GroupLag| lag.backlog.is_some() && lag.group.ends_with(BOOKMARK_SUFFIX);
         for lag in self.surveys.lags().await.into_iter().filter(|lag| !is_bookmark(lag)) {
+            offsets += image.topic_by_name(&lag.topic).map_or(0, |topic| topic.partition_count());
             let seconds = lag.age_ms.unwrap_or(0) as f64 / 1000.0;
             *groups.entry(lag.group).or_default() += Lag { records: lag.records as f64, seconds };
         }
-        groups
+        PacedLags::new(groups, offsets)
     }
 }
 

@@ -6,6 +6,7 @@ use weir_insight::history::Coverage::{self, Elsewhere, Partial, Whole};
 use weir_insight::history::{Lag, MAX_STEPS, Subject};
 
 use super::ledger::{Ledger, Reading};
+use super::pace::PacedLags;
 use super::subjects::MAX_SERIES;
 
 fn at(second: u64) -> Reading {
@@ -79,4 +80,13 @@ fn a_group_that_moves_away_leaves_its_past_here() {
     (1..=3).for_each(|second| add_lags(&mut ledger, second, (second == 2).then_some((0, 5.0))));
     assert_eq!(coverage(&ledger, 0), [Elsewhere, Whole, Elsewhere]);
     assert_eq!(ledger.lagging_groups().count(), 0);
+}
+
+#[test]
+fn a_large_survey_serves_several_readings() {
+    let readings_with_the_group = |offsets| {
+        let mut lags = PacedLags::new([("g".into(), Lag::default())].into_iter().collect(), offsets);
+        std::iter::from_fn(|| (!lags.is_used_up()).then(|| lags.read().len())).sum::<usize>()
+    };
+    assert_eq!([1, 5_000, 5_001, 1_000_000].map(readings_with_the_group), [1, 1, 2, 6]);
 }
