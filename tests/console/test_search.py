@@ -15,6 +15,7 @@ from contextlib import contextmanager, suppress
 
 import pytest
 from harness import PATIENCE_S, eventually, unique
+from scenes import register
 
 BEGAN_MS = int(time.time() * 1000) - 3_600_000
 SEARCH_KEY = 20_016
@@ -149,6 +150,21 @@ def test_a_search_without_a_match_tells_its_range(laptop, orders):
     )
 
 
+def test_a_text_is_found_however_json_has_escaped_it(laptop):
+    topic = laptop.topic()
+    values = ["R&D/😀", r"R\u0026D/😀", r"R&D\/\ud83d\uDE00", r"R\\u0026D/😀\u0"]
+    laptop.produce(topic, [{"key": str(key), "value": it} for key, it in enumerate(values)])
+    assert Search(laptop, topic, "--contains", values[0]).keys == [0, 1, 2]
+
+
+def test_keys_whose_schema_is_missing_are_no_whole_range(laptop):
+    topic = laptop.topic()
+    keys = [b"\0\x7f\0\0\0\x0aorder", struct.pack(">q", 2**40)]
+    laptop.produce(topic, [{"key": key, "value": "x"} for key in keys])
+    told = Search(laptop, topic, "--key", "order").told
+    assert "1 record only as bytes" in told and "whole range" not in told
+
+
 def test_times_bound_the_offsets_that_are_read(laptop, orders):
     search = Search(
         laptop,
@@ -278,7 +294,7 @@ def test_records_are_searched_by_a_schema_of_their_own_topic(laptop, ending, sch
     eventually(lambda: Search(laptop, topic, "--field", f"id={2**62 + 1}").keys == [1])
     eventually(lambda: Search(laptop, topic, "--contains", 2**62 + 2).keys == [2])
     foreign = Search(laptop, other, "--field", f"id={2**62 + 1}")
-    assert foreign.keys == [] and "Searched 3 values only as bytes" in foreign.told
+    assert foreign.keys == [] and "Searched 3 records only as bytes" in foreign.told
 
 
 def test_a_continued_search_tells_of_deleted_offsets(laptop):
@@ -373,6 +389,17 @@ def test_a_search_needs_the_right_to_read(secured):
     assert sorted(Search(secured, topic, BACKWARDS, user=user).keys) == list(range(9))
 
 
+def test_a_search_uses_only_schemas_that_its_user_may_read(secured):
+    topic, name = secured.topic(), unique("Order").replace("-", "")
+    schema_id = register(secured, name, {"type": "record", "name": name, "fields": [{"name": "id", "type": "long"}]})
+    secured.produce(topic, [{"key": "1", "value": struct.pack(">bi", 0, schema_id) + b"\x0e"}])
+    user = secured.user(f"--topic {topic} --operation read")
+    eventually(lambda: Search(secured, topic, "--field", "id=7").keys == [1])
+    assert Search(secured, topic, "--field", "id=7", user=user).keys == []
+    secured.allow(user, f"--topic {name} --operation read")
+    eventually(lambda: Search(secured, topic, "--field", "id=7", user=user).keys == [1])
+
+
 def read_frame(stream):
     size = stream.read(4)
     return size + stream.read(int.from_bytes(size, "big"))
@@ -410,8 +437,8 @@ def test_brokers_that_cannot_search_are_named_with_a_way_out(new_cluster):
     assert "Apache Kafka" in told and "grep" in told
 
 
-def step(cluster, name, topic_id, client_id):
-    """Asks for one step that matches nothing, and returns the outcome."""
+def steps(cluster, name, topic_id, client_id, count=1, spans=1):
+    """Asks at once for steps that match nothing, and returns their outcomes."""
     span = {
         "partition": 0,
         "from": "Start",
@@ -424,7 +451,7 @@ def step(cluster, name, topic_id, client_id):
         "topic_id": topic_id,
         "client_id": client_id,
         "direction": "OldestFirst",
-        "spans": [span],
+        "spans": [span] * spans,
     }
     question |= {
         "filter": {"key": "none", "headers": [], "fields": []},
@@ -438,8 +465,12 @@ def step(cluster, name, topic_id, client_id):
         ) as connection,
         connection.makefile("rb") as answer,
     ):
-        connection.sendall(struct.pack(">i", len(frame)) + frame)
-        return json.loads(read_frame(answer)[8:])
+        connection.sendall((struct.pack(">i", len(frame)) + frame) * count)
+        return [json.loads(read_frame(answer)[8:]) for _ in range(count)]
+
+
+def step(*arguments, **options):
+    return steps(*arguments, **options)[0]
 
 
 def id_of(cluster, topic):
@@ -461,6 +492,23 @@ def test_scanned_bytes_count_against_the_quota_even_without_a_match(laptop):
         )
     )
     assert step(laptop, topic, topic_id, "another")["Ok"]["partitions"]
+
+
+def test_steps_that_are_sent_together_do_not_outrun_the_quota(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, [order(0, padding=500_000)])
+
+    def only_the_first_reads():
+        client_id = unique("client")
+        laptop.weir("quota", "set", "--for-client-id", client_id, "consumer_byte_rate=1024")
+        outcomes = steps(laptop, topic, id_of(laptop, topic), client_id, count=3)
+        return [len(outcome["Ok"]["partitions"]) for outcome in outcomes] == [1, 0, 0]
+
+    eventually(only_the_first_reads)
+
+
+def test_a_step_names_each_partition_once(laptop, orders):
+    assert "twice" in step(laptop, orders, id_of(laptop, orders), "", spans=2)["Err"]["message"]
 
 
 def test_the_name_of_one_topic_does_not_open_the_id_of_another(laptop, orders):

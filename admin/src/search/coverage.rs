@@ -78,8 +78,8 @@ impl Coverage {
         gaps.extend(self.skipped(|it| it.deleted, "deleted before the search came there"));
         gaps.extend(self.skipped(|it| it.unreadable, "in batches that are damaged, or too large to decompress"));
         if self.undecoded > 0 {
-            let values = counted(self.undecoded as usize, "value");
-            gaps.push(format!("Searched {values} only as bytes: the registry gave no schema of this topic that fits."));
+            let records = counted(self.undecoded as usize, "record");
+            gaps.push(format!("Searched {records} only as bytes: the registry gave no fitting schema of the topic."));
         }
         gaps
     }

@@ -7,14 +7,14 @@ use memchr::memchr;
 use memchr::memmem::Finder;
 use weir_protocol::records::RecordView;
 
+use super::text::Text;
 use super::{Decoder, Decoding, Filter, Part, field};
 
 /// A filter that is ready for many records.
 pub struct Matcher<'a> {
     filter: &'a Filter,
     key: Option<Finder<'a>>,
-    /// The spellings of the text. One is enough.
-    spellings: Vec<Finder<'static>>,
+    text: Option<Text<'a>>,
     /// The [`field::trace`] of each condition on a field.
     traces: Vec<Finder<'a>>,
     decoder: Box<dyn Decoder>,
@@ -34,11 +34,10 @@ pub(super) enum Verdict {
 impl<'a> Matcher<'a> {
     /// Prepares `filter`.
     pub fn new(filter: &'a Filter, decoder: Box<dyn Decoder>) -> Self {
-        let spellings = filter.text.iter().flat_map(|text| spellings(text));
         Self {
             filter,
             key: filter.key.as_ref().map(Finder::new),
-            spellings: spellings.map(|text| Finder::new(&text).into_owned()).collect(),
+            text: filter.text.as_deref().map(Text::new),
             traces: filter.fields.iter().map(|it| Finder::new(field::trace(&it.value))).collect(),
             decoder,
             key_json: Vec::new(),
@@ -49,7 +48,7 @@ impl<'a> Matcher<'a> {
     /// Whether one of the uncompressed `records` of a batch may match without being decoded.
     pub(super) fn may_match_plainly(&self, records: &[u8]) -> bool {
         self.key.as_ref().is_none_or(|key| key.find(records).is_some())
-            && (self.spellings.is_empty() || self.has_text(records))
+            && self.text.as_ref().is_none_or(|text| text.may_be_in(records))
     }
 
     /// Decides about a record, given the result of [`Self::may_match_plainly`] for its batch.
@@ -66,20 +65,22 @@ impl<'a> Matcher<'a> {
         let of_value = decode(!fields.is_empty() || text.is_some(), Part::Value, &mut self.value_json);
         let key_json = (of_key == Decoding::Json).then_some(&*self.key_json);
         let value_json = (of_value == Decoding::Json).then_some(&*self.value_json);
-        let has_text = || {
+        let has_text = |text: &Text<'_>| {
             let headers = record.headers().flat_map(|(name, value)| [Some(name), value]);
             let parts = [value_json.or(record.value), key_json.or(record.key)];
-            parts.into_iter().chain(headers).flatten().any(|part| self.has_text(part))
+            parts.into_iter().chain(headers).flatten().any(|part| text.is_in(part))
         };
         let is_match = (may_match_plainly || key_json.is_some() || value_json.is_some())
             && self.has_key(record.key, key_json)
             && self.has_fields(value_json.or(record.value).unwrap_or_default())
-            && (text.is_none() || has_text());
-        match of_value {
+            && self.text.as_ref().is_none_or(has_text);
+        // Many keys are numbers of eight bytes, which begin like the id of a schema.
+        let may_be_number = record.key.is_some_and(|key| key.len() == size_of::<i64>());
+        match (of_key, of_value) {
             _ if is_match => Verdict::Match,
-            // Keys do not count here: each small number of eight bytes begins like the id of a schema.
-            Decoding::Failed => Verdict::Undecoded,
-            Decoding::Plain | Decoding::Json => Verdict::Miss,
+            (_, Decoding::Failed) => Verdict::Undecoded,
+            (Decoding::Failed, _) if !may_be_number => Verdict::Undecoded,
+            _ => Verdict::Miss,
         }
     }
 
@@ -102,22 +103,4 @@ impl<'a> Matcher<'a> {
                 && field::has(json, &wanted.path, &wanted.value)
         })
     }
-
-    fn has_text(&self, bytes: &[u8]) -> bool {
-        self.spellings.iter().any(|text| text.find(bytes).is_some())
-    }
-}
-
-/// A text as it is, as it stands in a string of JSON, and as Python and .NET write that string: in ASCII alone.
-fn spellings(text: &str) -> Vec<String> {
-    let quoted = serde_json::Value::from(text).to_string();
-    let escaped = &quoted[1..quoted.len() - 1];
-    let in_ascii = |escape: fn(u16) -> String| {
-        let spell = |unit: u16| if unit < 0x80 { char::from(unit as u8).to_string() } else { escape(unit) };
-        escaped.encode_utf16().map(spell).collect::<String>()
-    };
-    let (lower, upper) = (in_ascii(|unit| format!("\\u{unit:04x}")), in_ascii(|unit| format!("\\u{unit:04X}")));
-    let mut spellings = vec![text.to_owned(), escaped.to_owned(), lower, upper];
-    spellings.dedup();
-    spellings
 }

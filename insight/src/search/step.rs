@@ -101,7 +101,7 @@ pub struct Scanned {
     pub read_bytes: u64,
     /// Offsets in batches that are damaged, or too large to decompress.
     pub unreadable: u64,
-    /// Records that did not match as bytes, and whose value names a schema that does not decode it.
+    /// Records that did not match as bytes, and whose key or value names a schema that does not decode it.
     pub undecoded: u64,
     /// Whether the next records are on their way from the bucket.
     pub awaits_bucket: bool,

@@ -13,7 +13,7 @@ struct Mirror;
 impl Decoder for Mirror {
     fn decode(&mut self, record: &RecordView<'_>, part: Part, json: &mut Vec<u8>) -> Decoding {
         match if part == Part::Key { record.key } else { record.value } {
-            Some([0]) => Decoding::Failed,
+            Some([0] | [0, 0, ..]) => Decoding::Failed,
             Some([0, payload @ ..]) => {
                 json.extend(payload.iter().rev());
                 Decoding::Json
@@ -91,6 +91,17 @@ fn a_text_lies_within_one_part_in_any_spelling_of_json() {
 }
 
 #[test]
+fn a_text_is_found_whichever_encoder_has_escaped_it() {
+    let finds = |wanted, stored| !search(text(wanted), &batch("", stored, &[])).matches.is_empty();
+    assert!(finds("AT&T", r"AT\u0026T"), "Go");
+    assert!(finds("/a/ü", r"\/a\/\u00fc"), "PHP");
+    assert!(finds("id='ü'", r"id\u003d\u0027ü\u0027"), "Gson");
+    assert!(finds("+1 \"😀\"\n", r"\u002B1 \u0022\uD83D\uDE00\u0022\n"), ".NET");
+    assert!(finds(r"C:\new", r"C:\new") && finds(r"C:\new", r"C:\\new"));
+    assert!(finds("&", r"\x\ud83d\u0026\u00") && !finds("&", r"\\u0026\u026\"));
+}
+
+#[test]
 fn keys_and_headers_are_compared_whole() {
     let stored = batch("k1", "", &[(Bytes::from("a"), None), (Bytes::from("a"), Some(Bytes::from("12")))]);
     let count = |(key, header): (&str, &str)| {
@@ -106,6 +117,13 @@ fn a_record_with_a_schema_is_searched_as_json_or_counted() {
     let filter = Filter { key: Some("key".to_owned()), fields: vec!["id=42".parse().unwrap()], ..text("42") };
     assert_eq!(search(filter, &stored).matches.len(), 1);
     assert_eq!(search(text("42"), &batch("", "\0", &[])).undecoded, 1);
+}
+
+#[test]
+fn a_key_that_its_schema_does_not_decode_is_counted_unless_it_may_be_a_number() {
+    let filter = Filter { key: Some("key".to_owned()), ..Filter::default() };
+    let undecoded = |key| search(filter.clone(), &batch(key, "", &[])).undecoded;
+    assert_eq!(["\0\0\0\0\x01\x06key", "\0\0\0\0\x01\0\0\0"].map(undecoded), [1, 0]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The account of a search over all its steps. The address of the next step carries the sums.
 
 use maud::{Markup, html};
-use weir_admin::search::{Coverage, Query};
+use weir_admin::search::{Bound, Coverage, Query};
 
 use crate::console::link::Link;
 use crate::console::problem::Problem;
@@ -56,12 +56,15 @@ impl Progress {
                 @if *searched < all { " Behind by " (counted(step.remaining(), "offset")) "." }
             } @else if step.is_complete() {
                 (counted(searched, "offset")) " of " (place) ": the whole range."
+                @if matches!(query.until, Some(Bound::Time(_))) {
+                    " It ends at each partition's first record that is too new; late records may follow that one."
+                }
             } @else {
                 (count(searched)) " of " (counted(all, "offset")) " of " (place) " so far."
             }
             @if has_failure(step) { " " (parts::badge(Tone::Warning, "not all partitions answer")) }
             @if *skipped > 0 { " " (parts::badge(Tone::Warning, &format!("{} skipped", counted(skipped, "offset")))) }
-            @if *undecoded > 0 { " " (counted(undecoded, "value")) " could be searched only as bytes." }
+            @if *undecoded > 0 { " " (counted(undecoded, "record")) " could be searched only as bytes." }
             @if !step.throttled.is_zero() { " A quota slows the search down." }
         }
     }
