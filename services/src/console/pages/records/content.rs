@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use serde::de::IgnoredAny;
 use weir_admin::records::payload::Part;
 use weir_admin::schemas::readable;
+use weir_insight::search::json_escape;
 use weir_protocol::records::Record;
 
 use super::hex;
@@ -134,10 +135,10 @@ fn unescaped(json: &str) -> String {
     let (mut shown, mut rest) = (String::new(), json);
     while let Some(at) = rest.find('\\') {
         shown.push_str(&rest[..at]);
-        let code = rest[at..].strip_prefix("\\u").and_then(|digits| u32::from_str_radix(digits.get(..4)?, 16).ok());
-        if let Some(letter) = code.and_then(char::from_u32).filter(|&it| !it.is_ascii() && !text::is_hidden(it)) {
+        let is_safe = |letter| !matches!(letter, '"' | '\\') && !text::is_hidden(letter);
+        if let Some((letter, length)) = json_escape(&rest.as_bytes()[at..]).filter(|it| is_safe(it.0)) {
             shown.push(letter);
-            rest = &rest[at + 6..];
+            rest = &rest[at + length..];
         } else {
             // In valid JSON, a letter of ASCII follows each backslash.
             shown.push_str(&rest[at..at + 2]);

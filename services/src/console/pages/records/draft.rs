@@ -7,6 +7,7 @@ use maud::{Markup, html};
 use weir_admin::records::payload::{self, Part};
 use weir_protocol::records::Record;
 use weir_schema::frame::FIRST_MESSAGE;
+use weir_schema::{Format, JsonStyle};
 
 use super::content::{Content, Kind, View};
 use super::headers::escaped_json;
@@ -65,7 +66,8 @@ impl Draft {
         let content = part.of(record).and_then(|it| Content::of(record, part, it.len(), View::Decoded, schemas));
         // Without a schema, the user edits the stored bytes.
         let stored = || part.of(record).map(|bytes| Content::plain(bytes.clone(), View::Text));
-        let content = content.filter(|it| matches!(it.kind, Kind::Schema(_))).or_else(stored);
+        let content = content.filter(|it| matches!(it.kind, Kind::Schema(_)));
+        let content = content.map(|it| with_branches(&it, record, part).unwrap_or(it)).or_else(stored);
         (draft.encoding, draft.text) = match &content {
             None => (if part == Part::Key { Encoding::Text } else { Encoding::Null }, String::new()),
             Some(content) if content.bytes.len() > MAX_EDITED_BYTES => (Encoding::Kept, String::new()),
@@ -181,6 +183,18 @@ impl Draft {
             _ => None,
         }
     }
+}
+
+/// The JSON that names the branches of Avro's unions, if `plain` would be encoded with other ones: a small `long` as `int`.
+fn with_branches(plain: &Content, record: &Record, part: Part) -> Option<Content> {
+    let Kind::Schema(registered @ Registered { id, schema, .. }) = &plain.kind else { return None };
+    if schema.format() != Format::Avro || plain.bytes.len() > MAX_EDITED_BYTES {
+        return None;
+    }
+    let tagged = part.decode(record, schema, JsonStyle::Tagged).ok()?;
+    let encoded = |json: &[u8]| payload::encode(*id, schema, FIRST_MESSAGE, str::from_utf8(json).ok()?).ok();
+    let differs = Some(encoded(&tagged)?) != encoded(&plain.bytes);
+    differs.then(|| Content { kind: Kind::Schema(registered.clone()), bytes: tagged, remark: None })
 }
 
 /// The text of a field with many lines. A browser sends each line break as CR LF.

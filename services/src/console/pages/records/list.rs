@@ -30,6 +30,8 @@ const READ_TIME: Duration = Duration::from_secs(5);
 const MAX_DECODED_BYTES: u32 = 64 << 10;
 /// The records by which the live view may fall behind before it jumps to the end.
 const MAX_LIVE_BACKLOG: u64 = 500;
+/// An offset from here on was probably meant as milliseconds since 1970: this is a day in 2001.
+const MIN_TIME_MS: i64 = 1_000_000_000_000;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     topics::find(visit).await?;
@@ -139,6 +141,8 @@ fn nothing(query: &Query, is_complete: bool) -> Markup {
         parts::empty("Waiting for records", "New records appear here, the newest at the top.", write)
     } else if !is_complete {
         parts::empty("Nothing so far", "The search has not covered the whole range yet.", "")
+    } else if let Bound::Offset(offset @ MIN_TIME_MS..) = query.from {
+        parts::empty("Nothing from this offset on", &format!("For a time in milliseconds, write @{offset}."), "")
     } else if !query.filter.is_empty() {
         let rules =
             "A record must meet all conditions, and capitals count. A key must be equal; a text may stand anywhere.";
