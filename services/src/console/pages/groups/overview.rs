@@ -1,10 +1,13 @@
 //! One group: why it stands still, its lag now, over time and by partition, and its members.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use maud::{Markup, Render, html};
+use tokio::time::timeout;
+use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
-use weir_client::{GroupMember, TransactionDescription, timestamp};
+use weir_client::{GroupMember, Isolation, TransactionDescription, timestamp};
 use weir_insight::groups::Group;
 use weir_insight::rebalances::Timeline;
 use weir_protocol::ids::TopicPartition;
@@ -17,6 +20,9 @@ use crate::console::problem::Problem;
 use crate::console::ui::{Column, Command, Listing, Reply, Tone, figures, parts, text};
 use crate::console::visit::Visit;
 
+/// The longest wait for log start offsets. They only refine the verdict, and a leader may be down.
+const STARTS_PATIENCE: Duration = Duration::from_millis(300);
+
 pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
     let found = lookup::find(visit).await?;
     let group = &found.group;
@@ -27,8 +33,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
         tokio::join!(found.description(visit), found.timeline(visit), history::group_charts(visit, &group.name));
     let timeline = visit.optional("rebalances", timeline).unwrap_or_default();
     let rows = rows(group, description.as_ref().map_or(&[], |it| &it.members));
-    let holder = holder(visit, &rows).await;
-    let facts = Facts { group, rows: &rows, timeline: &timeline, holder: holder.as_ref(), now_ms: timestamp::now_ms() };
+    let (holder, starts) = tokio::join!(holder(visit, &rows), starts(visit, &rows));
+    let facts =
+        Facts { group, rows: &rows, timeline: &timeline, holder: holder.as_ref(), starts, now_ms: timestamp::now_ms() };
     let content = html! {
         div #verdict { (verdict(visit, &facts)) }
         (stats(&found, &timeline, description.as_ref().map_or("", |it| &it.assignor)))
@@ -74,6 +81,14 @@ async fn holder(visit: &Visit, rows: &[Row<'_>]) -> Option<TransactionDescriptio
     let barriers = visit.optional("last stable offsets", Barriers::ask(visit.client(), shared).await)?;
     places.retain(|partition, offset| barriers.standing(partition, *offset) == Some(Standing::Waiting));
     open.into_iter().find(|transaction| transaction.partitions.iter().any(|it| places.contains_key(it)))
+}
+
+/// The log start offsets of the partitions with lag.
+async fn starts(visit: &Visit, rows: &[Row<'_>]) -> BTreeMap<TopicPartition, i64> {
+    let behind = rows.iter().filter(|row| row.records() > Some(0));
+    let partitions: Vec<_> = behind.map(|row| TopicPartition::new(row.topic, row.partition)).collect();
+    let starts = resolve(visit.client(), &partitions, LogPosition::Earliest, Isolation::ReadUncommitted);
+    timeout(STARTS_PATIENCE, starts).await.ok().and_then(Result::ok).unwrap_or_default()
 }
 
 fn verdict(visit: &Visit, facts: &Facts<'_>) -> Markup {

@@ -1,8 +1,11 @@
 //! Tells in a sentence whether a group keeps up, and if not, why. Pure. The first rule that applies gives the sentence.
 
+use std::collections::BTreeMap;
+
 use weir_client::{GroupMember, TransactionDescription};
 use weir_insight::groups::{Group, PartitionLag};
 use weir_insight::rebalances::Timeline;
+use weir_protocol::ids::TopicPartition;
 
 use super::cells::{self, short_id};
 use crate::console::ui::{Tone, figures};
@@ -40,6 +43,8 @@ pub(super) struct Facts<'a> {
     pub(super) timeline: &'a Timeline,
     /// The transaction at whose first record the group stands.
     pub(super) holder: Option<&'a TransactionDescription>,
+    /// The log start offsets of the partitions with lag.
+    pub(super) starts: BTreeMap<TopicPartition, i64>,
     pub(super) now_ms: i64,
 }
 
@@ -57,6 +62,7 @@ impl<'a> Facts<'a> {
         let rules = [
             Self::rebalancing,
             Self::leaderless,
+            Self::outside_the_log,
             Self::without_lag,
             Self::held_up,
             Self::abandoned,
@@ -93,9 +99,30 @@ impl<'a> Facts<'a> {
         Some((Tone::Warning, format!("The lag is incomplete: {} has no leader that answers.", row.name()), None))
     }
 
+    fn outside_the_log(&self) -> Option<Verdict<'a>> {
+        self.rows.iter().find_map(|row| {
+            let PartitionLag { offset, end, .. } = row.lag?;
+            let log = match (self.starts.get(&TopicPartition::new(row.topic, row.partition)), end) {
+                (Some(&start), _) if offset < start => format!("whose records before {start} are deleted"),
+                // A reader may be ahead of the last end that a leader has told.
+                (_, Some(end)) if offset > end && row.reader.is_none() => format!("which ends at {end}"),
+                _ => return None,
+            };
+            let sentence = format!(
+                "The group is at offset {offset} in {}, {log}. A consumer that starts there follows auto.offset.reset.",
+                row.name()
+            );
+            Some((Tone::Warning, sentence, None))
+        })
+    }
+
     fn without_lag(&self) -> Option<Verdict<'a>> {
         match self.group.records() {
             None => Some((Tone::Plain, "The lag is not known until the group commits an offset.".to_owned(), None)),
+            Some(0) if let Some(row) = self.rows.iter().find(|row| row.lag.is_none()) => {
+                let sentence = format!("The group has no lag where it has committed, but no offset in {}.", row.name());
+                Some((Tone::Plain, sentence, None))
+            }
             Some(0) => Some((Tone::Good, "The group is up to date.".to_owned(), None)),
             Some(_) => None,
         }
@@ -180,7 +207,9 @@ mod tests {
         let group = Group { state: state.to_owned(), members, topics, ..Group::default() };
         let lag = PartitionLag { partition: 0, offset: 2, end: Some(5), records, age_ms: Some(age_ms) };
         let rows = [Row { topic: "t", partition: 0, lag: Some(lag), reader: None }];
-        Facts { group: &group, rows: &rows, timeline, holder: None, now_ms: 300_000 }.verdict().1
+        Facts { group: &group, rows: &rows, timeline, holder: None, starts: BTreeMap::new(), now_ms: 300_000 }
+            .verdict()
+            .1
     }
 
     #[test]
