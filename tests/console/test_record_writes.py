@@ -8,6 +8,7 @@ import json
 import pytest
 from harness import eventually
 from scenes import call, register
+from steps import as_a_browser_sends
 
 AWKWARD = [
     {"key": b"\xff\0", "value": b"a\r\nb\0", "headers": [("a", b"\xfe"), ("a", None), ("b=c", b"")]},
@@ -26,12 +27,6 @@ def printed(cluster, topic, *options):
 
 def stored(cluster, topic, fields=("key", "value", "headers")):
     return [[json.loads(line)[field] for field in fields] for line in printed(cluster, topic).splitlines()]
-
-
-def as_a_browser_sends(page):
-    fields = {it["name"]: it.get("value", "") for it in page.select("form.action input")}
-    fields |= {it["name"]: it.select_one("[selected]")["value"] for it in page.select("select")}
-    return fields | {it["name"]: it.text.removeprefix("\n").replace("\n", "\r\n") for it in page.select("textarea")}
 
 
 @pytest.fixture(scope="module")

@@ -5,6 +5,7 @@ import json
 import pytest
 from harness import PATIENCE_S, eventually
 from scenes import open_transaction, register
+from steps import walk
 
 ODD = 2**53 + 1
 DOCUMENT = f'{{"id":{ODD}}}'
@@ -15,16 +16,6 @@ SCHEMAS = {
 }
 NEW_YEAR_MS = 1_704_067_200_000
 FOR_EVER = {"retention.ms": -1}
-
-
-def walk(visitor, path, **fields):
-    """Follows a search to its end as a browser without scripts does. Returns the values, and the last page."""
-    page, values = visitor.get(path, fields), []
-    while True:
-        values += [row["Value"] for row in page.rows("records")]
-        if not page.select("#next"):
-            return values, page
-        page = visitor.get(page.link("Continue"))
 
 
 @pytest.fixture(scope="module")
