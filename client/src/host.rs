@@ -9,9 +9,11 @@ use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use weir_protocol::acl::Operation;
+use weir_protocol::ids::BrokerId;
 use weir_protocol::troubles::Trouble;
 
 use crate::ClientConfig;
+use crate::address::Address;
 use crate::http::Url;
 
 /// The topic of the schema registry.
@@ -30,6 +32,10 @@ pub trait Host: Send + Sync + 'static {
 
     /// The settings of a client that is the node itself. Other brokers give it the rights of the node's principal.
     fn own_client(&self) -> ClientConfig;
+
+    /// The address of a broker for applications: that of the listener whose security the web listener has. The clients of
+    /// services are told the address for other brokers. `None` if it has no such listener, or tells each client another address.
+    fn client_address(&self, broker: BrokerId) -> Option<Address>;
 
     /// The settings of the schema registry, which an operator may change at any time.
     fn registry_settings(&self) -> RegistrySettings;

@@ -87,8 +87,11 @@ impl Node {
     /// This node as the host of services; `None` on a controller alone. Only the first call gets the web listener.
     pub fn host(&mut self) -> Option<(Arc<dyn Host>, Option<Web>)> {
         let Self::Broker(server) = self else { return None };
-        let host =
-            Arc::new(ServiceHost { node: server.broker.administration.clone(), clients: server.own_clients.clone() });
+        let host = Arc::new(ServiceHost {
+            node: server.broker.administration.clone(),
+            clients: server.own_clients.clone(),
+            listener: server.web.as_ref().map(|web| web.secured_as()),
+        });
         let listener = server.web.take().map(|web| web.open(&host, &server.endpoints, &server.broker.links));
         Some((host, listener))
     }

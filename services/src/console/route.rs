@@ -65,7 +65,8 @@ impl Rule {
     }
 }
 
-fn denial(user: &str, operation: Operation, resource: Resource<'_>) -> Problem {
+/// Names the missing right, and the command that gives it.
+pub(super) fn denial(user: &str, operation: Operation, resource: Resource<'_>) -> Problem {
     let allow =
         Command::new("acl allow").word(format_args!("User:{user}")).option("operation", operation_word(operation));
     let (subject, command) = match resource {

@@ -114,8 +114,18 @@ impl Visit {
         name: &str,
         parse: impl FnOnce(&str) -> Result<T, E>,
     ) -> Result<Option<T>, Problem> {
+        self.parsed_as(name, name, parse)
+    }
+
+    /// The same for a field whose label does not resemble its name.
+    pub(super) fn parsed_as<T, E: Display>(
+        &self,
+        name: &str,
+        label: &str,
+        parse: impl FnOnce(&str) -> Result<T, E>,
+    ) -> Result<Option<T>, Problem> {
         let parsed = self.field(name).map(|value| parse(value.trim())).transpose();
-        parsed.map_err(|error| Problem::input(format_args!("The field “{name}” cannot be read: {error}.")))
+        parsed.map_err(|error| Problem::input(format_args!("The field “{label}” cannot be read: {error}.")))
     }
 
     pub(super) fn is_posted(&self) -> bool {

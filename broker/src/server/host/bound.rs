@@ -50,6 +50,11 @@ impl BoundWeb {
         Ok(Some(Self { socket, bound, config: web.clone(), provider, tls: tls.transpose()? }))
     }
 
+    /// The name of the listener whose security it has.
+    pub(in crate::server) fn secured_as(&self) -> String {
+        self.config.secured_as.name.clone()
+    }
+
     /// The listener of a broker that has registered `endpoints`.
     pub(in crate::server) fn open(
         self,

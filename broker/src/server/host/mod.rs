@@ -14,8 +14,9 @@ mod visitor;
 
 use std::sync::Arc;
 
-use weir_client::ClientConfig;
 use weir_client::host::{Host, RegistrySettings};
+use weir_client::{Address, ClientConfig};
+use weir_protocol::ids::BrokerId;
 use weir_protocol::troubles::Trouble;
 
 use super::own_clients::OwnClients;
@@ -28,6 +29,8 @@ pub(super) use bound::BoundWeb;
 pub(super) struct ServiceHost {
     pub(super) node: Arc<Administration>,
     pub(super) clients: OwnClients,
+    /// The listener whose security the web listener has.
+    pub(super) listener: Option<String>,
 }
 
 impl Host for ServiceHost {
@@ -37,6 +40,12 @@ impl Host for ServiceHost {
 
     fn own_client(&self) -> ClientConfig {
         self.clients.of_service()
+    }
+
+    fn client_address(&self, broker: BrokerId) -> Option<Address> {
+        let varies = self.node.settings.flag(key!("advertised.address.per.client"));
+        let (image, listener) = (self.node.image(), self.listener.as_ref().filter(|_| !varies)?);
+        image.broker(broker)?.endpoint(listener).map(|it| Address::new(&*it.host, it.port))
     }
 
     fn registry_settings(&self) -> RegistrySettings {

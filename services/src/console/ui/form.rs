@@ -83,7 +83,9 @@ impl Form {
                 (self.fields)
                 div #plan {
                     @match &problem {
-                        Some(problem) if is_asked => div role="alert" { (parts::notice(Tone::Bad, &problem.message, "")) },
+                        Some(problem) if is_asked => div role="alert" {
+                            (parts::notice(Tone::Bad, &problem.message, way_out(visit, problem)))
+                        },
                         Some(problem) => p.muted { (text::sentence(&problem.message)) },
                         None => {},
                     }
@@ -104,5 +106,16 @@ impl Form {
         };
         let status = problem.filter(|_| is_asked).map(|it| it.status);
         self.page.status(status.unwrap_or_default()).content(content).into()
+    }
+}
+
+/// Kafka's errors do not name the right that is missing, but the brokers note it.
+fn way_out(visit: &Visit, problem: &Problem) -> Markup {
+    html! {
+        @if let Some(command) = &problem.command {
+            (parts::command(command))
+        } @else if problem.is_denial() {
+            a href=(visit.link("clients").join("refusals")) { "See what was refused" }
+        }
     }
 }

@@ -9,8 +9,9 @@ use http_body_util::BodyExt;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
-use weir_client::ClientConfig;
+use weir_client::{Address, ClientConfig};
 use weir_protocol::acl::Operation;
+use weir_protocol::ids::BrokerId;
 use weir_protocol::troubles::Trouble;
 
 use super::memory_log::MemoryLog;
@@ -143,6 +144,10 @@ impl Host for TestHost {
 
     fn own_client(&self) -> ClientConfig {
         ClientConfig::new(Vec::new())
+    }
+
+    fn client_address(&self, _: BrokerId) -> Option<Address> {
+        None
     }
 
     fn registry_settings(&self) -> RegistrySettings {

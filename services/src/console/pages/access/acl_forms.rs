@@ -72,7 +72,7 @@ fn fields(visit: &Visit) -> Markup {
 }
 
 fn plan_creation(visit: &Visit) -> Result<Plan<Vec<Acl>>, Problem> {
-    let principal = visit.parsed("principal", principal)?.ok_or_else(|| Problem::input("Name the user."))?;
+    let principal = visit.parsed_as("principal", "User", principal)?.ok_or_else(|| Problem::input("Name the user."))?;
     let (permission, command) = match visit.field("permission") {
         None | Some("allow") => (Permission::Allow, "acl allow"),
         Some("deny") => (Permission::Deny, "acl deny"),

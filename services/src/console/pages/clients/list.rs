@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use weir_admin::clients::clients_of_cluster;
 use weir_insight::clients::{Client, Flows, ListClients};
 
-use super::{cells, omissions, page};
+use super::{cells, none_connected, omissions, page};
 use crate::console::problem::Problem;
 use crate::console::ui::{Column, Command, Page, figures, parts};
 use crate::console::visit::Visit;
@@ -29,7 +29,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(|_| filter.to_owned())
         .tools(parts::choices("Kinds of clients", kinds))
         .empty(parts::empty(
-            "No application is connected",
+            &none_connected(&all, "application"),
             "Producers and consumers appear here with their first request, and need no setting for it.",
             Command::new("produce").word("greetings").flag("create").input("hello"),
         ));

@@ -27,6 +27,11 @@ fn page(visit: &Visit, tab: &str) -> Page {
     tabs.into_iter().fold(Page::new("Clients").refreshed(), |page, (label, link)| page.tab(label, link, label == tab))
 }
 
+/// The title of an empty list. It claims nothing about clients that the user may not see.
+fn none_connected(all: &Clients, kind: &str) -> String {
+    format!("No {kind}{} is connected", if all.is_own_only { " of your user" } else { "" })
+}
+
 /// Says which clients a list lacks.
 fn omissions(all: &Clients) -> Markup {
     html! {

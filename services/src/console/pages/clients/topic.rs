@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use weir_admin::clients::clients_of_cluster;
 use weir_insight::clients::ListClients;
 
-use super::{cells, omissions};
+use super::{cells, none_connected, omissions};
 use crate::console::ui::{Column, Command, parts};
 use crate::console::visit::Visit;
 
@@ -17,13 +17,13 @@ pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Markup {
     let readers = Vec::from_iter(all.clients.iter().filter(|it| !it.reads.is_empty()).cloned());
     let writers = cells::listing(visit, "writers", &writers).column(Column::text("Acks", cells::acks).minor());
     let writers = cells::with_flow(writers, |it| it.writes.total()).empty(parts::empty(
-        "No writer is connected",
+        &none_connected(&all, "writer"),
         "A producer appears here with its first record, and stays for a while after it has left.",
         Command::new("produce").word(topic).input("hello"),
     ));
     let readers = cells::with_flow(cells::listing(visit, "readers", &readers), |it| it.reads.total());
     let readers = readers.empty(parts::empty(
-        "No reader is connected",
+        &none_connected(&all, "reader"),
         "A consumer appears here with its first fetch, whether or not it has a group.",
         Command::new("consume").word(topic).option("from", "earliest"),
     ));

@@ -29,9 +29,12 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     };
     let size = async { if sees_cluster { scaling::ask(visit).await } else { None } };
     let (cluster, survey, (groups, past), size) = tokio::join!(admin.describe_cluster(), survey(visit), history, size);
-    let survey = Survey { readers: rankings::readers(&past, &groups), ..survey? };
+    let mut survey = Survey { readers: rankings::readers(&past, &groups), ..survey? };
+    for (broker, address) in &mut survey.fenced {
+        *address = visit.node.host.client_address(*broker).unwrap_or_else(|| address.clone());
+    }
     let moves = survey.moves.iter().flat_map(|moves| moves.values());
-    let brokers = roster::brokers(&cluster?, &survey.metadata, survey.quorum.as_ref().ok(), moves);
+    let brokers = roster::brokers(visit, &cluster?, &survey.metadata, survey.quorum.as_ref().ok(), moves);
 
     let is_empty = users_topics(&survey.metadata).next().is_none();
     let picture = Picture { visit, survey: &survey, past: &past, has_links: sees_cluster };

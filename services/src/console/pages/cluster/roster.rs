@@ -17,6 +17,7 @@ const NEARLY_FULL: f64 = 0.9;
 
 pub(super) struct Broker {
     pub(super) id: BrokerId,
+    /// For applications.
     pub(super) address: String,
     pub(super) zone: Option<String>,
     pub(super) is_down: bool,
@@ -39,11 +40,12 @@ pub(super) async fn ask(visit: &Visit) -> Result<(Vec<Broker>, Option<Quorum>), 
     );
     let quorum = visit.optional("metadata quorum", quorum).as_ref().map(Quorum::from);
     let moves = visit.optional("moves", moves).unwrap_or_default();
-    Ok((brokers(&cluster?, &*metadata?, quorum.as_ref(), moves.iter()), quorum))
+    Ok((brokers(visit, &cluster?, &*metadata?, quorum.as_ref(), moves.iter()), quorum))
 }
 
 /// Sorted by id.
 pub(super) fn brokers<'a>(
+    visit: &Visit,
     cluster: &DescribeClusterResponse,
     metadata: &Metadata,
     quorum: Option<&Quorum>,
@@ -51,7 +53,12 @@ pub(super) fn brokers<'a>(
 ) -> Vec<Broker> {
     let registered = cluster.brokers.iter().map(|it| Broker {
         id: BrokerId(it.broker_id.0),
-        address: Address::new(it.host.to_string(), u16::try_from(it.port).unwrap_or(0)).to_string(),
+        address: visit
+            .node
+            .host
+            .client_address(BrokerId(it.broker_id.0))
+            .unwrap_or_else(|| Address::new(it.host.to_string(), u16::try_from(it.port).unwrap_or(0)))
+            .to_string(),
         zone: it.rack.as_ref().map(ToString::to_string),
         is_down: it.is_fenced,
         leaders: 0,

@@ -22,7 +22,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(words)
         .empty(parts::empty(
             "No groups yet",
-            "A group appears when a consumer joins it or commits an offset.",
+            "A group that you may describe appears when a consumer joins it or commits an offset.",
             Command::new("consume").word("TOPIC").option("group", "billing"),
         ));
     Ok(Page::new("Groups").remark(figures::count(groups.len())).refreshed().content(listing.render()))

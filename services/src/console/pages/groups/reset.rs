@@ -44,7 +44,8 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
 async fn plan(visit: &Visit, group: &Group) -> Result<Plan<Reset>, Problem> {
     lookup::check_unused(group)?;
     let command = Command::new("group reset").word(&group.name);
-    let (target, command) = match (visit.parsed("to", str::parse::<Target>)?, visit.parsed("shift", str::parse)?) {
+    let shift = visit.parsed("shift", |text| text.parse().or(Err("write a whole number, such as -100")))?;
+    let (target, command) = match (visit.parsed_as("to", "Continue at", str::parse::<Target>)?, shift) {
         (Some(target), None) => (target, command.options("to", visit.field("to").map(str::trim))),
         (None, Some(by)) => (Target::Shift(by), command.option("shift", by)),
         _ => return Err(Problem::input("Say either where the group continues, or by how many offsets it shifts.")),
@@ -71,7 +72,11 @@ async fn plan(visit: &Visit, group: &Group) -> Result<Plan<Reset>, Problem> {
 
 /// The partitions that the form names, and the command with them.
 async fn scope(visit: &Visit, command: Command) -> Result<(Option<Vec<TopicPartition>>, Command), Problem> {
-    let parse = |text: &str| text.split(',').map(|index| index.trim().parse()).collect::<Result<Vec<i32>, _>>();
+    let parse = |text: &str| {
+        text.split(',')
+            .map(|index| index.trim().parse().or(Err("write numbers, such as 0,2")))
+            .collect::<Result<Vec<i32>, _>>()
+    };
     let (topic, wanted) = match (visit.field("topic").map(str::trim), visit.parsed("partitions", parse)?) {
         (None, None) => return Ok((None, command.flag("all-topics"))),
         (None, Some(_)) => return Err(Problem::input("Name the topic of these partitions.")),

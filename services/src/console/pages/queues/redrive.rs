@@ -76,7 +76,7 @@ async fn plan<'a>(
     owner: Owner<'a>,
     command: Command,
 ) -> Result<Plan<Order<'a>>, Problem> {
-    let max = visit.parsed("max", str::parse::<NonZeroUsize>)?;
+    let max = visit.parsed_as("max", "At most", |text| text.parse().or(Err("write a whole number from 1")))?;
     let order = Order { topic, owner, max: max.map_or(usize::MAX, NonZeroUsize::get) };
     let count = usize::try_from(dead_letters::count(&unsent(visit, topic, owner).await?)).unwrap_or(0).min(order.max);
     let preview = html! {

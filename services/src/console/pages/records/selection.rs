@@ -33,10 +33,10 @@ impl Order {
 
 /// The search of the address, for whole records.
 pub(super) fn query(visit: &Visit, order: Order) -> Result<Query, Problem> {
-    let bound = |name| visit.parsed(name, |text| text.parse::<LogPosition>().map(Bound::from));
+    let bound = |name, label| visit.parsed_as(name, label, |text| text.parse::<LogPosition>().map(Bound::from));
     let (from, until) = match order {
         Order::Live => (Bound::End, None),
-        _ => (bound("from")?.unwrap_or(Bound::Start), bound("until")?.or(Some(Bound::End))),
+        _ => (bound("from", "from")?.unwrap_or(Bound::Start), bound("until", "before")?.or(Some(Bound::End))),
     };
     let filter = Filter {
         key: visit.field("key").map(str::to_owned),

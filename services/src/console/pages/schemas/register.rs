@@ -39,7 +39,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let fields = html! {
         div.row {
             (Field::new(visit, "subject", "Subject").hint("TOPIC-value or TOPIC-key.").required().text())
-            (format.select(Format::ALL.map(|it| (it.name(), format_label(it)))))
+            (format.or(Format::Avro.name()).select(Format::ALL.map(|it| (it.name(), format_label(it)))))
         }
         (schema.example(EXAMPLE).required().area(14))
         (references.hint("The schemas that it uses, one a line: NAME=SUBJECT or NAME=SUBJECT:VERSION.").area(2))

@@ -10,6 +10,7 @@ use weir_protocol::acl::Operation;
 use super::{positive, setting_fields};
 use crate::console::link::Link;
 use crate::console::problem::Problem;
+use crate::console::route::denial;
 use crate::console::ui::{Command, Field, Form, Page, Plan, Reply};
 use crate::console::visit::Visit;
 use crate::host::Resource;
@@ -22,7 +23,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let fields = html! {
         (Field::new(visit, "name", "Name").hint("Letters, digits, dots, dashes and underscores.").required().text())
         div.row {
-            (number("partitions", "Partitions", "So many consumers of a group can read at once."))
+            (number("partitions", "Partitions", "This many consumers of a group can read at once."))
             (number("replicas", "Replicas", "Copies of each partition, on different brokers."))
         }
         (setting_fields::show(visit, &[]))
@@ -51,7 +52,12 @@ fn plan(visit: &Visit) -> Result<Plan<NewTopic>, Problem> {
 async fn create(visit: &Visit, topic: NewTopic) -> Result<Link, Problem> {
     let admin = visit.admin();
     for (_, outcome) in admin.create_topics(slice::from_ref(&topic), false).await? {
-        outcome?;
+        match outcome.map_err(Problem::from) {
+            Err(problem) if problem.is_denial() => {
+                return Err(denial(visit.caller.name(), Operation::Create, Resource::Topic(&topic.name)));
+            }
+            outcome => outcome?,
+        };
     }
     // The right to create a topic does not imply the right to see it.
     if !visit.caller.may(Operation::Describe, Resource::Topic(&topic.name)) {

@@ -14,6 +14,8 @@ use crate::console::visit::Visit;
 pub(super) const MAX_SETTINGS: usize = 100;
 /// The longest key or value that the protocol carries.
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;
+/// A smaller limit without a unit was meant as days or gigabytes, and would delete records at once.
+const LEAST_PLAIN_LIMIT: u64 = 1000;
 const POLICY: &str = "cleanup.policy";
 /// The key, label and hint of each limit.
 const LIMITS: [(&str, &str, &str); 2] = [
@@ -45,6 +47,12 @@ pub(super) fn show(visit: &Visit, present: &[Setting]) -> Markup {
 
 /// The values that the user has written, in the units of their keys. `key` and `value` name one more.
 pub(super) fn read(visit: &Visit) -> Result<BTreeMap<String, String>, Problem> {
+    for (key, label, hint) in LIMITS {
+        let number = visit.field(key).and_then(|it| it.trim().parse::<u64>().ok());
+        if number.is_some_and(|it| (1..LEAST_PLAIN_LIMIT).contains(&it)) {
+            return Err(Problem::input(format_args!("The field “{label}” needs a unit. {hint}")));
+        }
+    }
     let keys = LIMITS.iter().map(|(key, ..)| *key).chain([POLICY]);
     let single =
         keys.filter_map(|key| Some((key, visit.field(key)?))).chain(visit.field("key").zip(visit.field("value")));
