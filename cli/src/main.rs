@@ -69,6 +69,8 @@ fn main() -> ExitCode {
 
 #[cfg(test)]
 mod tests {
+    use weir_admin::finding::{Finding, Outcome};
+
     use super::*;
 
     /// The words of an example from `weir` on, up to a pipe or a redirection.
@@ -149,5 +151,13 @@ mod tests {
             }
         }
         check(&Arguments::command(), "weir");
+    }
+
+    /// The finding of a check that is expected to have one. The commands of its next step are checked.
+    #[track_caller]
+    pub(crate) fn found(outcome: Outcome) -> Finding {
+        let Outcome::Found(finding) = outcome else { panic!("{outcome:?}") };
+        check_commands(&finding.next);
+        finding
     }
 }

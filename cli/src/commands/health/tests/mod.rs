@@ -10,12 +10,4 @@ mod quorum;
 pub(super) mod samples;
 mod troubles;
 
-use weir_admin::finding::{Finding, Outcome};
-
-/// The finding of a check that is expected to have one. The commands of its next step are checked.
-#[track_caller]
-fn found(outcome: Outcome) -> Finding {
-    let Outcome::Found(finding) = outcome else { panic!("{outcome:?}") };
-    crate::tests::check_commands(&finding.next);
-    finding
-}
+use crate::tests::found;

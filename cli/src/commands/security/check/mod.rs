@@ -147,7 +147,7 @@ mod tests {
     /// The headline of each finding. The commands of its next step are checked.
     fn findings(survey: &Survey) -> Vec<String> {
         let outcomes = CHECKS.iter().map(|(_, check)| check(survey)).filter(|it| matches!(it, Outcome::Found(_)));
-        outcomes.map(|outcome| weir_admin::finding::found(outcome).headline()).collect()
+        outcomes.map(|outcome| crate::tests::found(outcome).headline()).collect()
     }
 
     #[test]
