@@ -143,7 +143,7 @@ class Cluster:
 
     def __init__(self, folder, nodes=1, secured=False, settings=None):
         self.folder, self.binary = Path(folder), BINARY
-        self.admin = self.ca = None
+        self.admin = self.ca = self.next_steps = None
         self._claim, self._ports = claim_ports()
         self._environment = {**os.environ, "WEIR_CONTEXTS_FILE": str(self.folder / "contexts.toml")}
         self._environment.pop("WEIR_BINARY", None)
@@ -178,6 +178,7 @@ class Cluster:
         made = self.json("security", "init", "--dir", "nodes", "--nodes", count, "--first-port", self._ports[0])
         del self._ports[: 4 * count]
         self._environment["WEIR_CONTEXT"] = made["context"]
+        self.next_steps = made["next"]
         self.ca = self.folder / "nodes/clients/ca.pem"
         self.admin = User("admin", self.ca.with_name("admin.password").read_text().strip())
         for node_id, (address, url) in enumerate(zip(made["bootstrap"].split(","), made["registry"].split(",")), 1):

@@ -88,12 +88,16 @@ def test_a_quota_is_set_changed_and_removed(laptop):
         ("new-acl", {"principal": "a"}, "Name a topic"),
         ("new-acl", {"principal": "a", "topic": "shop*"}, "a star matches only alone"),
         ("new-acl", {"principal": "a", "topic": "t", "host": "laptop"}, "no IP address"),
+        ("new-acl", {"principal": "a", "topic": "a,b"}, "one topic at a time"),
+        ("new-acl", {"principal": "a", "topic": "*", "prefix": "on"}, "is not ticked"),
+        ("new-acl", {"principal": "a", "group": "g"}, "The rights on a group are"),
         ("new-acl", {"principal": "a", "topic": "t", "permission": "deny"}, "Tick the box"),
         ("new-acl", {"principal": "a", "group": "g" * 100_000, "operation": "read"}, ""),
         ("new-quota", {"value": "1"}, "Name a user"),
         ("new-quota", {"for-user": "a", "value": "0"}, "above 0"),
         ("new-quota", {"for-user": "a", "quota": "request_percentage", "value": "NaN"}, "above 0"),
-        ("new-quota", {"for-user": "a", "quota": "connection_creation_rate", "value": "1"}, "for-ip"),
+        ("new-quota", {"for-user": "a", "quota": "connection_creation_rate", "value": "1"}, "needs an address"),
+        ("new-quota", {"for-ip": "192.0.2.7", "value": "1"}, "needs a user or a client id"),
         ("new-user", {"name": "User:"}, "names no user"),
         ("new-user", {"name": "no-password"}, "Type a password"),
         ("new-user", {"name": "n" * 100_000, "password": "p", "again": "p"}, ""),
@@ -103,6 +107,7 @@ def test_a_quota_is_set_changed_and_removed(laptop):
 def test_a_form_names_its_fault(secured, path, fields, words):
     page = secured.visitor().act(path, fields)
     assert page.status == 400 and words in page.texts("[role=alert]")[0], page
+    assert "--" not in page.texts("[role=alert]")[0], "a form has no options"
 
 
 @pytest.mark.parametrize("path", ["users", "acls", "quotas"])

@@ -51,3 +51,14 @@ def test_an_error_calls_a_field_by_its_label(laptop):
     visitor, topic = laptop.visitor(), laptop.topic()
     assert "“before” cannot be read" in visitor.get(f"topics/{topic}/records", until="soon")
     assert "“At most” cannot be read: write a whole number" in visitor.act(f"topics/{topic}/redrive", to=topic, max="0")
+
+
+def test_the_steps_after_security_init_lead_to_the_console(secured):
+    last = secured.next_steps.splitlines()[-1].strip()
+    assert last.startswith("weir console --context")
+    eventually(lambda: "/console" in secured.shell(last))
+
+
+def test_a_filter_names_its_list_only_to_screen_readers(secured):
+    [field] = secured.visitor().get("acls", q="any").select("[type=search]")
+    assert (field["placeholder"], field["aria-label"]) == ("Filter", "Filter acls")

@@ -90,3 +90,11 @@ def test_letters_of_spring_and_connect_go_back_only_to_the_topic_that_is_named(l
     assert [(it["partition"], it["key"], it["value"], len(it["headers"])) for it in sent] == [(1, "k", n, 1) for n in "012"]
     assert records(laptop, other) == []
     assert "Sent 1 dead letter back" in visitor.act(f"topics/{dead}/redrive", to=other)
+
+
+def test_a_letter_whose_headers_are_cut_is_listed_and_a_large_plain_record_is_not(laptop):
+    topic, dead, visitor = laptop.topic(partitions=2), laptop.topic("dlt"), laptop.visitor()
+    own = {f"trace-{number}": "t" * 200 for number in range(200)}
+    laptop.produce(dead, ["plain" * 10_000, {"value": "crowded", "headers": own | connect(topic, 0)}])
+    [row] = eventually(lambda: visitor.get(f"topics/{dead}/dead-letters").rows("letters"))
+    assert row["Value"] == "crowded" and "headers are too large" in row["Cause"]

@@ -136,6 +136,15 @@ def test_a_value_of_50_mb_is_cut_and_downloaded_whole(laptop):
     assert "too large" in visitor.act(page.link("Send again"))
 
 
+def test_the_escapes_of_html_do_not_swell_the_page_of_a_record(laptop):
+    topic, quotes = laptop.topic(), '"' * 30_000
+    headers = {f"{number}{quotes[:200]}": quotes[:200] for number in range(50)}
+    laptop.produce(topic, [{"key": quotes, "value": quotes, "headers": headers}])
+    page = laptop.visitor().wait_for(f"topics/{topic}/records/0/0")
+    assert len(page.body) < 110_000 and page.text.count("Only its start") == 2
+    assert page.texts("#value")[0].startswith(quotes[:5000]) and len(page.select("#headers dt")) == 50
+
+
 def test_an_aborted_record_is_listed_only_on_request(laptop):
     topic, visitor = laptop.topic(), laptop.visitor()
     open_transaction(laptop, topic, topic, "withdrawn").abort_transaction(PATIENCE_S)

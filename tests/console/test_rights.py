@@ -115,6 +115,16 @@ def test_a_read_only_console_shows_a_view_and_offers_no_action(cluster, names, v
     assert [path for path in paths if any(action.matches(path) for action in ACTIONS)] == []
 
 
+@pytest.mark.parametrize("held", ["Topic(All)", "Cluster(Describe)", "Cluster(DescribeConfigs)"])
+def test_the_navigation_offers_exactly_the_sections_that_admit_the_user(cluster, held):
+    visitor = with_only(cluster, held)
+    sections = {visitor.absolute(view.path) for view in VIEWS if "/" not in view.path}
+    page = visitor.get("topics")
+    offered = {link["href"] for link in page.select(".side nav a")}
+    assert offered == {path for path in sections if visitor.get(path).status != 403}
+    assert ("Access" in page.texts(".side nav > span")) == held.startswith("Cluster")
+
+
 @pytest.mark.complaint(11)
 @pytest.mark.parametrize("route", ROUTES, ids=str)
 def test_a_user_with_one_topic_sees_no_other_name(cluster, names, route):

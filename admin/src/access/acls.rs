@@ -1,6 +1,7 @@
 //! The ACLs or filters that resources, operations and hosts stand for. Talks to no cluster.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use weir_protocol::acl::{
 
 use crate::text::acl_words::{operation_word, resource_option};
 
-/// The options of `weir acl` that name ACLs. Its errors speak of those options.
+/// The options of `weir acl` that name ACLs.
 #[derive(Debug, Default)]
 pub struct Selection {
     /// The resources, by type and name.
@@ -25,6 +26,50 @@ pub struct Selection {
     pub consumer: bool,
     /// Addresses and ranges, as they were typed. None stands for all.
     pub hosts: Vec<String>,
+}
+
+/// The reason why a selection makes no ACLs. Its text speaks of the options of `weir acl`.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// No resource is named.
+    NoResource,
+    /// No operation is named.
+    NoRight,
+    /// A host, and the rest of a sentence about it.
+    Host(String, String),
+    /// A resource has none of the operations.
+    UnusedResource(ResourceType),
+    /// No resource has this operation.
+    UnusedOperation(Operation),
+    /// A name is empty.
+    EmptyName(ResourceType),
+    /// The wildcard is given as a prefix.
+    WildcardAsPrefix(ResourceType),
+    /// A star follows this start of a name.
+    TrailingStar(ResourceType, String),
+    /// No topic can have this name.
+    TopicName(String),
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let option = |kind: &ResourceType| resource_option(*kind);
+        match self {
+            Self::NoResource => write!(f, "name a resource: --topic, --group, --transactional-id or --cluster"),
+            Self::NoRight => write!(f, "name a right: --producer, --consumer or --operation"),
+            Self::Host(host, reason) => write!(f, "--host {host} {reason}"),
+            Self::UnusedResource(kind) => {
+                write!(f, "the operations of --{} are {}", option(kind), words(kind.operations()))
+            }
+            Self::UnusedOperation(it) => write!(f, "none of these resources has the operation {}", operation_word(*it)),
+            Self::EmptyName(kind) => write!(f, "--{} needs a name; '*' stands for all", option(kind)),
+            Self::WildcardAsPrefix(kind) => write!(f, "--{} '*' stands for all only without --prefix", option(kind)),
+            Self::TrailingStar(kind, start) => {
+                write!(f, "a star matches only alone: say --{} {start} --prefix", option(kind))
+            }
+            Self::TopicName(name) => write!(f, "no topic can be called {name}: give --topic once for each topic"),
+        }
+    }
 }
 
 /// `User:alice` for `alice`. A name with a type stays as it is.
@@ -49,16 +94,18 @@ fn words(operations: &[Operation]) -> String {
 }
 
 /// An address as Java prints it, because Kafka compares the texts. A range stays as it is written.
-fn host(text: &str) -> Result<String, String> {
+fn host(text: &str) -> Result<String, Fault> {
     if AddressRange::is_meant_by(text) {
         let range = text.parse::<AddressRange>();
-        return range.map(|_| text.to_owned()).map_err(|reason| format!("--host {text} is no range: {reason}"));
+        return range
+            .map(|_| text.to_owned())
+            .map_err(|reason| Fault::Host(text.to_owned(), format!("is no range: {reason}")));
     }
     match text.parse::<IpAddr>().map(|address| address.to_canonical()) {
         Ok(IpAddr::V4(address)) => Ok(address.to_string()),
         Ok(IpAddr::V6(address)) => Ok(address.segments().map(|it| format!("{it:x}")).join(":")),
         Err(_) if text == WILDCARD => Ok(text.to_owned()),
-        Err(_) => Err(format!("--host {text} is no IP address or range: ACLs match no host names")),
+        Err(_) => Err(Fault::Host(text.to_owned(), "is no IP address or range: ACLs match no host names".to_owned())),
     }
 }
 
@@ -85,14 +132,14 @@ impl Selection {
     }
 
     /// The ACLs to create: each operation on each resource that has it.
-    pub fn acls(&self, principals: &[String], permission: Permission) -> Result<Vec<Acl>, String> {
+    pub fn acls(&self, principals: &[String], permission: Permission) -> Result<Vec<Acl>, Fault> {
         let (resources, operations) = (&self.resources, self.operations());
         let has = |kind: ResourceType, it: &Operation| *it == Operation::All || kind.operations().contains(it);
         if resources.is_empty() {
-            return Err("name a resource: --topic, --group, --transactional-id or --cluster".to_owned());
+            return Err(Fault::NoResource);
         }
         if operations.is_empty() {
-            return Err("name a right: --producer, --consumer or --operation".to_owned());
+            return Err(Fault::NoRight);
         }
         let hosts = self.hosts.iter().map(|it| host(it)).collect::<Result<Vec<_>, _>>()?;
         let hosts = if hosts.is_empty() { vec![WILDCARD.to_owned()] } else { hosts };
@@ -100,7 +147,7 @@ impl Selection {
         for &(kind, ref name) in resources {
             self.check_name(kind, name)?;
             if !operations.iter().any(|it| has(kind, it)) {
-                return Err(format!("the operations of --{} are {}", resource_option(kind), words(kind.operations())));
+                return Err(Fault::UnusedResource(kind));
             }
             for &operation in operations.iter().filter(|it| has(kind, it)) {
                 let clients = principals.iter().flat_map(|principal| hosts.iter().map(move |host| (principal, host)));
@@ -116,24 +163,21 @@ impl Selection {
             }
         }
         match operations.iter().find(|it| !resources.iter().any(|(kind, _)| has(*kind, it))) {
-            Some(unused) => Err(format!("none of these resources has the operation {}", operation_word(*unused))),
+            Some(unused) => Err(Fault::UnusedOperation(*unused)),
             None => Ok(acls.into_iter().collect()),
         }
     }
 
     /// Refuses a name that would not match what its writer means.
-    fn check_name(&self, kind: ResourceType, name: &str) -> Result<(), String> {
-        let option = resource_option(kind);
+    fn check_name(&self, kind: ResourceType, name: &str) -> Result<(), Fault> {
         let is_topic_letter = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
         match name {
-            "" => Err(format!("--{option} needs a name; '*' stands for all")),
-            WILDCARD if self.prefix => Err(format!("--{option} '*' stands for all only without --prefix")),
+            "" => Err(Fault::EmptyName(kind)),
+            WILDCARD if self.prefix => Err(Fault::WildcardAsPrefix(kind)),
             WILDCARD => Ok(()),
-            _ if name.ends_with('*') => {
-                Err(format!("a star matches only alone: say --{option} {} --prefix", name.trim_end_matches('*')))
-            }
+            _ if name.ends_with('*') => Err(Fault::TrailingStar(kind, name.trim_end_matches('*').to_owned())),
             _ if kind == ResourceType::Topic && !name.chars().all(is_topic_letter) => {
-                Err(format!("no topic can be called {name}: give --topic once for each topic"))
+                Err(Fault::TopicName(name.to_owned()))
             }
             _ => Ok(()),
         }

@@ -8,6 +8,23 @@ use crate::text::quantity;
 /// The name that stands for the default of an entity type.
 pub const DEFAULT: &str = "*";
 
+/// The reason why an entity cannot have a quota. Its text speaks of the options of `weir quota`.
+#[derive(Debug, thiserror::Error)]
+pub enum OwnerFault {
+    /// The entity has no name at all.
+    #[error("name an owner: --for-user, --for-client-id or --for-ip")]
+    Missing,
+    /// The quota of this name is for an address.
+    #[error("{0} needs --for-ip")]
+    NeedsAddress(&'static str),
+    /// The quota of this name is for a user with all its clients.
+    #[error("{0} needs --for-user alone")]
+    NeedsUserAlone(&'static str),
+    /// The quota of this name is not for an address.
+    #[error("{0} needs --for-user or --for-client-id")]
+    NeedsClient(&'static str),
+}
+
 /// The entity with these names.
 pub fn entity(user: Option<&str>, client_id: Option<&str>, ip: Option<&str>) -> QuotaEntity {
     let parts = [(USER, user), (CLIENT_ID, client_id), (IP, ip)].into_iter();
@@ -15,20 +32,19 @@ pub fn entity(user: Option<&str>, client_id: Option<&str>, ip: Option<&str>) -> 
     given.map(|(entity_type, name)| (entity_type, (name != DEFAULT).then_some(name))).collect()
 }
 
-/// Checks that there is an entity, and that it can have these quotas. The error speaks of the options of `weir quota`.
-pub fn check_owner(entity: &QuotaEntity, keys: impl IntoIterator<Item = QuotaKey>) -> Result<(), String> {
+/// Checks that there is an entity, and that it can have these quotas.
+pub fn check_owner(entity: &QuotaEntity, keys: impl IntoIterator<Item = QuotaKey>) -> Result<(), OwnerFault> {
     let is_misplaced = |key: &QuotaKey| {
         (*key == QuotaKey::ConnectionCreationRate) != entity.name_of(IP).is_some()
             || (key.is_of_tenant() && entity.name_of(CLIENT_ID).is_some())
     };
-    let problem = match keys.into_iter().find(is_misplaced) {
-        _ if *entity == QuotaEntity::default() => "name an owner: --for-user, --for-client-id or --for-ip".to_owned(),
-        Some(key @ QuotaKey::ConnectionCreationRate) => format!("{} needs --for-ip", key.name()),
-        Some(key) if key.is_of_tenant() => format!("{} needs --for-user alone", key.name()),
-        Some(key) => format!("{} needs --for-user or --for-client-id", key.name()),
-        None => return Ok(()),
-    };
-    Err(problem)
+    match keys.into_iter().find(is_misplaced) {
+        _ if *entity == QuotaEntity::default() => Err(OwnerFault::Missing),
+        Some(key @ QuotaKey::ConnectionCreationRate) => Err(OwnerFault::NeedsAddress(key.name())),
+        Some(key) if key.is_of_tenant() => Err(OwnerFault::NeedsUserAlone(key.name())),
+        Some(key) => Err(OwnerFault::NeedsClient(key.name())),
+        None => Ok(()),
+    }
 }
 
 /// Reads the name of a quota.

@@ -164,7 +164,7 @@ impl Owner {
     /// The entity, if one is given that can have these quotas.
     fn owning(&self, keys: impl Iterator<Item = QuotaKey>) -> Result<QuotaEntity, CommandError> {
         let entity = self.entity();
-        quotas::check_owner(&entity, keys).map_err(CommandError::Usage)?;
+        quotas::check_owner(&entity, keys).map_err(|fault| CommandError::Usage(fault.to_string()))?;
         Ok(entity)
     }
 }

@@ -95,6 +95,7 @@ impl Console {
         let frame = Frame {
             home: self.site.home(),
             section: path.first().copied().unwrap_or_default().to_owned(),
+            closed_paths: route::closed_paths(routes::ROUTES, &*user.caller),
             user: Some(user.caller.name().to_owned()),
             can_sign_out: user.has_session,
             is_read_only: self.setup.mode == ConsoleMode::ReadOnly,

@@ -79,6 +79,12 @@ pub(super) fn denial(user: &str, operation: Operation, resource: Resource<'_>) -
     Problem { status: StatusCode::FORBIDDEN, message, command: Some(command.to_string()) }
 }
 
+/// The paths that need a right on the cluster which `caller` lacks. No refusal is recorded.
+pub(super) fn closed_paths(routes: &[Route], caller: &dyn Caller) -> Vec<&'static str> {
+    let is_closed = |rule: Rule| matches!(rule, Rule::Cluster(operation) if !caller.may(operation, Resource::Cluster));
+    routes.iter().filter(|route| is_closed(route.rule)).map(|route| route.path).collect()
+}
+
 pub(super) fn find<'a>(routes: &'a [Route], home: &Link, path: &[&str]) -> Result<(&'a Route, Place), Problem> {
     let path: Vec<String> = path.iter().map(|segment| link::name_of(segment)).collect();
     let found = routes.iter().find_map(|route| Some((route, route.names_in(&path)?)));

@@ -38,6 +38,8 @@ pub(crate) struct Frame {
     pub(super) home: Link,
     /// The first segment of the path.
     pub(super) section: String,
+    /// The paths that would refuse the user. The navigation leaves them out.
+    pub(super) closed_paths: Vec<&'static str>,
     /// `None` before the user has signed in.
     pub(super) user: Option<String>,
     pub(super) can_sign_out: bool,

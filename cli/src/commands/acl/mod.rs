@@ -115,7 +115,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Allow(new) | Action::Deny(new) => {
             let permission =
                 if matches!(arguments.action, Action::Allow(_)) { Permission::Allow } else { Permission::Deny };
-            let acls = new.options.selection().acls(&new.principals, permission).map_err(CommandError::Usage)?;
+            let acls = new.options.selection().acls(&new.principals, permission);
+            let acls = acls.map_err(|fault| CommandError::Usage(fault.to_string()))?;
             connect().await?.create_acls(&acls).await.map_err(|error| failed("create the ACLs", error))?;
             report("set", &acls, format)
         }

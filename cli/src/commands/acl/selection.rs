@@ -86,7 +86,7 @@ mod tests {
     }
 
     fn allowed(line: &str) -> Result<Vec<Acl>, String> {
-        selection(line).acls(&["User:a".to_owned()], Permission::Allow)
+        selection(line).acls(&["User:a".to_owned()], Permission::Allow).map_err(|fault| fault.to_string())
     }
 
     #[test]

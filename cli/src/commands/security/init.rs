@@ -281,20 +281,21 @@ impl Draft {
             self.folder.add(Path::new(&own).join(NODE_FILE), Mode::Secret, text);
             self.add_node(node.id, &node.listeners, web::url(&file), NODE_FILE)?;
         }
-        let produce = format!("echo hello | weir produce greetings --create --context {}", quoted(&self.context));
+        let context = format!("--context {}", quoted(&self.context));
+        let first_uses = format!("echo hello | weir produce greetings --create {context}\n  weir console {context}");
         if is_local && self.install_dir == self.dir {
             let program = std::env::current_exe().map_or("weir".into(), |path| path.display().to_string());
             self.folder.add("start", Mode::Script, include_str!("start.sh").replace("@WEIR@", &quoted(&program)));
             self.folder.add("stop", Mode::Script, include_str!("stop.sh"));
             self.made.push(["start, stop".into(), "scripts that start and stop all nodes on this machine".into()]);
             return Ok(format!(
-                "Next:\n  {}\n  {produce}",
+                "Next:\n  {}\n  {first_uses}",
                 quoted(&self.typed_dir.join("start").display().to_string())
             ));
         }
         let file = self.install_dir.join("node-N").join(NODE_FILE);
         let serve = format!("weir serve --config {}", quoted(&file.display().to_string()));
-        Ok(format!("Next: {} There, run\n  {serve}\nOnce all nodes run:\n  {produce}", self.copying()))
+        Ok(format!("Next: {} There, run\n  {serve}\nOnce all nodes run:\n  {first_uses}", self.copying()))
     }
 
     fn copying(&self) -> String {

@@ -167,11 +167,15 @@ impl Door<'_> {
     }
 
     fn show(&self, page: &Page) -> Response {
-        let home = self.site.home();
-        page.response(
-            &Frame { home, section: String::new(), user: None, can_sign_out: false, is_read_only: false },
-            &[],
-        )
+        let frame = Frame {
+            home: self.site.home(),
+            section: String::new(),
+            closed_paths: Vec::new(),
+            user: None,
+            can_sign_out: false,
+            is_read_only: false,
+        };
+        page.response(&frame, &[])
     }
 }
 

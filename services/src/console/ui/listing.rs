@@ -187,7 +187,8 @@ impl<R> Render for Listing<'_, R> {
                     @if self.words.is_some() && (wanted.is_some() || !rows.is_empty()) {
                         form role="search" action=(kept.path()) data-filters=(self.name) {
                             @for (name, value) in kept.query() { input type="hidden" name=(name) value=(value); }
-                            input type="search" name="q" value=[wanted] placeholder=(label) aria-label=(label) autocomplete="off";
+                            input type="search" name="q" value=[wanted] placeholder="Filter" aria-label=(label)
+                                autocomplete="off";
                         }
                     }
                     (self.tools)

@@ -179,8 +179,9 @@ fn side(frame: &Frame) -> Markup {
                 nav aria-label="Sections" {
                     (entry(frame.home.clone(), ("", "Overview", icon::OVERVIEW)))
                     @for (heading, sections) in NAVIGATION {
-                        span { (heading) }
-                        @for section in *sections { (entry(frame.home.clone().join(section.0), *section)) }
+                        @let offered = offered_sections(frame, sections);
+                        @if !offered.is_empty() { span { (heading) } }
+                        @for section in offered { (entry(frame.home.clone().join(section.0), section)) }
                     }
                 }
                 div.user {
@@ -193,4 +194,8 @@ fn side(frame: &Frame) -> Markup {
             }
         }
     }
+}
+
+fn offered_sections(frame: &Frame, sections: &[Section]) -> Vec<Section> {
+    sections.iter().copied().filter(|section| !frame.closed_paths.contains(&section.0)).collect()
 }

@@ -1,7 +1,7 @@
 //! Adds ACLs, with the shortcuts of `weir acl`, and removes one.
 
 use maud::{Markup, html};
-use weir_admin::access::acls::{Selection, operation, principal};
+use weir_admin::access::acls::{Fault, Selection, operation, principal};
 use weir_admin::text::acl_words::{operation_word, resource_option, sentence};
 use weir_insight::refusals::Denial;
 use weir_protocol::acl::{Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
@@ -12,6 +12,7 @@ use crate::console::problem::Problem;
 use crate::console::ui::{Command, Field, Plan, Reply, text};
 use crate::console::visit::Visit;
 
+const PREFIX_LABEL: &str = "The names are prefixes";
 const SHORTCUTS: [(&str, &str); 3] =
     [("producer", "Producer: write"), ("consumer", "Consumer: read"), ("both", "Producer and consumer")];
 
@@ -65,7 +66,7 @@ fn fields(visit: &Visit) -> Markup {
         @for (name, label) in [("token", "Delegation token"), ("token-owner", "Owner of tokens")] {
             @if visit.field(name).is_some() { (field(name, label).text()) }
         }
-        (field("prefix", "The names are prefixes").hint("They stand for every name that begins with them.").checkbox())
+        (field("prefix", PREFIX_LABEL).hint("They stand for every name that begins with them.").checkbox())
         (field("cluster", "The cluster itself").hint("Its settings, users, ACLs and brokers.").checkbox())
         (field("host", "Host").example("any").hint("An IP address, or a range such as 10.0.0.0/8.").text())
     }
@@ -79,15 +80,31 @@ fn plan_creation(visit: &Visit) -> Result<Plan<Vec<Acl>>, Problem> {
         Some(_) => return Err(Problem::input("The permission is allow or deny.")),
     };
     let (command, selection) = (Command::new(command).word(&principal), selection(visit)?);
-    if selection.resources.is_empty() {
-        return Err(Problem::input("Name a topic, a group or a transactional id, or tick the cluster."));
-    }
-    let acls = selection.acls(&[principal], permission).map_err(Problem::input)?;
+    let acls = selection.acls(&[principal], permission).map_err(problem)?;
     let preview = preview(&acls);
     let plan = Plan::new(acls, with_options(command, &selection)).preview(preview);
     Ok(match permission {
         Permission::Allow => plan,
         Permission::Deny => plan.destroys("Running clients lose these rights at once, whatever other ACLs allow."),
+    })
+}
+
+/// A fault in the words of the form.
+fn problem(fault: Fault) -> Problem {
+    let noun = |kind: ResourceType| resource_option(kind).replace('-', " ");
+    Problem::input(match fault {
+        Fault::NoResource => "Name a topic, a group or a transactional id, or tick the cluster.".to_owned(),
+        Fault::NoRight => "Choose a right.".to_owned(),
+        Fault::Host(host, reason) => format!("The host {host} {reason}."),
+        Fault::UnusedResource(kind) => {
+            let rights: Vec<_> = kind.operations().iter().map(|it| it.name()).collect();
+            format!("The rights on a {} are {}. Choose one of them.", noun(kind), rights.join(", "))
+        }
+        Fault::UnusedOperation(right) => format!("None of these resources has the right {right}. Choose another."),
+        Fault::EmptyName(kind) => format!("Name the {}. * stands for all.", noun(kind)),
+        Fault::WildcardAsPrefix(_) => format!("* stands for all only if “{PREFIX_LABEL}” is not ticked."),
+        Fault::TrailingStar(_, start) => format!("Write {start} and tick “{PREFIX_LABEL}”: a star matches only alone."),
+        Fault::TopicName(name) => format!("No topic can be called {name}. Name one topic at a time."),
     })
 }
 

@@ -1,7 +1,7 @@
 //! Sets a quota, and removes one.
 
 use maud::html;
-use weir_admin::access::quotas::{self, in_words, readable};
+use weir_admin::access::quotas::{self, OwnerFault, in_words, readable};
 use weir_protocol::quota::{QuotaEntity, QuotaKey};
 
 use super::form;
@@ -12,6 +12,7 @@ use crate::console::ui::{Command, Field, Plan, Reply, text};
 use crate::console::visit::Visit;
 
 const OWNER_FIELDS: [&str; 3] = ["for-user", "for-client-id", "for-ip"];
+const OWNERS: &str = "Name a user, a client id or both; or else an address alone.";
 
 struct Change {
     entity: QuotaEntity,
@@ -24,13 +25,11 @@ impl Change {
     /// The removal of the quota that the request names.
     fn named(visit: &Visit) -> Result<Self, Problem> {
         let entity = match OWNER_FIELDS.map(|name| visit.field(name)) {
-            [None, None, None] | [Some(_), _, Some(_)] | [_, Some(_), Some(_)] => {
-                return Err(Problem::input("Name a user, a client id or both; or else an address alone."));
-            }
+            [Some(_), _, Some(_)] | [_, Some(_), Some(_)] => return Err(Problem::input(OWNERS)),
             [user, client_id, ip] => quotas::entity(user, client_id, ip),
         };
         let key = visit.parsed("quota", quotas::key)?.unwrap_or(QuotaKey::ProducerByteRate);
-        quotas::check_owner(&entity, [key]).map_err(Problem::input)?;
+        quotas::check_owner(&entity, [key]).map_err(problem)?;
         Ok(Self { entity, key, value: None })
     }
 
@@ -43,6 +42,16 @@ impl Change {
         visit.admin().alter_quotas(&self.entity, &[(self.key.name(), self.value)]).await?;
         Ok(visit.link("quotas"))
     }
+}
+
+/// A fault in the words of the form.
+fn problem(fault: OwnerFault) -> Problem {
+    Problem::input(match fault {
+        OwnerFault::Missing => OWNERS,
+        OwnerFault::NeedsAddress(_) => "This quota needs an address, and no user or client id.",
+        OwnerFault::NeedsUserAlone(_) => "This quota needs a user, and no client id or address.",
+        OwnerFault::NeedsClient(_) => "This quota needs a user or a client id, and no address.",
+    })
 }
 
 pub(crate) async fn set(visit: &Visit) -> Result<Reply, Problem> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bytes::Bytes;
 use maud::{Markup, Render, html};
 use weir_admin::queues::dead_letters::{Owner, Ranges};
 use weir_admin::queues::letter::{Letter, Origin};
@@ -28,7 +29,8 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 struct Row<'a> {
     found: &'a Found,
-    letter: Letter<'a>,
+    /// `None` if its headers were cut before those of a letter.
+    letter: Option<Letter<'a>>,
     preview: Markup,
 }
 
@@ -67,7 +69,8 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
     search.coverage().gaps().into_iter().for_each(|gap| visit.note_gap(gap));
     let previews = all.iter().zip(records::previews(visit, topic, &all).await);
     let rows: Vec<_> = previews
-        .filter_map(|(found, preview)| Some(Row { found, letter: Letter::of(&found.record)?, preview }))
+        .map(|(found, preview)| Row { found, letter: Letter::of(&found.record), preview })
+        .filter(|row| row.letter.is_some() || may_lack_headers(row.found))
         .collect();
     let owners: BTreeSet<_> = rows.iter().filter_map(Row::owner).collect();
     let mut bookmarks = Vec::new();
@@ -90,6 +93,12 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
             div.pages { a.button.small href=(visit.here().with("continue", search.position())) { "Older" } }
         }
     })
+}
+
+/// A record also counts as cut for a long key or value. It loses headers only when they have used up their own room.
+fn may_lack_headers(found: &Found) -> bool {
+    let sizes = found.record.headers.iter().map(|(name, value)| 1 + name.len() + value.as_ref().map_or(0, Bytes::len));
+    found.is_cut && sizes.sum::<usize>() > CUT_BYTES as usize / 2
 }
 
 fn button(visit: &Visit, topic: &str, owner: Owner<'_>) -> Markup {
@@ -121,21 +130,26 @@ fn listing<'a, 'r>(
 
 impl<'a> Row<'a> {
     fn owner(&self) -> Option<Owner<'a>> {
-        let topic = self.letter.topic().filter(|topic| topic.len() <= MAX_NAME_BYTES);
-        self.letter.queue().map(Owner::Queue).or(topic.map(Owner::Topic))
+        let letter = self.letter.as_ref()?;
+        let topic = letter.topic().filter(|topic| topic.len() <= MAX_NAME_BYTES);
+        letter.queue().map(Owner::Queue).or(topic.map(Owner::Topic))
     }
 
     fn cause(&self) -> Markup {
+        let Some(letter) = &self.letter else {
+            return html! { span.muted { "Its headers are too large for this list. An export has them all." } };
+        };
         html! {
-            bdi { (text::line(self.letter.cause().unwrap_or(figures::NONE.as_bytes()), MAX_CAUSE_BYTES)) }
-            @if let Some(count) = self.letter.deliveries() {
+            bdi { (text::line(letter.cause().unwrap_or(figures::NONE.as_bytes()), MAX_CAUSE_BYTES)) }
+            @if let Some(count) = letter.deliveries() {
                 small.muted { "delivered " (figures::counted(count, "time")) }
             }
         }
     }
 
     fn origin(&self, visit: &Visit) -> Markup {
-        let origin = self.letter.origin().filter(|it| it.partition.topic.len() <= MAX_NAME_BYTES);
+        let origin =
+            self.letter.as_ref().and_then(Letter::origin).filter(|it| it.partition.topic.len() <= MAX_NAME_BYTES);
         let Some(Origin { partition, offset }) = origin else { return figures::NONE.render() };
         let link = records::link(visit, &partition.topic, partition.partition.get(), offset);
         html! { a href=(link) { (text::name(&format!("{partition} at {offset}"))) } }
@@ -143,7 +157,8 @@ impl<'a> Row<'a> {
 
     /// A redrive also passes letters that it cannot send, and says so then.
     fn state(&self, topic: &str, bookmarks: &[(Owner<'_>, Ranges)]) -> Option<Markup> {
-        let (_, unsent) = bookmarks.iter().find(|(owner, _)| owner.has(&self.letter))?;
+        let letter = self.letter.as_ref()?;
+        let (_, unsent) = bookmarks.iter().find(|(owner, _)| owner.has(letter))?;
         let is_passed = self.found.record.offset < unsent.get(&TopicPartition::new(topic, self.found.partition))?.start;
         Some(if is_passed { parts::badge(Tone::Plain, "Handled") } else { parts::badge(Tone::Warning, "Dead") })
     }

@@ -24,6 +24,8 @@ const KEY_BYTES: usize = 2 << 10;
 const VALUE_BYTES: usize = 32 << 10;
 const HEADER_BYTES: usize = 8 << 10;
 const MAX_HEADERS: usize = 50;
+/// The factor by which the HTML of a text may exceed its limit. A quotation mark takes six bytes.
+const MAX_GROWTH: usize = 2;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
     let address = Address::of(visit)?;
@@ -133,12 +135,18 @@ impl Sheet {
             span { (self.kind(&content.kind, part)) " · " (figures::bytes(size_bytes as u64)) }
             a.button.small href=(self.here.clone().with("download", part)) { "Download the " (part) }
         };
-        let shown = text::lines(&content.lines(max_bytes), max_bytes);
-        let body = html! {
-            div id=(part.to_string()) .digits[matches!(content.kind, Kind::Binary)] {
-                (parts::document(shown.as_bytes(), usize::MAX))
+        let lines = content.lines(max_bytes);
+        let document = fitted(max_bytes, |max_bytes| {
+            let shown = text::lines(&lines, max_bytes);
+            html! {
+                div id=(part.to_string()) .digits[matches!(content.kind, Kind::Binary)] {
+                    (parts::document(shown.as_bytes(), usize::MAX))
+                }
+                @if shown.len() > max_bytes { p.muted { "Only its start is shown. The download has all its bytes." } }
             }
-            @if shown.len() > max_bytes { p.muted { "Only its start is shown. The download has all its bytes." } }
+        });
+        let body = html! {
+            (document)
             @if let Some(integer) = content.integer() { p.muted { "As a big-endian integer: " code { (integer) } } }
             @if let Some(remark) = &content.remark { p.muted { (text::sentence(remark)) } }
         };
@@ -164,10 +172,15 @@ impl Sheet {
 
     fn headers(&self, headers: &[Header]) -> Markup {
         let shown = headers.get(..MAX_HEADERS).unwrap_or(headers);
-        let max_bytes = HEADER_BYTES / shown.len();
-        let list = html! {
+        let list = fitted(HEADER_BYTES, |max_bytes| self.header_list(shown, max_bytes / shown.len()));
+        let is_cut = shown.len() < headers.len() || self.found.is_cut;
+        parts::section_with("Headers", if is_cut { "The record is cut. Its export has all headers." } else { "" }, list)
+    }
+
+    fn header_list(&self, headers: &[Header], max_bytes: usize) -> Markup {
+        html! {
             dl #headers .facts {
-                @for (name, value) in shown {
+                @for (name, value) in headers {
                     dt { code { (text::line(name, max_bytes / 2)) } }
                     dd {
                         @match value {
@@ -177,8 +190,18 @@ impl Sheet {
                     }
                 }
             }
-        };
-        let is_cut = shown.len() < headers.len() || self.found.is_cut;
-        parts::section_with("Headers", if is_cut { "The record is cut. Its export has all headers." } else { "" }, list)
+        }
+    }
+}
+
+/// Renders up to `max_bytes` of text, or less if that makes too much HTML.
+fn fitted(mut max_bytes: usize, render: impl Fn(usize) -> Markup) -> Markup {
+    let max_html_bytes = MAX_GROWTH * max_bytes;
+    loop {
+        let markup = render(max_bytes);
+        if markup.0.len() <= max_html_bytes || max_bytes == 0 {
+            return markup;
+        }
+        max_bytes = max_bytes * 3 / 4;
     }
 }
