@@ -76,7 +76,7 @@ pub async fn ask(
     readers: impl Future<Output = Answer<Vec<Reader>>>,
 ) -> Result<Survey, NoTopics> {
     let (limit, sees_cluster) = (Limit::new(within), may(Operation::Describe, Resource::Cluster));
-    let ((metadata, min_insync_replicas), fenced, added, contacts, troubles, backup_age, quorum, readers, moves) = tokio::join!(
+    let (of_topics, fenced, added, contacts, troubles, backup_age, quorum, readers, moves) = tokio::join!(
         topics(admin, limit, may),
         fenced(admin, limit),
         only_if(may(Operation::DescribeConfigs, Resource::Cluster), added(admin, limit)),
@@ -88,6 +88,7 @@ pub async fn ask(
         only_if(sees_cluster, limit.keep(admin.list_reassignments())),
     );
     let unasked = |error: NoAnswer| contacts.keys().map(|broker| (*broker, Err(error.clone()))).collect();
+    let (metadata, min_insync_replicas) = of_topics;
     let metadata = metadata.map_err(|error| NoTopics { reason: error.reason().to_owned() })?;
     Ok(Survey {
         metadata,

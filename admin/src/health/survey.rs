@@ -128,7 +128,7 @@ impl Survey {
     }
 
     /// Whether the partition has a log on a disk of this broker that is in use, as far as the broker tells.
-    pub fn has_log(&self, partition: &TopicPartition, broker: BrokerId) -> bool {
+    pub(super) fn has_log(&self, partition: &TopicPartition, broker: BrokerId) -> bool {
         let Some(Contact::Reached(Ok(dirs))) = self.contacts.get(&broker) else { return true };
         let mut logs = dirs.iter().filter(|dir| dir.is_online).flat_map(|dir| &dir.replicas);
         logs.any(|log| log.partition == *partition)

@@ -20,7 +20,7 @@ use crate::setting::Setting;
 /// The group's key that names the topic (KIP-1191).
 pub const TOPIC_KEY: &str = "errors.deadletterqueue.topic.name";
 /// The isolation at which letters are read. Spring may write a letter in a transaction that is then aborted.
-pub const LETTER_ISOLATION: Isolation = Isolation::ReadCommitted;
+pub(super) const LETTER_ISOLATION: Isolation = Isolation::ReadCommitted;
 
 /// Offsets in each partition.
 pub type Ranges = BTreeMap<TopicPartition, Range<i64>>;

@@ -2,8 +2,8 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `share_offsets`, `dead_letters` | the offsets of a share group; a dead-letter topic and its bookmark |
-//! | `letter`, `reader` | the headers of brokers, Spring and Connect; records by their offsets |
+//! | `share_offsets`, `letter` | the offsets of a share group; the headers of brokers, Spring and Connect |
+//! | `dead_letters`, `reader` | a dead-letter topic and its bookmark; records by their offsets |
 //! | `redrive` | writes the letters' records again |
 
 pub mod dead_letters;

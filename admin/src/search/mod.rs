@@ -3,11 +3,11 @@
 //! | file | owns |
 //! |---|---|
 //! | `query` | the wish of a user, and its command line |
-//! | `driver` | the shell: rounds of steps at all leaders, metadata, pauses |
-//! | `merge` | the core: the next record, the next steps, the bound on memory |
-//! | `cursor` | the state of one partition |
 //! | `position` | the text from which a search continues |
 //! | `coverage` | the account of all that was searched and was not |
+//! | `cursor` | the state of one partition |
+//! | `merge` | the core: the next record, the next steps, the bound on memory |
+//! | `driver` | the shell: rounds of steps at all leaders, metadata, pauses |
 //!
 //! The records of a partition keep their order. Partitions are merged by timestamp, which is exact as far as the
 //! timestamps in each of them ascend.

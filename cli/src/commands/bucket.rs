@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
+use weir_admin::finding::{Finding, Outcome, Severity, counted, some};
 use weir_broker::config::BrokerConfig;
 use weir_bucket::{Bucket, BucketConfig, BucketError, Step, TRIAL_BYTES, Trial};
 use weir_storage::identity::{Owner, inspect};
@@ -16,7 +17,6 @@ use crate::input::help::examples;
 use crate::node::{NodeOptions, data_owner};
 use crate::output::checked::Checked;
 use crate::output::{self, Format};
-use weir_admin::finding::{Finding, Outcome, Severity, counted, some};
 
 /// S3 refuses requests at three times this difference of the clocks.
 const MAX_CLOCK_DIFFERENCE_S: i64 = 300;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use weir_admin::access::quotas::{self, DEFAULT, in_words, key, readable};
 use weir_client::Admin;
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
@@ -12,7 +13,6 @@ use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::access::quotas::{self, DEFAULT, in_words, key, readable};
 
 /// Limit the bytes, time, topic changes and connections of clients.
 #[derive(Debug, Args)]

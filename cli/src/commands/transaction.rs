@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use weir_admin::text::quantity::rough_duration;
+use weir_admin::text::timestamp;
 use weir_client::{Admin, TransactionDescription};
 use weir_protocol::error_code::ErrorCode;
 
@@ -14,8 +16,6 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::input::name_pattern::NamePattern;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::text::quantity::rough_duration;
-use weir_admin::text::timestamp;
 
 /// Most partitions of a transaction that the table names.
 const MAX_NAMED_PARTITIONS: usize = 4;

@@ -21,10 +21,10 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use toml_edit::{DocumentMut, Item, Table};
+use weir_admin::text::nearest::{did_you_mean, nearest};
 
 use super::Connection;
 use crate::error::Failure;
-use weir_admin::text::nearest::{did_you_mean, nearest};
 
 /// The variable that names another file.
 const FILE_VARIABLE: &str = "WEIR_CONTEXTS_FILE";

@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
+use weir_admin::text::base64;
 use weir_client::http::Url;
 use weir_client::{Address, Login, TlsConfig};
 use weir_protocol::sasl::Secret;
 
 use super::{Connection, HELP_HEADING, Properties, RegistryUrl, tls};
 use crate::error::CommandError;
-use weir_admin::text::base64;
 
 /// The port of a node's `web.listener` by default.
 const DEFAULT_PORT: u16 = 9080;

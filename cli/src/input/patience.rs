@@ -5,11 +5,11 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use weir_admin::text::quantity;
 use weir_client::{ClientConfig, ClientError, RetryListener};
 
 use crate::error::reason;
 use crate::output::remark;
-use weir_admin::text::quantity;
 
 /// Time after which a remark reports a wait.
 const TOLD_AFTER: Duration = Duration::from_secs(1);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use tokio::time::Instant;
+use weir_admin::log_position::LogPosition;
 use weir_client::{Client, ConsumerConfig, GroupProtocol, Isolation, MemberConfig};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
@@ -21,7 +22,6 @@ use crate::connection::Properties;
 use crate::error::CommandError;
 use crate::output;
 use crate::process;
-use weir_admin::log_position::LogPosition;
 
 /// Least time between two commits, whatever `auto.commit.interval.ms` says.
 const MIN_COMMIT_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,6 +1,7 @@
 //! `kafka-metadata-quorum describe` (Kafka: `MetadataQuorumCommand`).
 
 use clap::{Parser, Subcommand};
+use weir_admin::text::timestamp;
 use weir_client::Admin;
 use weir_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
 use weir_storage::identity::format_uuid;
@@ -10,7 +11,6 @@ use super::{ToolError, Words, parse, tab_table};
 use crate::error::CommandError;
 use crate::output;
 use crate::process;
-use weir_admin::text::timestamp;
 
 /// Show the state of the metadata quorum.
 #[derive(Debug, Parser)]

@@ -1,10 +1,10 @@
 //! The outcome of one check, as a paragraph for people and as JSON for programs.
 
 use serde::Serialize;
+use weir_admin::finding::{Finding, Outcome, Severity};
 
 use crate::output::{self, words};
 use crate::terminal;
-use weir_admin::finding::{Finding, Outcome, Severity};
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Checked {

@@ -4,13 +4,13 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::shell::quoted;
 use weir_schema::Schema;
 use weir_schema::frame::SchemaId;
 
 use super::{Definition, FileOptions, Registry, RegistryError, Stored, code};
 use crate::error::{CommandError, Failure};
-use weir_admin::text::nearest::{did_you_mean, nearest};
-use weir_admin::text::shell::quoted;
 
 /// A version of a subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,12 +4,13 @@
 //! |---|---|
 //! | `link`, `problem` | addresses; the reasons for which a page cannot be shown |
 //! | `site` | the console's origin, path and cookies, behind a proxy too |
-//! | `sign_in` | the user of a request, and the pages before there is one |
+//! | `assets` | style sheets, scripts and the icon |
 //! | `visit` | one request: its user, its fields and its Kafka client |
 //! | `ui` | the parts of pages |
-//! | `assets` | style sheets, scripts and the icon |
+//! | `sign_in` | the user of a request, and the pages before there is one |
+//! | `route` | finds the route of a path, and checks its rule |
 //! | `pages` | one module for each section |
-//! | `route`, `routes` | the table of all views and actions, with the right that each needs |
+//! | `routes` | the table of all views and actions, with the right that each needs |
 
 mod assets;
 mod link;
@@ -118,8 +119,7 @@ impl Console {
         route.rule.check(&*request.caller, &place)?;
         let visit = Visit::begin(self.node.clone(), frame.clone(), place, request, body).await?;
         // Before the handler, which ends early if the browser goes away. The query stays out: it may quote a record.
-        let is_action = visit.is_posted() && visit.values("do").next().is_some();
-        if is_action || matches!(route.rule, Rule::Topic(Operation::Read)) {
+        if visit.is_action() || matches!(route.rule, Rule::Topic(Operation::Read)) {
             self.setup.sessions.note(&*visit.caller, &format!("{} {}", request.method(), visit.here().path()));
         }
         let reply = (route.handler)(&visit).await;

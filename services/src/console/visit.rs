@@ -134,6 +134,11 @@ impl Visit {
         self.form.is_some()
     }
 
+    /// Whether the user has pressed the button of a form. Any other request only shows the plan.
+    pub(super) fn is_action(&self) -> bool {
+        self.is_posted() && self.values("do").next().is_some()
+    }
+
     /// The address of this page, with its query.
     pub(super) fn here(&self) -> Link {
         self.place.link.clone()
@@ -142,6 +147,11 @@ impl Visit {
     /// The address of a section, such as `topics`.
     pub(super) fn link(&self, section: &str) -> Link {
         self.frame.home.clone().join(section)
+    }
+
+    /// The address of one record.
+    pub(super) fn record_link(&self, topic: &str, partition: i32, offset: i64) -> Link {
+        self.link("topics").join(topic).join("records").join(partition).join(offset)
     }
 
     /// Whether to offer a change: the user has the right, and the console is not read-only.

@@ -23,7 +23,8 @@ pub fn online(survey: &Survey) -> Outcome {
         objects: failed.iter().map(|(broker, dir)| format!("{} on broker {broker}", dir.path)).collect(),
         effect: "Replicas on other brokers serve its partitions; a partition without any has no leader.".to_owned(),
         next: format!(
-            "the log of broker {broker} says what failed; replace the disk or remove it from `log.dirs`, and restart the broker"
+            "the log of broker {broker} says what failed; replace the disk or remove it from `log.dirs`, \
+             and restart the broker"
         ),
     })
 }

@@ -4,6 +4,8 @@ mod selection;
 
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
+use weir_admin::access::acls::principal;
+use weir_admin::text::acl_words::{operation_word, resource_option, resources, sentence};
 use weir_client::{Admin, ClientError};
 use weir_protocol::acl::{Acl, AclFilter, PatternType, Permission};
 use weir_protocol::error_code::ErrorCode;
@@ -14,8 +16,6 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
 use crate::terminal;
-use weir_admin::access::acls::principal;
-use weir_admin::text::acl_words::{operation_word, resource_option, resources, sentence};
 
 /// Most ACLs that the question before a deletion spells out.
 const SHOWN_IN_QUESTION: usize = 20;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use weir_admin::text::quantity;
 use weir_client::{Acks, ProducerConfig};
 
 use super::payload::{Content, Payload};
@@ -13,7 +14,6 @@ use super::sending::Load;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::delivery_options::DeliveryOptions;
-use weir_admin::text::quantity;
 
 /// Bytes of a run that names no end: enough to measure, and not enough to fill a disk.
 const DEFAULT_BYTES: u64 = 1_000_000_000;

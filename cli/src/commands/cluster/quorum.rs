@@ -1,10 +1,10 @@
 //! `weir cluster quorum`: members of the metadata quorum (DescribeQuorum).
 
+use weir_admin::quorum::{AWAY_AFTER_MS, Quorum};
 use weir_client::Admin;
 
 use crate::error::CommandError;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::quorum::{AWAY_AFTER_MS, Quorum};
 
 pub(super) async fn run(admin: &Admin, format: Format) -> Result<(), CommandError> {
     let described = admin.describe_quorum().await;

@@ -16,13 +16,13 @@ use std::process;
 
 use clap::{Args, CommandFactory, FromArgMatches, ValueEnum};
 use clap_complete::engine::{self, CompletionCandidate};
+use weir_admin::text::shell;
 
 use crate::connection::{ConnectionOptions, candidates};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output;
 use typed_line::TypedLine;
-use weir_admin::text::shell;
 
 /// Names the shell that asks for completions. Not a name that `weir serve` could take for a setting.
 const VARIABLE: &str = "_WEIR_COMPLETE";

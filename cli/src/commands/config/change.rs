@@ -2,6 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::setting::{Setting, Source, Synonym, meant, settings};
 use weir_broker::config::serverless;
 use weir_client::{Admin, ConfigChange, ConfigResource};
 
@@ -9,7 +10,6 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_value::{NameValue, name_alone};
 use crate::output::{self, Format};
-use weir_admin::setting::{Setting, Source, Synonym, meant, settings};
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::setting::{Setting, Source, meant, settings};
 use weir_client::{Admin, ConfigResource};
 
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
-use weir_admin::setting::{Setting, Source, meant, settings};
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![

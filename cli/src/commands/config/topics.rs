@@ -2,12 +2,12 @@
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::setting::Setting;
 use weir_client::Admin;
 
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
-use weir_admin::setting::Setting;
 
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir config get topics", "weir config get topics retention.ms"])]

@@ -1,10 +1,10 @@
 //! Reads all partitions of the topics, and commits nothing.
 
 use tokio::time::Instant;
+use weir_admin::log_position::{self, LogPosition};
 
 use super::{CHECK_EVERY, Reading};
 use crate::error::CommandError;
-use weir_admin::log_position::{self, LogPosition};
 
 /// Reads until the limits allow no further record, or `stop` is ready.
 pub(super) async fn read(mut reading: Reading, stop: impl Future<Output = ()>) -> Result<(), CommandError> {

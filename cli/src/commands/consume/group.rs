@@ -12,6 +12,8 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout};
+use weir_admin::log_position::{self, LogPosition};
+use weir_admin::text::shell::quoted;
 use weir_client::{ClientError, GroupEvent, MemberConfig, Membership};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
@@ -20,8 +22,6 @@ use super::{CHECK_EVERY, Offsets, Reading};
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
 use crate::process::interrupted::interrupted;
-use weir_admin::log_position::{self, LogPosition};
-use weir_admin::text::shell::quoted;
 
 /// Longest wait for the output at the end: its reader may have paused.
 const PRINT_WITHIN: Duration = Duration::from_secs(1);

@@ -33,6 +33,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::Args;
+use weir_admin::log_position::{self, LogPosition};
 use weir_client::{Admin, Client, ClientError, Consumer, ConsumerConfig, Isolation, OffsetSpec, PolledRecords};
 use weir_protocol::ids::TopicPartition;
 use weir_schema::JsonStyle;
@@ -52,7 +53,6 @@ use printer::{Field, Layout, Printer};
 use queue::{QueuePlan, Worker};
 use record_format::RecordFormat;
 use search::SearchOptions;
-use weir_admin::log_position::{self, LogPosition};
 use writer::Writer;
 
 /// Longest wait of one poll.
@@ -139,7 +139,7 @@ fn command_line(text: &str) -> Result<String, &'static str> {
 /// An offset for each partition.
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-/// What to read, and where to stop.
+/// The records to read, and the place to stop.
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(crate) selection: Selection,

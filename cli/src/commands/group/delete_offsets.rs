@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::groups::positions::Positions;
 use weir_client::{Admin, ClientError, ItemResults};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
@@ -15,7 +16,6 @@ use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use weir_admin::groups::positions::Positions;
 use weir_insight::groups::SHARE;
 
 /// Delete the offsets that a group has committed in some topics.

@@ -9,6 +9,9 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::join_all;
 use serde::Serialize;
+use weir_admin::groups::positions::Positions;
+use weir_admin::text::quantity::rough_duration;
+use weir_admin::text::timestamp;
 use weir_client::{Admin, GroupDescription};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
@@ -20,9 +23,6 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::groups::positions::Positions;
-use weir_admin::text::quantity::rough_duration;
-use weir_admin::text::timestamp;
 use weir_insight::groups::SHARE;
 
 /// Show a group's members, and how far it is in each partition.

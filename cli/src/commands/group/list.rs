@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use serde::Serialize;
+use weir_admin::groups::positions::Positions;
 use weir_client::{Admin, GroupDescription, GroupListing, GroupResults};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
@@ -15,7 +16,6 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_pattern::NamePattern;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::groups::positions::Positions;
 use weir_insight::groups::SHARE;
 
 /// The states of groups by Kafka's names (`GroupState`).

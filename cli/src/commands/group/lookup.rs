@@ -1,10 +1,10 @@
 //! Finds a group by name, and words the errors that several actions can meet.
 
+use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_client::{Admin, GroupDescription, GroupMember};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};
-use weir_admin::text::nearest::{did_you_mean, nearest};
 
 /// Most members that an error names.
 const NAMED_MEMBERS: usize = 5;

@@ -6,6 +6,11 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 use serde::Serialize;
+use weir_admin::groups::reset::{self, CommitError};
+use weir_admin::groups::target::{Target, TargetError};
+use weir_admin::log_position::LogPosition;
+use weir_admin::text::nearest::did_you_mean;
+use weir_admin::text::{quantity, timestamp};
 use weir_client::{Admin, CommittedOffsets};
 use weir_protocol::ids::TopicPartition;
 
@@ -17,11 +22,6 @@ use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::groups::reset::{self, CommitError};
-use weir_admin::groups::target::{Target, TargetError};
-use weir_admin::log_position::LogPosition;
-use weir_admin::text::nearest::did_you_mean;
-use weir_admin::text::{quantity, timestamp};
 use weir_insight::groups::SHARE;
 
 /// Let a group continue from other offsets: shows them, and with --execute commits them.

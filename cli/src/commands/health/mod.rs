@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use clap::Args;
 use weir_admin::health::{self, NoTopics};
+use weir_admin::text::quantity;
 use weir_client::Admin;
 
 use crate::connection::ClusterOptions;
@@ -19,7 +20,6 @@ use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format};
 use report::Report;
-use weir_admin::text::quantity;
 
 /// Most attempts at a request.
 const ATTEMPTS: u32 = 3;

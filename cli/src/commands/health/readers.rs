@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use weir_admin::groups::positions::lag;
 use weir_admin::health::{Answer, Limit, NoAnswer, Reader};
 use weir_client::{Admin, ClientError, CommittedOffsets, GroupResults, Isolation, OffsetSpec};
 use weir_protocol::error_code::ErrorCode;
@@ -13,7 +14,6 @@ use weir_protocol::ids::TopicPartition;
 use crate::admin::ends::ends;
 use crate::error::CommandError;
 use crate::output::remark;
-use weir_admin::groups::positions::lag;
 
 /// The name of a group, and the id that it gave to a member.
 type MemberKey = (String, String);

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use serde::Serialize;
-
-use crate::output::checked::Checked;
 use weir_admin::finding::counted;
 use weir_admin::health::{Survey, checks};
 use weir_admin::text::quantity::rough_duration;
+
+use crate::output::checked::Checked;
 
 /// The output of `-o json`.
 #[derive(Debug, Serialize)]

@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use clap::Args;
+use weir_admin::finding::counted;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::{
     BatchHeader, ControlRecordType, EndTransactionMarker, RecordBuffer, RecordView, TimestampType,
@@ -28,7 +29,6 @@ use super::{Input, Paths, metadata, shown};
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use weir_admin::finding::counted;
 
 const BUFFER_BYTES: usize = 64 << 10;
 

@@ -7,11 +7,11 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use serde_json::{Value, json};
+use weir_admin::text::{base64, timestamp};
 
 use super::shown;
 use crate::output::Format;
 use crate::terminal;
-use weir_admin::text::{base64, timestamp};
 
 /// The first millisecond of the year 10000. Later times are printed as numbers.
 const END_OF_CALENDAR_MS: i64 = 253_402_300_800_000;

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::finding::{counted, some};
 use weir_storage::inspect::{Finding, MAX_FINDINGS, Problem, Report, Verifier};
 
 use super::way_out::way_out;
@@ -14,7 +15,6 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 use crate::terminal;
-use weir_admin::finding::{counted, some};
 
 /// Check CRCs, records, offsets, indexes and snapshots. The exit status is 1 if there is damage; the remains of a crash,
 /// which a start removes, are only noted.

@@ -7,6 +7,13 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use serde::Serialize;
+use weir_admin::finding::counted;
+use weir_admin::log_position::{self, LogPosition};
+use weir_admin::queues::dead_letters::{self, TOPIC_KEY};
+use weir_admin::queues::share_offsets::{begin_at, share_offsets};
+use weir_admin::setting::{Setting, Source, settings};
+use weir_admin::text::quantity;
+use weir_admin::text::shell::quoted;
 use weir_client::{Admin, ConfigChange, ConfigResource, Isolation, NewTopic};
 use weir_protocol::error_code::ErrorCode;
 
@@ -15,13 +22,6 @@ use crate::admin::topic_lookup::{self, until_usable};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use weir_admin::finding::counted;
-use weir_admin::log_position::{self, LogPosition};
-use weir_admin::queues::dead_letters::{self, TOPIC_KEY};
-use weir_admin::queues::share_offsets::{begin_at, share_offsets};
-use weir_admin::setting::{Setting, Source, settings};
-use weir_admin::text::quantity;
-use weir_admin::text::shell::quoted;
 use weir_insight::groups::BOOKMARK_SUFFIX;
 
 /// The brokers' key for the start of the names of dead-letter topics, and its default.

@@ -4,6 +4,10 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::finding::counted;
+use weir_admin::queues::dead_letters;
+use weir_admin::setting::{Setting, Source};
+use weir_admin::text::shell::quoted;
 use weir_client::{Admin, GroupMember};
 
 use super::lookup;
@@ -12,10 +16,6 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::finding::counted;
-use weir_admin::queues::dead_letters;
-use weir_admin::setting::{Setting, Source};
-use weir_admin::text::shell::quoted;
 
 /// The settings that are shown even if they are not set on the group.
 const ALWAYS_SHOWN: [&str; 2] = ["share.delivery.count.limit", "share.record.lock.duration.ms"];

@@ -1,11 +1,11 @@
 //! Finds queues by name.
 
+use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::shell::quoted;
 use weir_client::{Admin, GroupDescription};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};
-use weir_admin::text::nearest::{did_you_mean, nearest};
-use weir_admin::text::shell::quoted;
 use weir_insight::groups::BOOKMARK_SUFFIX;
 
 /// Why a name is not that of a queue.

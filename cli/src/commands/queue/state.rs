@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Serialize;
-use weir_client::{Admin, ConfigResource, ShareProgress};
-use weir_protocol::ids::TopicPartition;
-
-use crate::error::CommandError;
-use crate::output;
 use weir_admin::queues::dead_letters::{self, Owner};
 use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::setting::{Setting, settings};
 use weir_admin::text::quantity::rough_duration;
 use weir_admin::text::timestamp;
+use weir_client::{Admin, ConfigResource, ShareProgress};
+use weir_protocol::ids::TopicPartition;
+
+use crate::error::CommandError;
+use crate::output;
 
 /// The unfinished records of a queue or a partition. Null is unknown: Apache Kafka tells only their sum, as `waiting`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

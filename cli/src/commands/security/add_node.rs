@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
+use weir_admin::text::shell::quoted;
 use weir_broker::config::encryption::KEY_FILE;
 use weir_client::Address;
 
@@ -19,7 +20,6 @@ use super::{SetupError, web};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use weir_admin::text::shell::quoted;
 
 /// Settings that a new node does not take from another, beside those that it gets anew.
 const OF_ONE_NODE: [&str; 5] = ["broker.id", "broker.rack", "log.dir", "metadata.log.dir", "http.listener"];

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use weir_admin::text::base64;
 use weir_protocol::sasl::ScramMechanism;
 
 use super::design::TRUST_STORE;
@@ -9,7 +10,6 @@ use super::folder::{Folder, Mode};
 use super::node_file::escaped;
 use crate::connection::{Bootstrap, Connection, LoginOptions, RegistryOptions, RegistryUrl};
 use crate::input::password;
-use weir_admin::text::base64;
 
 /// The folder of the files for clients.
 pub(super) const CLIENTS_FOLDER: &str = "clients";

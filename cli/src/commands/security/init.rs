@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
+use weir_admin::text::base64;
+use weir_admin::text::shell::quoted;
 use weir_broker::config::ListenerConfig;
 use weir_client::{Address, Admin};
 use weir_protocol::sasl::random_bytes;
@@ -30,8 +32,6 @@ use crate::connection::{ClusterOptions, ConfigFile, Connection};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, words};
-use weir_admin::text::base64;
-use weir_admin::text::shell::quoted;
 
 pub(super) const DEFAULT_DIR: &str = "secured";
 pub(super) const AUTHORITY_FOLDER: &str = "authority";

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
+use weir_admin::finding::counted;
 
 use super::SetupError;
 use super::add_node::{node_files, read_keys};
@@ -20,7 +21,6 @@ use super::node_file::NodeFile;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use weir_admin::finding::counted;
 
 /// Replace the keys and certificates of the nodes that init has secured.
 #[derive(Debug, Args)]

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::setting::{meant, settings};
 use weir_client::{Admin, ConfigChange, ConfigResource};
 
 use crate::admin::topic_lookup::find;
@@ -10,7 +11,6 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
 use crate::output::{self, Format};
-use weir_admin::setting::{meant, settings};
 
 /// Add partitions to a topic, or change its configs.
 #[derive(Debug, Args)]

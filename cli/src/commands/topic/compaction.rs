@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde::Serialize;
 use tokio::time::timeout;
+use weir_admin::text::quantity::rough_duration;
 use weir_admin::topics::compaction::{between, in_words, saved, soonest};
 use weir_client::{Admin, TopicMetadata};
 use weir_controller::balance::Resource;
@@ -15,7 +16,6 @@ use weir_protocol::log_cleaning::{CleaningPass, LogCleaning, NextPass, Unreadabl
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use crate::output::{self, numbers, words};
-use weir_admin::text::quantity::rough_duration;
 
 /// The setting that has a topic compacted.
 pub(super) const CLEANUP_POLICY: &str = "cleanup.policy";

@@ -4,6 +4,8 @@ use std::slice;
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::setting::meant;
+use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 use weir_client::{Admin, ClientError, ConfigResource, NewTopic};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::create_topics_response::CreatableTopicResult;
@@ -14,8 +16,6 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
 use crate::output::{self, Format};
-use weir_admin::setting::meant;
-use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 
 /// Create a topic.
 #[derive(Debug, Args)]

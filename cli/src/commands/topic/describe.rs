@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::setting::{Setting, Source};
+use weir_admin::text::timestamp;
+use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 use weir_client::{Admin, ConfigResource, EligibleLeaders, Isolation, OffsetSpec, PartitionMetadata, TopicMetadata};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
@@ -14,9 +17,6 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::setting::{Setting, Source};
-use weir_admin::text::timestamp;
-use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 
 /// Show a topic's partitions and configs.
 #[derive(Debug, Args)]

@@ -2,6 +2,8 @@
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::log_position::LogPosition;
+use weir_admin::text::timestamp;
 use weir_client::{Admin, ClientError, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
 
@@ -10,8 +12,6 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::log_position::LogPosition;
-use weir_admin::text::timestamp;
 
 /// Show the first or last offset of each partition, or that of a time.
 #[derive(Debug, Args)]

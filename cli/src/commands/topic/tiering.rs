@@ -6,13 +6,13 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use serde::Serialize;
+use weir_admin::text::quantity::rough_duration;
 use weir_client::ListedOffset;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use super::compaction::size;
 use crate::output::{self, numbers, words};
-use weir_admin::text::quantity::rough_duration;
 
 /// The answers to one question, by partition.
 pub(super) type Listed = HashMap<PartitionIndex, ListedOffset>;

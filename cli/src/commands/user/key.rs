@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use serde_json::json;
 use weir_admin::access::users::{access_keys, create_access_key, delete_access_key, user_name};
+use weir_admin::text::timestamp;
 use weir_client::{Client, PrivateApiError};
 use weir_protocol::accounts::AccessKeyListing;
 use weir_protocol::error_code::ErrorCode;
@@ -12,7 +13,6 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::deletions::Deletions;
 use crate::output::{self, Format, words};
-use weir_admin::text::timestamp;
 
 /// Issue, list and delete access keys for AWS_MSK_IAM.
 #[derive(Debug, Args)]

@@ -9,6 +9,9 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use weir_admin::access::users::{delete_access_key, user_name};
+use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::shell::quoted;
 use weir_client::{Admin, ScramUsers};
 use weir_protocol::accounts::AccessKeyListing;
 use weir_protocol::acl::AclFilter;
@@ -19,9 +22,6 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::deletions::Deletions;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::access::users::{delete_access_key, user_name};
-use weir_admin::text::nearest::{did_you_mean, nearest};
-use weir_admin::text::shell::quoted;
 
 /// Create, list and delete users, and change their passwords and access keys.
 #[derive(Debug, Args)]

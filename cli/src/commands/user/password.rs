@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
+use weir_admin::text::shell::quoted;
 use weir_client::Admin;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
@@ -12,7 +13,6 @@ use super::{UserError, unknown, user_name, users};
 use crate::error::CommandError;
 use crate::input::password;
 use crate::output::{self, Format};
-use weir_admin::text::shell::quoted;
 
 /// A user and its new password.
 #[derive(Debug, Args)]

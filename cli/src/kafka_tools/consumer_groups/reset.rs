@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
+use weir_admin::groups::target::Target;
+use weir_admin::log_position::LogPosition;
+use weir_admin::text::timestamp;
 use weir_client::{Admin, CommittedOffsets};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
@@ -15,9 +18,6 @@ use crate::commands::group::{self, TopicPartitions};
 use crate::error::CommandError;
 use crate::kafka_tools::iso_duration;
 use crate::output;
-use weir_admin::groups::target::Target;
-use weir_admin::log_position::LogPosition;
-use weir_admin::text::timestamp;
 
 const COLUMNS: [Column; 4] = [("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)];
 

@@ -7,6 +7,7 @@ mod producers;
 use std::ffi::OsString;
 
 use clap::{Parser, Subcommand};
+use weir_admin::text::timestamp;
 use weir_client::{Admin, CoordinatorKind, TransactionDescription};
 use weir_protocol::error_code::ErrorCode;
 
@@ -16,7 +17,6 @@ use crate::error::CommandError;
 use crate::input::name_pattern::NamePattern;
 use crate::output;
 use crate::process;
-use weir_admin::text::timestamp;
 
 /// Show transactions and producers, and end a transaction.
 #[derive(Debug, Parser)]

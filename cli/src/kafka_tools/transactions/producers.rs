@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
+use weir_admin::text::timestamp;
 use weir_client::{Admin, ClientError};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::describe_producers_response::ProducerState;
@@ -11,7 +12,6 @@ use super::super::tab_table;
 use super::or_none;
 use crate::error::CommandError;
 use crate::output;
-use weir_admin::text::timestamp;
 
 const MINUTE_MS: i64 = 60_000;
 /// Most partitions in one DescribeProducers.

@@ -1,4 +1,5 @@
-//! The handlers of the routes: one module for each section.
+//! The handlers of the routes: one module for each section. `history` has the charts that several sections show.
+
 pub(super) mod access;
 pub(super) mod clients;
 pub(super) mod cluster;

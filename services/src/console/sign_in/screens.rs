@@ -51,7 +51,10 @@ pub(super) fn link(home: &Link, ticket: &str) -> Page {
 pub(super) fn off(mode: ConsoleMode) -> Page {
     Page::new("The console is off").status(StatusCode::FORBIDDEN).content(html! {
         @if mode == ConsoleMode::Withheld {
-            p { "This node needs no login, and other machines may reach it. Their users could read and delete every topic." }
+            p {
+                "This node needs no login, and other machines may reach it. "
+                "Their users could read and delete every topic."
+            }
         }
         p { "To switch the console on, start the node with this setting, or with " code { "read-only" } ":" }
         (parts::command("console.mode=read-write"))

@@ -98,15 +98,20 @@ impl Render for Chart {
                     }
                 }
                 @if let [first, .., last] = times[..] {
-                    @let xs = Vec::from_iter(times.iter().map(|it| ((it - first) as f64 / (last - first) as f64 * SIZE) as i32));
+                    @let span_ms = (last - first) as f64;
+                    @let xs = Vec::from_iter(times.iter().map(|it| ((it - first) as f64 / span_ms * SIZE) as i32));
                     div.y { @for value in [top, top / 2.0, 0.0] { span { (self.show(value)) } } }
                     svg viewBox={ "0 0 " (SIZE) " " (SIZE) } preserveAspectRatio="none" aria-hidden="true"
                         data-values=(listed(xs.iter().map(i32::to_string))) {
                         @for y in [0.0, SIZE / 2.0, SIZE] { line.grid x2=(SIZE) y1=(y) y2=(y) {} }
-                        @for (index, values) in lines.iter().enumerate() { g.{ "line" (index) } { (strokes(&xs, values, top)) } }
+                        @for (index, values) in lines.iter().enumerate() {
+                            g.{ "line" (index) } { (strokes(&xs, values, top)) }
+                        }
                         line.pointer y2=(SIZE) {}
                     }
-                    div.x { span { (clock(first)) } span { (clock(first.midpoint(last))) } span { (clock(last)) " UTC" } }
+                    div.x {
+                        span { (clock(first)) } span { (clock(first.midpoint(last))) } span { (clock(last)) " UTC" }
+                    }
                 } @else {
                     p.waiting { "The line begins with the next samples." }
                 }

@@ -64,7 +64,8 @@ impl<'a> Field<'a> {
     /// Browsers send each line break as CR LF.
     pub(crate) fn area(self, rows: usize) -> Markup {
         self.labelled(html! {
-            textarea name=(self.name) rows=(rows) placeholder=[self.example] required[self.is_required] spellcheck="false" {
+            textarea name=(self.name) rows=(rows) placeholder=[self.example] required[self.is_required]
+                spellcheck="false" {
                 // Browsers drop a line break at the start.
                 @if let Some(value) = &self.value { "\n" (value) }
             }
@@ -77,7 +78,9 @@ impl<'a> Field<'a> {
             select name=(self.name) {
                 @for (value, label) in options {
                     @let value = value.as_ref();
-                    option value=(value) selected[self.value.as_deref() == Some(value)] { (text::plain(label.as_ref())) }
+                    option value=(value) selected[self.value.as_deref() == Some(value)] {
+                        (text::plain(label.as_ref()))
+                    }
                 }
             }
         })
@@ -94,7 +97,11 @@ impl<'a> Field<'a> {
 
     fn labelled(&self, input: Markup) -> Markup {
         html! {
-            label.field { span { (text::plain(self.label)) } (input) @if let Some(hint) = self.hint { small { (text::sentence(hint)) } } }
+            label.field {
+                span { (text::plain(self.label)) }
+                (input)
+                @if let Some(hint) = self.hint { small { (text::sentence(hint)) } }
+            }
         }
     }
 }

@@ -3,12 +3,17 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Markup, Render, html};
 use weir_admin::text::quantity::rough_duration;
 use weir_client::timestamp;
 
 /// The content of a cell that has no value.
 pub(crate) const NONE: &str = "–";
+
+/// A value, or the sign for an unknown one.
+pub(crate) fn or_none(value: Option<impl Render>) -> Markup {
+    html! { @if let Some(value) = value { (value) } @else { (NONE) } }
+}
 
 /// An integer as `1,234,567`. Offsets and ids are written without it, so that they can be copied.
 pub(crate) fn count(integer: impl Display) -> String {

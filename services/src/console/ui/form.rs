@@ -58,7 +58,7 @@ impl Form {
         plan: Result<Plan<T>, Problem>,
         action: impl FnOnce(T) -> F,
     ) -> Result<Reply, Problem> {
-        let is_asked = visit.is_posted() && visit.values("do").next().is_some();
+        let is_asked = visit.is_action();
         let Plan { change, shown } = match plan {
             Ok(plan) => plan,
             Err(problem) => return Ok(self.show(visit, None, Some(problem), is_asked)),

@@ -141,7 +141,9 @@ impl<'a, R> Listing<'a, R> {
         html! {
             th class=[column.class()] aria-sort=[descends.map(|it| if it { "descending" } else { "ascending" })] {
                 @if column.order.is_some() {
-                    a href=(first_page.with(&self.parameter("sort"), sign.to_owned() + &column.key())) { (column.title) }
+                    a href=(first_page.with(&self.parameter("sort"), sign.to_owned() + &column.key())) {
+                        (column.title)
+                    }
                 } @else if column.title.is_empty() {
                     span.unseen { "Actions" }
                 } @else {
@@ -167,7 +169,10 @@ impl<'a, R> Listing<'a, R> {
             }
             @if pages > 1 {
                 nav.pages aria-label={ "Pages of " (self.name) } {
-                    span { (figures::count(shown.start + 1)) "–" (figures::count(shown.end)) " of " (figures::count(rows.len())) }
+                    span {
+                        (figures::count(shown.start + 1)) "–" (figures::count(shown.end))
+                        " of " (figures::count(rows.len()))
+                    }
                     @if page > 1 { a.button.small href=(self.visit.here().with(&parameter, page - 1)) { "Previous" } }
                     @if page < pages { a.button.small href=(self.visit.here().with(&parameter, page + 1)) { "Next" } }
                 }

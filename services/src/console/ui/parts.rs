@@ -73,7 +73,9 @@ pub(crate) fn meter(tone: Tone, share: f64) -> Markup {
 pub(crate) fn choices<'a>(name: &str, links: impl IntoIterator<Item = (&'a str, Link, bool)>) -> Markup {
     html! {
         nav.choices aria-label=(name) {
-            @for (label, link, is_chosen) in links { a href=(link) aria-current=[is_chosen.then_some("true")] { (label) } }
+            @for (label, link, is_chosen) in links {
+                a href=(link) aria-current=[is_chosen.then_some("true")] { (label) }
+            }
         }
     }
 }
@@ -84,7 +86,10 @@ pub(crate) fn command(line: &str) -> Markup {
         @if line.len() > MAX_COMMAND_BYTES {
             p.muted { "The command is too long to be shown." }
         } @else {
-            div.command { code { (text::lines(line.as_bytes(), usize::MAX)) } button.small type="button" data-copy { "Copy" } }
+            div.command {
+                code { (text::lines(line.as_bytes(), usize::MAX)) }
+                button.small type="button" data-copy { "Copy" }
+            }
         }
     }
 }

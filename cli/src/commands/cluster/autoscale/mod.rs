@@ -5,6 +5,7 @@ mod trace;
 
 use clap::{Args, Subcommand};
 use weir_admin::scaling::{self, Unexplained};
+use weir_admin::text::timestamp;
 use weir_controller::autoscale::{BrokerStatus, Decision, Status, Use};
 use weir_controller::balance::Resource;
 
@@ -12,7 +13,6 @@ use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure, client_hint};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, or_dash, words};
-use weir_admin::text::timestamp;
 
 /// Show how many brokers a serverless cluster wants, why, and what would change that.
 #[derive(Debug, Args)]

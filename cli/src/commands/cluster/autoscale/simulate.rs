@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::finding::counted;
+use weir_admin::text::{quantity, timestamp};
 use weir_broker::config::{Settings, SettingsWarning, serverless};
 use weir_broker::serverless::replayed::Shape;
 use weir_controller::autoscale::{Limited, Replay, replay};
@@ -14,8 +16,6 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
 use crate::output::{self, Format, numbers, words};
-use weir_admin::finding::counted;
-use weir_admin::text::{quantity, timestamp};
 
 /// The earliest time that counts as a date, in 2001. Smaller times count from the start of the trace.
 const LEAST_DATE_MS: i64 = 1_000_000_000_000;

@@ -5,13 +5,13 @@ mod period;
 mod present;
 
 use clap::Args;
+use weir_admin::log_position::LogPosition;
 
 use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::Format;
 use bill::Grouping;
-use weir_admin::log_position::LogPosition;
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use weir_admin::log_position::{self, LogPosition};
 use weir_client::{Client, Consumer, ConsumerConfig, Isolation, OffsetSpec};
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 use weir_protocol::usage::{USAGE_TOPIC, UsageKey};
@@ -12,7 +13,6 @@ use super::{present, size};
 use crate::error::CommandError;
 use crate::output::{self, Format, numbers, words};
 use crate::terminal;
-use weir_admin::log_position::{self, LogPosition};
 
 /// Longest wait of one poll.
 const POLL_WAIT: Duration = Duration::from_secs(1);

@@ -15,13 +15,13 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::signal::unix::SignalKind;
 use tokio::task::{JoinHandle, spawn_blocking};
 use weir_admin::records::line::headers_as_json;
+use weir_admin::text::base64;
 use weir_client::ShareRecord;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::share::AcknowledgeType;
 
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
-use weir_admin::text::base64;
 
 /// The exit status that rejects a record: `EX_DATAERR` of `sysexits.h`.
 const REJECT_STATUS: i32 = 65;

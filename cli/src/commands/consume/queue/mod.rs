@@ -18,6 +18,8 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
+use weir_admin::queues::share_offsets::share_offsets;
+use weir_admin::text::shell::quoted;
 use weir_client::{Acknowledged, AcquiredRecords, Admin, ShareConfig, ShareConsumer, ShareProgress};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::share::AcknowledgeType;
@@ -27,8 +29,6 @@ use crate::admin::topic_lookup;
 use crate::error::{CommandError, reason};
 use crate::output::remark;
 use crate::process::interrupted::signalled;
-use weir_admin::queues::share_offsets::share_offsets;
-use weir_admin::text::shell::quoted;
 use worker::Done;
 
 /// Longest wait of one poll, and so between two looks at the lag for `--exit-at-end`.
@@ -37,7 +37,7 @@ const POLL_WAIT: Duration = Duration::from_millis(250);
 const RENEWALS_PER_LOCK: u32 = 3;
 const MIN_RENEWAL_PAUSE: Duration = Duration::from_millis(100);
 
-/// What to take, and where to stop.
+/// The records to take, and the place to stop.
 #[derive(Debug)]
 pub(super) struct QueuePlan {
     pub(super) group: String,

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use serde::de::IgnoredAny;
+use weir_admin::text::shell::quoted;
 
 use super::plan::Plan;
 use super::survey::scope_above;
@@ -15,7 +16,6 @@ use crate::output::remark;
 use crate::process::interrupted::{end_by, signalled};
 use crate::registry::{Definition, Registry, RegistryError, Route, Setting};
 use crate::terminal::progress::LateBar;
-use weir_admin::text::shell::quoted;
 
 const IMPORT: &str = "IMPORT";
 

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use weir_admin::finding::{Outcome, Severity, named};
 use weir_broker::config::encryption::{KEY, KEY_COMMAND, KEY_FILE, UNDER_FORMER_KEY};
 use weir_protocol::troubles::{IN_THE_CLEAR, REPORTED_BY, Trouble, WITHOUT_MASTER_KEY};
 
 use super::found;
 use super::survey::{BrokerSettings, Survey};
-use weir_admin::finding::{Outcome, Severity, named};
 
 /// A cluster without any key gets a note, because its disks may be encrypted below the file system. One that is
 /// encrypted in part has a problem.

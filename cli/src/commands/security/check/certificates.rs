@@ -1,10 +1,10 @@
 //! The check of what brokers report about their certificates.
 
+use weir_admin::finding::Outcome;
 use weir_protocol::troubles::{ABOUT_TLS, Severity};
 
 use super::found;
 use super::survey::Survey;
-use weir_admin::finding::Outcome;
 
 /// Certificates, trust stores and revocation lists that were not taken, or that nodes refuse. The gravest is explained.
 pub(super) fn refused(survey: &Survey) -> Outcome {

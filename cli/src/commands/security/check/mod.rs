@@ -12,6 +12,7 @@ mod web;
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::finding::{Finding, Outcome, Severity, counted};
 use weir_client::Admin;
 
 use crate::connection::ClusterOptions;
@@ -20,7 +21,6 @@ use crate::input::help::examples;
 use crate::output::checked::Checked;
 use crate::output::{self, Format};
 use survey::Survey;
-use weir_admin::finding::{Finding, Outcome, Severity, counted};
 
 type Check = fn(&Survey) -> Outcome;
 

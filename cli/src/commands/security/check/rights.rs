@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use weir_admin::finding::{Outcome, Severity};
+use weir_admin::text::acl_words::{operation_word, resources};
 use weir_protocol::acl::{self, ANONYMOUS, Acl, CLUSTER_NAME, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
 
 use super::found;
 use super::survey::Survey;
 use crate::commands::security::authority::NODE_PRINCIPAL;
-use weir_admin::finding::{Outcome, Severity};
-use weir_admin::text::acl_words::{operation_word, resources};
 
 fn allowing(acls: &[Acl]) -> impl Iterator<Item = &Acl> {
     acls.iter().filter(|acl| acl.permission == Permission::Allow)

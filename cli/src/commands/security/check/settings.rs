@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use weir_admin::finding::{Outcome, Severity, named};
 use weir_broker::config::definition::list;
 use weir_client::Address;
 use weir_protocol::acl::{self, ANONYMOUS, AUTHORISERS};
@@ -9,7 +10,6 @@ use weir_protocol::acl::{self, ANONYMOUS, AUTHORISERS};
 use super::found;
 use super::survey::{BrokerSettings, HIDDEN, Listener, Survey};
 use crate::commands::security::design::is_loopback;
-use weir_admin::finding::{Outcome, Severity, named};
 
 const SECURE_IT: &str = "`weir security init --from-cluster` writes the steps that secure a plaintext cluster";
 

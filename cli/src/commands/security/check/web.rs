@@ -1,5 +1,6 @@
 //! Checks of the web listener. It has the logins of a Kafka listener, but may be bound to more addresses than that one.
 
+use weir_admin::finding::{Outcome, Severity};
 use weir_broker::config::definition::list;
 use weir_client::http::{Url, http_url};
 
@@ -8,7 +9,6 @@ use super::settings::{brokers, takes_anonymous};
 use super::survey::{BrokerSettings, Listener, Survey};
 use crate::commands::security::design::is_loopback;
 use crate::commands::security::web::{LISTENER, SECURED_AS};
-use weir_admin::finding::{Outcome, Severity};
 
 const CLOSE_IT: &str =
     "name a listener with SASL_SSL in web.security.listener.name, or set web.listener=127.0.0.1:9080";

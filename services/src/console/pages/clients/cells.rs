@@ -4,7 +4,8 @@ use maud::{Markup, html};
 use weir_admin::clients::acks_word;
 use weir_insight::clients::{Client, Flow, Kind};
 
-use crate::console::ui::{Column, Listing, Tone, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Listing, Tone, parts, text};
 use crate::console::visit::Visit;
 
 /// A client id, which may be empty.
@@ -52,7 +53,7 @@ pub(super) fn acks(client: &Client) -> String {
 
 /// Adds the figures of each row's `flow`.
 pub(super) fn with_flow<'a, R>(listing: Listing<'a, R>, flow: impl Fn(&R) -> Flow + Copy + 'a) -> Listing<'a, R> {
-    let last = move |row: &R| flow(row).last_record_ms.map_or_else(|| html! { (figures::NONE) }, figures::ago);
+    let last = move |row: &R| or_none(flow(row).last_record_ms.map(figures::ago));
     let rate = move |row: &R| flow(row).bytes_per_second;
     listing
         .column(Column::number("Rate", move |row| figures::byte_rate(rate(row) as f64)).sorted_by(rate))

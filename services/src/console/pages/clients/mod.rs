@@ -1,11 +1,11 @@
-//! Who is connected, and which requests were refused. The brokers decide how much of it a user sees.
+//! The connected clients and the refused requests. The brokers decide how many of them a user sees.
 //!
 //! | file | owns |
 //! |---|---|
 //! | `cells` | the columns that several tables have |
+//! | `refusals` | the last refusals, with their ways out |
 //! | `list`, `one` | all clients; those with one user and client id |
 //! | `topic` | the writers and readers on the page of a topic |
-//! | `refusals` | the last refusals, with their ways out |
 
 mod cells;
 pub(crate) mod list;

@@ -12,7 +12,8 @@ use weir_protocol::quota::QuotaKey;
 
 use super::{cells, list, omissions, refusals};
 use crate::console::problem::Problem;
-use crate::console::ui::{Column, Command, Listing, Page, Tone, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Command, Listing, Page, Tone, parts, text};
 use crate::console::visit::Visit;
 use crate::host::Resource;
 
@@ -75,7 +76,7 @@ fn topics<'a>(visit: &Visit, title: &str, name: &'static str, of_clients: impl I
 }
 
 fn connections<'a>(visit: &'a Visit, rows: &'a [AtBroker]) -> Listing<'a, AtBroker> {
-    let listener = |(_, it): &AtBroker| text::name(it.identity.listener.as_deref().unwrap_or(figures::NONE));
+    let listener = |(_, it): &AtBroker| or_none(it.identity.listener.as_deref().map(text::name));
     Listing::new(visit, "connections", rows)
         .column(Column::text("Broker", |(id, _): &AtBroker| parts::named(visit.link("brokers"), &id.to_string())))
         .column(Column::text("Host", |(_, it): &AtBroker| html! { (it.identity.host) (cells::badges(it)) }))

@@ -9,7 +9,8 @@ use super::{cells, page};
 use crate::console::link::Link;
 use crate::console::pages::access::acl_forms;
 use crate::console::problem::Problem;
-use crate::console::ui::{Column, Command, Listing, Page, Tone, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Command, Listing, Page, Tone, parts, text};
 use crate::console::visit::Visit;
 use crate::host::Resource;
 
@@ -38,7 +39,7 @@ pub(super) fn listing<'a>(visit: &'a Visit, refusals: &'a [Refusal]) -> Listing<
         html! { @if let Some((label, link)) = way_out(visit, refusal) { a.button.small href=(link) { (label) } } }
     };
     Listing::new(visit, "refusals", refusals)
-        .column(Column::text("User", |it: &Refusal| text::name(it.user.as_deref().unwrap_or(figures::NONE))))
+        .column(Column::text("User", |it: &Refusal| or_none(it.user.as_deref().map(text::name))))
         .column(Column::text("Client", |it| client(visit, it)).minor())
         .column(Column::text("Refused", refused))
         .column(Column::text("Cause", cause))

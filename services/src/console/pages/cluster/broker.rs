@@ -7,10 +7,11 @@ use weir_insight::history::Subject;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::BrokerId;
 
-use super::roster::{self, or_none};
+use super::roster;
 use crate::console::pages::history::{self, Past};
 use crate::console::problem::Problem;
-use crate::console::ui::{Column, Command, Listing, Page, Tone, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Command, Listing, Page, Tone, parts, text};
 use crate::console::visit::Visit;
 use crate::host::Resource;
 

@@ -4,10 +4,11 @@ use maud::{Markup, html};
 use weir_admin::quorum::{Member, Quorum};
 use weir_insight::history::{HistoryQuestion, Sample, Subject};
 
-use super::roster::{self, Broker, or_none};
+use super::roster::{self, Broker};
 use crate::console::pages::history::Past;
 use crate::console::problem::Problem;
-use crate::console::ui::{Column, Listing, Page, Tone, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Listing, Page, Tone, parts, text};
 use crate::console::visit::Visit;
 
 pub(crate) async fn list(visit: &Visit) -> Result<Page, Problem> {

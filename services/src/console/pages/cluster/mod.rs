@@ -2,10 +2,10 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `overview` | the first page, which is made of the next four |
+//! | `roster`, `brokers`, `broker` | the facts about each broker; their list; one of them |
 //! | `findings`, `zones` | the checks of `weir health`; the picture of zones and brokers |
 //! | `rankings`, `scaling` | the busiest topics and the most lagging groups; the size of a serverless cluster |
-//! | `roster`, `brokers`, `broker` | the facts about each broker; their list; one of them |
+//! | `overview` | the first page, which is made of the four above |
 //! | `moves`, `cancel_move` | replicas on their way; the way back |
 
 pub(crate) mod broker;

@@ -9,12 +9,13 @@ use weir_insight::history::{HistoryQuestion, Subject};
 use weir_protocol::acl::Operation;
 
 use super::rankings::{self, CANDIDATES};
-use super::roster::{self, Broker, or_none};
+use super::roster::{self, Broker};
 use super::zones::Picture;
 use super::{findings, scaling};
 use crate::console::pages::history::{self, Past};
 use crate::console::problem::Problem;
-use crate::console::ui::{Command, Page, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Command, Page, parts, text};
 use crate::console::visit::Visit;
 use crate::host::{Resource, SCHEMAS_TOPIC};
 

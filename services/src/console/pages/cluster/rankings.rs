@@ -12,9 +12,9 @@ use weir_insight::groups::SHARE;
 use weir_insight::history::{Lag, Rates};
 use weir_protocol::error_code::ErrorCode;
 
-use super::roster::or_none;
 use crate::console::pages::history::Past;
-use crate::console::ui::{Column, Listing, figures, parts};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Listing, parts};
 use crate::console::visit::Visit;
 
 /// The topics and the groups that each broker names. A topic that is spread thinly may lead on none of them, and groups

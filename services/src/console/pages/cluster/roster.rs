@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, Render, html};
+use maud::{Markup, html};
 use weir_admin::quorum::Quorum;
 use weir_client::{Address, LogDir, Metadata, Reassignment};
 use weir_protocol::ids::BrokerId;
@@ -112,9 +112,4 @@ pub(super) fn fullest<'a>(dirs: impl IntoIterator<Item = &'a LogDir>) -> Option<
     let used = spaces.map(|(total, free)| 1.0 - free as f64 / total as f64).reduce(f64::max)?;
     let tone = if used < NEARLY_FULL { Tone::Plain } else { Tone::Warning };
     Some(html! { (parts::meter(tone, used)) " " ((used * 100.0).round() as u8) " %" })
-}
-
-/// A figure, or the sign for an unknown one.
-pub(super) fn or_none(figure: Option<impl Render>) -> Markup {
-    html! { @if let Some(figure) = figure { (figure) } @else { (figures::NONE) } }
 }

@@ -6,7 +6,8 @@ use uuid::fmt::Hyphenated;
 use weir_client::GroupMember;
 use weir_insight::groups::Group;
 
-use crate::console::ui::{Column, Listing, Tone, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Listing, Tone, parts, text};
 use crate::console::visit::Visit;
 
 /// Most names in one cell.
@@ -29,12 +30,8 @@ pub(crate) fn state(group: &Group) -> Markup {
     parts::badge(tone, &group.state)
 }
 
-pub(crate) fn count(count: Option<u64>) -> String {
-    count.map_or_else(|| figures::NONE.to_owned(), figures::count)
-}
-
-pub(crate) fn offset(offset: Option<i64>) -> String {
-    offset.map_or_else(|| figures::NONE.to_owned(), |offset| offset.to_string())
+pub(crate) fn count(count: Option<u64>) -> Markup {
+    or_none(count.map(figures::count))
 }
 
 pub(crate) fn span(ms: Option<u64>) -> String {
@@ -74,7 +71,7 @@ pub(crate) fn members(visit: &Visit, members: &[GroupMember], empty: Markup) -> 
         let link = visit.link("clients").with("q", filter);
         html! { @if !filter.is_empty() { a href=(link) { (text::name(&it.client_id)) } } }
     };
-    let instance = |it: &GroupMember| text::name(it.instance_id.as_deref().unwrap_or(figures::NONE));
+    let instance = |it: &GroupMember| or_none(it.instance_id.as_deref().map(text::name));
     let partitions = Column::number("Partitions", |it: &GroupMember| figures::count(it.partitions.len()));
     Listing::new(visit, "members", members)
         .column(Column::text("Member", |it: &GroupMember| text::name(&it.id)))

@@ -3,8 +3,8 @@
 //! | file | owns |
 //! |---|---|
 //! | `lookup`, `cells` | the questions to the coordinators; states, lags and members as markup |
-//! | `list`, `overview`, `rebalances` | all groups; one group; its timeline |
 //! | `verdict` | the sentence that tells why a group stands still |
+//! | `list`, `overview`, `rebalances` | all groups; one group; its timeline |
 //! | `reset`, `delete` | the actions |
 
 pub(super) mod cells;

@@ -15,9 +15,10 @@ use weir_protocol::ids::TopicPartition;
 use super::lookup::{self, Found};
 use super::verdict::{Facts, Next, Row};
 use super::{cells, home, page};
-use crate::console::pages::{history, records};
+use crate::console::pages::history;
 use crate::console::problem::Problem;
-use crate::console::ui::{Column, Command, Listing, Reply, Tone, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Command, Listing, Reply, Tone, parts, text};
 use crate::console::visit::Visit;
 
 /// The longest wait for log start offsets. They only refine the verdict, and a leader may be down.
@@ -96,13 +97,13 @@ fn verdict(visit: &Visit, facts: &Facts<'_>) -> Markup {
     let next = next.map(|next| match next {
         Next::Rebalances => ("See the rebalances", home(visit, facts.group).join("rebalances")),
         Next::Transaction(id) => ("See the transaction", visit.link("transactions").join(id)),
-        Next::Record(topic, lag) => ("See its next record", records::link(visit, topic, lag.partition, lag.offset)),
+        Next::Record(topic, lag) => ("See its next record", visit.record_link(topic, lag.partition, lag.offset)),
     });
     parts::notice(tone, &sentence, html! { @if let Some((label, link)) = next { a href=(link) { (label) } } })
 }
 
 fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor: &str) -> Markup {
-    let last_commit = timeline.last_commit_ms.map_or_else(|| figures::NONE.render(), figures::ago);
+    let last_commit = or_none(timeline.last_commit_ms.map(figures::ago));
     let assignor = html! { @if !assignor.is_empty() { "assignor " (text::name(assignor)) } };
     html! {
         dl.stats {
@@ -124,13 +125,13 @@ fn partitions(visit: &Visit, rows: &[Row<'_>]) -> Markup {
             }
         }
     };
-    let reader = |row: &Row<'_>| text::name(row.reader.map(cells::member_name).as_deref().unwrap_or(figures::NONE));
+    let reader = |row: &Row<'_>| or_none(row.reader.map(cells::member_name).as_deref().map(text::name));
     Listing::new(visit, "partitions", rows)
         .column(Column::text("Topic", |row: &Row<'_>| parts::named(visit.link("topics"), row.topic)))
         .column(Column::number("Partition", |row: &Row<'_>| row.partition))
         .column(Column::text("Member", reader).minor())
-        .column(Column::number("Committed", |row: &Row<'_>| cells::offset(row.lag.map(|it| it.offset))).minor())
-        .column(Column::number("End", |row: &Row<'_>| cells::offset(row.lag.and_then(|it| it.end))).minor())
+        .column(Column::number("Committed", |row: &Row<'_>| or_none(row.lag.map(|it| it.offset))).minor())
+        .column(Column::number("End", |row: &Row<'_>| or_none(row.lag.and_then(|it| it.end))).minor())
         .column(Column::number("Lag", lag).sorted_by(Row::records))
         .column(Column::number("Behind", |row: &Row<'_>| cells::span(row.age_ms())).sorted_by(Row::age_ms))
         .render()

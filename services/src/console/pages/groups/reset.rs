@@ -9,7 +9,7 @@ use weir_admin::topics::lookup::partitions_of;
 use weir_insight::groups::Group;
 use weir_protocol::ids::TopicPartition;
 
-use super::{action_page, cells, home, lookup};
+use super::{action_page, home, lookup};
 use crate::console::link::Link;
 use crate::console::problem::Problem;
 use crate::console::ui::{Column, Command, Field, Form, Listing, Plan, Reply, figures, text};
@@ -17,7 +17,8 @@ use crate::console::visit::Visit;
 
 /// Most partitions, and most remarks, in a preview. It has one page.
 const MAX_PREVIEWED: usize = 50;
-const TARGETS: &str = "Write earliest, latest, an offset, -N for the last N, a time such as 2026-01-02T03:04 (UTC), or an age such as 15m.";
+const TARGETS: &str = "Write earliest, latest, an offset, -N for the last N, a time such as 2026-01-02T03:04 (UTC), \
+                       or an age such as 15m.";
 
 struct Change<'a> {
     partition: &'a TopicPartition,
@@ -136,7 +137,7 @@ fn preview(visit: &Visit, changes: &[Change<'_>], remarks: &[String]) -> Markup 
     let listing = Listing::new(visit, "offsets", shown)
         .column(Column::text("Topic", |it: &Change<'_>| text::name(&it.partition.topic)))
         .column(Column::number("Partition", |it: &Change<'_>| it.partition.partition.get()))
-        .column(Column::number("Old", |it: &Change<'_>| cells::offset(it.old)))
+        .column(Column::number("Old", |it: &Change<'_>| figures::or_none(it.old)))
         .column(Column::number("New", |it: &Change<'_>| it.new))
         .column(Column::number("Effect", Change::effect));
     html! {

@@ -118,7 +118,7 @@ fn listing<'a, 'r>(
 ) -> Listing<'a, Row<'r>> {
     let time = move |row: &Row<'r>| {
         let Found { partition, record, .. } = row.found;
-        html! { a href=(records::link(visit, topic, *partition, record.offset)) { (figures::ago(record.timestamp)) } }
+        html! { a href=(visit.record_link(topic, *partition, record.offset)) { (figures::ago(record.timestamp)) } }
     };
     Listing::new(visit, "letters", rows)
         .column(Column::text("Given up", time))
@@ -151,7 +151,7 @@ impl<'a> Row<'a> {
         let origin =
             self.letter.as_ref().and_then(Letter::origin).filter(|it| it.partition.topic.len() <= MAX_NAME_BYTES);
         let Some(Origin { partition, offset }) = origin else { return figures::NONE.render() };
-        let link = records::link(visit, &partition.topic, partition.partition.get(), offset);
+        let link = visit.record_link(&partition.topic, partition.partition.get(), offset);
         html! { a href=(link) { (text::name(&format!("{partition} at {offset}"))) } }
     }
 

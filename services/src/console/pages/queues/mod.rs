@@ -20,7 +20,7 @@ use super::groups::lookup::{self, Found};
 use crate::console::problem::Problem;
 use crate::console::visit::Visit;
 
-/// The size to which the parts of a record are cut for a preview. Writers put a letter's stack trace last.
+/// The size to which the parts of a record are cut for a preview.
 const CUT_BYTES: u32 = 16 << 10;
 
 /// The share group that the path names.

@@ -141,7 +141,7 @@ async fn add_previews(visit: &Visit, rows: &mut [Row<'_>]) -> Result<(), Problem
 
 fn partitions(visit: &Visit, rows: &[Row<'_>], members: &[GroupMember]) -> Markup {
     let offset = |row: &Row<'_>| match row.first() {
-        Some(offset) => html! { a href=(records::link(visit, row.topic, row.lag.partition, offset)) { (offset) } },
+        Some(offset) => html! { a href=(visit.record_link(row.topic, row.lag.partition, offset)) { (offset) } },
         None => figures::NONE.render(),
     };
     Listing::new(visit, "partitions", rows)

@@ -29,4 +29,3 @@ mod selection;
 pub(crate) mod write;
 
 pub(crate) use rows::previews;
-pub(crate) use selection::link;

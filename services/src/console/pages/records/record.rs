@@ -10,7 +10,7 @@ use super::raw::download;
 use super::reading::{Address, first};
 use super::rows;
 use super::schemas::Schemas;
-use super::selection::{link, topic_page};
+use super::selection::topic_page;
 use crate::console::link::Link;
 use crate::console::problem::Problem;
 use crate::console::ui::{Page, Reply, Tone, figures, parts, text};
@@ -35,7 +35,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
     }
     if let Some(side) = visit.field("go") {
         match neighbour(visit, address, side).await? {
-            Some(found) => return Ok(link(visit, address.topic, address.partition, found.record.offset).into()),
+            Some(found) => return Ok(visit.record_link(address.topic, address.partition, found.record.offset).into()),
             None => visit.note_gap(format!("The partition has no {side} record.")),
         }
     }
@@ -54,7 +54,7 @@ async fn neighbour(visit: &Visit, address: Address<'_>, side: &str) -> Result<Op
 
 async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
     let Address { topic, partition, offset } = address;
-    let (here, view) = (link(visit, topic, partition, offset), View::of(visit)?);
+    let (here, view) = (visit.record_link(topic, partition, offset), View::of(visit)?);
     let mut page = Page::new(&format!("Offset {offset}"))
         .below("Topics", visit.link("topics"))
         .below(topic, topic_page(visit, "records"))

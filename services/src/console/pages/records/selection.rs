@@ -69,8 +69,3 @@ pub(super) fn carried_to(visit: &Visit, page: &str) -> Link {
     let given = PARAMETERS.into_iter().filter_map(|name| Some((name, visit.field(name)?)));
     given.fold(topic_page(visit, page), |link, (name, value)| link.and(name, value))
 }
-
-/// The address of one record.
-pub(crate) fn link(visit: &Visit, topic: &str, partition: i32, offset: i64) -> Link {
-    visit.link("topics").join(topic).join("records").join(partition).join(offset)
-}

@@ -12,7 +12,7 @@ use super::draft::{Draft, MAX_EDITED_BYTES, typed};
 use super::headers;
 use super::reading::Address;
 use super::schemas::Schemas;
-use super::selection::{self, link, topic_page};
+use super::selection::{self, topic_page};
 use crate::console::link::Link;
 use crate::console::pages::topics;
 use crate::console::problem::Problem;
@@ -67,7 +67,7 @@ pub(crate) async fn again(visit: &Visit) -> Result<Reply, Problem> {
         }
         (editor.fields(visit))
     };
-    let back = link(visit, source.topic, source.partition, source.offset);
+    let back = visit.record_link(source.topic, source.partition, source.offset);
     let page = page(visit, "Send again").below(&format!("Offset {}", source.offset), back.clone());
     let plan = editor.plan(visit, topic, Some(source)).await;
     Form { page, fields, back }.run(visit, plan, |record| send(visit, topic, record)).await
@@ -188,7 +188,7 @@ async fn send(visit: &Visit, topic: &str, record: NewRecord) -> Result<Link, Pro
     let at = offset.map(|offset| format!(" at offset {offset}")).unwrap_or_default();
     visit.caller.note_change(&format!("wrote a record to partition {partition} of topic {topic}{at}"));
     Ok(match offset.filter(|_| visit.caller.may(Operation::Read, Resource::Topic(topic))) {
-        Some(offset) => link(visit, topic, partition.get(), offset),
+        Some(offset) => visit.record_link(topic, partition.get(), offset),
         None => visit.link("topics").join(topic).join("write").with("written", 1),
     })
 }

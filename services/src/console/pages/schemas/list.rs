@@ -5,7 +5,7 @@ use weir_protocol::acl::Operation;
 
 use super::{can_change, compatibility, format_label, promptly, subjects};
 use crate::console::problem::Problem;
-use crate::console::ui::figures::{self, NONE};
+use crate::console::ui::figures::{self, or_none};
 use crate::console::ui::{Column, Command, Listing, Page, Tone, parts};
 use crate::console::visit::Visit;
 use crate::host::Resource;
@@ -63,12 +63,12 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Listed]) -> Listing<'a, Listed> {
     Listing::new(visit, "subjects", rows)
         .column(Column::text("Subject", name).sorted_by(|it| it.name.clone()))
         .column(Column::text("Type", of_latest(|it| format_label(it.content.format))))
-        .column(Column::text("Compatibility", |it: &Listed| it.level.map_or(NONE.into(), compatibility::label)).minor())
+        .column(Column::text("Compatibility", |it: &Listed| or_none(it.level.map(compatibility::label))).minor())
         .column(Column::number("Versions", |it: &Listed| it.live_versions).sorted_by(|it| it.live_versions))
         .column(Column::number("Latest id", of_latest(|it| it.id)).minor())
         .column(changed.sorted_by(|it| it.latest.as_ref().map(|it| it.timestamp_ms)).minor())
 }
 
 fn of_latest<C: Render>(cell: fn(&Entry) -> C) -> impl Fn(&Listed) -> Markup {
-    move |row| html! { @if let Some(latest) = &row.latest { (cell(latest)) } @else { (NONE) } }
+    move |row| or_none(row.latest.as_deref().map(cell))
 }

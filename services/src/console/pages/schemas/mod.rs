@@ -2,9 +2,9 @@
 //!
 //! | file | owns |
 //! |---|---|
+//! | `register`, `compatibility`, `delete` | the actions |
 //! | `list` | all subjects; those of a topic |
 //! | `subject`, `difference` | a version among the others; two versions line by line |
-//! | `register`, `compatibility`, `delete` | the actions |
 
 pub(crate) mod compatibility;
 pub(crate) mod delete;

@@ -11,7 +11,7 @@ use super::readers::Readers;
 use super::{badges, marks};
 use crate::console::pages::history;
 use crate::console::problem::Problem;
-use crate::console::ui::figures::{self, NONE};
+use crate::console::ui::figures::{self, NONE, or_none};
 use crate::console::ui::{Column, Command, Listing, Page, parts};
 use crate::console::visit::Visit;
 
@@ -83,7 +83,7 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
         .column(figure("On disk", |it| it.topic.disk_bytes, figures::bytes))
         .column_if(has_bucket, figure("In bucket", |it| it.topic.bucket_bytes, figures::bytes).minor())
         .column(Column::text("Readers", groups).minor())
-        .column(Column::number("Lag", move |it| lag(it).map_or(NONE.into(), figures::count)).sorted_by(lag))
+        .column(Column::number("Lag", move |it| or_none(lag(it).map(figures::count))).sorted_by(lag))
 }
 
 /// A column whose zeros recede.

@@ -4,8 +4,8 @@
 //! |---|---|
 //! | `survey`, `readers` | the brokers' figures of one topic; the groups that read topics |
 //! | `list` | all topics |
-//! | `overview`, `storage` | the first tab; its parts about retention, compaction and the bucket |
-//! | `partitions`, `settings` | two more tabs |
+//! | `settings`, `storage` | the tab of settings; the parts about retention, compaction and the bucket |
+//! | `overview`, `partitions` | two more tabs |
 //! | `setting_fields` | the inputs for settings, which two forms share |
 //! | `create`, `change`, `grow`, `trim`, `delete` | the actions |
 

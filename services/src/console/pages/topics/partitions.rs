@@ -9,7 +9,7 @@ use weir_protocol::acl::Operation;
 use super::survey::{Partition, Survey};
 use super::{badges, can_change, link, page, storage, tone_and_word};
 use crate::console::problem::Problem;
-use crate::console::ui::figures::{self, NONE};
+use crate::console::ui::figures::{self, NONE, or_none};
 use crate::console::ui::{Column, Listing, Page, Tone, parts};
 use crate::console::visit::Visit;
 
@@ -37,7 +37,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(of_leader("On disk", |it| Some(it.disk_bytes), figures::bytes))
         .column_if(topic.is_tiered, of_leader("In bucket", |it| Some(it.uploaded?.size_bytes), figures::bytes).minor())
         .column_if(topic.is_tiered, of_leader("To upload", storage::to_upload, figures::count).minor())
-        .column_if(has_passes, Column::text("Next compaction", |it| next_pass(it).unwrap_or(NONE.into())).minor())
+        .column_if(has_passes, Column::text("Next compaction", |it| or_none(next_pass(it))).minor())
         .tools(html! {
             span.muted { "Offsets and sizes are those of each leader." }
             @if can_change(visit, Operation::Alter) { a.button href=(link(visit).join("grow")) { "Add partitions" } }
@@ -66,5 +66,5 @@ fn of_leader<'a, T: Ord + 'a>(
     text: fn(T) -> String,
 ) -> Column<'a, Partition> {
     let value = move |partition: &Partition| partition.leader().and_then(value);
-    Column::number(title, move |it| value(it).map_or(NONE.into(), text)).sorted_by(value)
+    Column::number(title, move |it| or_none(value(it).map(text))).sorted_by(value)
 }

@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use maud::{Markup, html};
-use weir_insight::groups::Groups;
 
-use crate::console::ui::figures::{self, NONE};
+use crate::console::pages::groups::{cells, lookup};
 use crate::console::ui::{Column, Command, Listing, Tone, parts};
 use crate::console::visit::Visit;
 
@@ -26,18 +25,13 @@ pub(super) struct Readers(HashMap<String, Vec<Reader>>);
 impl Readers {
     /// `None` asks for all topics.
     pub(super) async fn ask(visit: &Visit, topics: Option<Vec<String>>) -> Self {
-        let answers = visit.optional("groups", visit.ask_all("groups", &Groups { topics, group: None }).await);
+        let groups = visit.optional("groups", lookup::all(visit, topics).await);
         let mut by_topic = HashMap::<_, Vec<_>>::new();
-        for (broker, answer) in answers.unwrap_or_default() {
-            if answer.is_partial {
-                visit.note_gap(format!("This page lacks the groups that broker {broker} is still loading."));
-            }
-            for group in answer.groups {
-                let (is_queue, members) = (group.is_queue(), group.members);
-                for read in group.topics {
-                    let (name, lag, age_ms) = (group.name.clone(), read.records, read.age_ms);
-                    by_topic.entry(read.topic).or_default().push(Reader { name, is_queue, members, lag, age_ms });
-                }
+        for group in groups.unwrap_or_default() {
+            let (is_queue, members) = (group.is_queue(), group.members);
+            for read in group.topics {
+                let (name, lag, age_ms) = (group.name.clone(), read.records, read.age_ms);
+                by_topic.entry(read.topic).or_default().push(Reader { name, is_queue, members, lag, age_ms });
             }
         }
         by_topic.values_mut().for_each(|readers| readers.sort_by_cached_key(|it| (Reverse(it.lag), it.name.clone())));
@@ -60,11 +54,11 @@ pub(super) async fn section(visit: &Visit) -> Markup {
     let topic = visit.name("topic");
     let readers = Readers::ask(visit, Some(vec![topic.to_owned()])).await;
     let name = |it: &Reader| html! { (it.link(visit)) @if it.is_queue { " " (parts::badge(Tone::Plain, "queue")) } };
-    let age = |it: &Reader| it.age_ms.map_or(NONE.into(), |ms| figures::span(ms.cast_signed()));
+    let age = |it: &Reader| cells::span(it.age_ms);
     let listing = Listing::new(visit, "groups", readers.of(topic))
         .column(Column::text("Group", name).sorted_by(|it| it.name.clone()))
         .column(Column::number("Members", |it: &Reader| it.members))
-        .column(Column::number("Lag", |it: &Reader| it.lag.map_or(NONE.into(), figures::count)).sorted_by(|it| it.lag))
+        .column(Column::number("Lag", |it: &Reader| cells::count(it.lag)).sorted_by(|it| it.lag))
         .column(Column::number("Behind", age).sorted_by(|it| it.age_ms))
         .empty(parts::empty(
             "No group reads this topic",

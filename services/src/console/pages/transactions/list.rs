@@ -7,7 +7,8 @@ use weir_insight::groups::TopicLag;
 use super::{open_ms, readers, state, topics_of};
 use crate::console::pages::groups::{cells, lookup};
 use crate::console::problem::Problem;
-use crate::console::ui::{Column, Command, Listing, Page, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Command, Listing, Page, parts, text};
 use crate::console::visit::Visit;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
@@ -22,7 +23,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         let behind: Vec<_> = groups.iter().filter(|group| group.topics.iter().any(is_behind)).collect();
         cells::few(behind.into_iter().map(|group| cells::name(visit, group)))
     };
-    let client = |it: &Transaction| text::name(it.client.as_deref().unwrap_or(figures::NONE));
+    let client = |it: &Transaction| or_none(it.client.as_deref().map(text::name));
     let listing = Listing::new(visit, "transactions", &open)
         .column(Column::text("Transactional id", |it: &Transaction| parts::named(visit.link("transactions"), &it.id)))
         .column(Column::text("State", state).minor())

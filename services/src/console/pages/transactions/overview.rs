@@ -12,7 +12,8 @@ use weir_protocol::ids::TopicPartition;
 use super::{ONGOING, find, open_ms, readers, state, topics_of};
 use crate::console::pages::groups::cells;
 use crate::console::problem::Problem;
-use crate::console::ui::{Column, Listing, Page, Tone, figures, parts, text};
+use crate::console::ui::figures::{self, or_none};
+use crate::console::ui::{Column, Listing, Page, Tone, parts, text};
 use crate::console::visit::Visit;
 use crate::host::Resource;
 
@@ -35,7 +36,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         dl.facts {
             (parts::fact("Open for", cells::span(open_ms(&transaction))))
             (parts::fact("Aborted after", figures::span(transaction.timeout_ms.into())))
-            (parts::fact("Client", text::name(transaction.client.as_deref().unwrap_or(figures::NONE))))
+            (parts::fact("Client", or_none(transaction.client.as_deref().map(text::name))))
             (parts::fact("Producer", format!("id {}, epoch {}", transaction.producer_id, transaction.producer_epoch)))
         }
         @if transaction.is_unfinished() {
@@ -86,9 +87,7 @@ fn partition_table(visit: &Visit, partitions: &[TopicPartition], barriers: &Barr
     Listing::new(visit, "partitions", partitions)
         .column(Column::text("Topic", |it: &TopicPartition| parts::named(visit.link("topics"), &it.topic)))
         .column(Column::number("Partition", |it: &TopicPartition| it.partition.get()))
-        .column(Column::number("Readers stop at", |it| {
-            cells::offset(barriers.withheld(it).map(|offsets| offsets.start))
-        }))
+        .column(Column::number("Readers stop at", |it| or_none(barriers.withheld(it).map(|offsets| offsets.start))))
         .column(Column::number("Offsets withheld", move |it| cells::count(withheld(it))).sorted_by(withheld))
         .render()
 }

@@ -4,13 +4,14 @@
 
 use std::path::Path;
 
+use weir_admin::finding::some;
+
 use super::fault::Fault;
 use super::heading::Heading;
 use super::series::Series;
 use super::summary::Notes;
 use super::table::{Column, Table};
 use super::{Source, number};
-use weir_admin::finding::some;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Direction {

@@ -6,13 +6,13 @@
 
 use std::time::Duration;
 
+use weir_admin::text::quantity;
 use weir_controller::autoscale::{MAX_TRACE_SECONDS, TracePoint};
 
 use super::direction::Direction;
 use super::fault::Fault;
 use super::series::{Series, step_s};
 use super::summary::{self, Notes};
-use weir_admin::text::quantity;
 
 /// The longest gap that is short for any step. Prometheus looks back as far.
 const SHORT_GAP_S: u64 = 300;

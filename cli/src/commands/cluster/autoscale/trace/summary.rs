@@ -1,16 +1,16 @@
-//! What was read from a trace, so that a misreading shows: the span, the columns, the peaks, and the assumptions.
+//! Sums up a trace, so that a misreading shows: the span, the columns, the peaks, and the assumptions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
 use serde::Serialize;
+use weir_admin::finding::{counted, some};
+use weir_admin::text::{quantity, timestamp};
 use weir_controller::autoscale::{Measure, TracePoint};
 
 use super::direction::Direction;
 use super::series::Series;
-use weir_admin::finding::{counted, some};
-use weir_admin::text::{quantity, timestamp};
 
 /// The earliest time that counts as a date, in 2001. Smaller times count from any start.
 const LEAST_DATE_S: u64 = 1_000_000_000;
@@ -25,7 +25,7 @@ pub(in super::super) struct Summary {
     produced: Side,
     #[serde(rename = "out")]
     consumed: Side,
-    /// What was assumed or left out.
+    /// The assumptions and omissions.
     notes: Vec<String>,
 }
 
