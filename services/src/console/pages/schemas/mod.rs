@@ -2,9 +2,10 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `register`, `compatibility`, `delete` | the actions |
+//! | `compatibility` | the levels in words, and the form that sets one |
 //! | `list` | all subjects; those of a topic |
 //! | `subject`, `difference` | a version among the others; two versions line by line |
+//! | `register`, `delete` | the other actions |
 
 pub(crate) mod compatibility;
 pub(crate) mod delete;
