@@ -91,7 +91,7 @@ pub struct Identity {
 /// A client.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Client {
-    /// Who it is.
+    /// Its identity.
     pub identity: Identity,
     /// Its open connections; 0 if it has left.
     pub connections: u64,

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use weir_admin::finding::Outcome;
+use weir_admin::health::Contact;
 use weir_admin::health::checks::brokers::*;
-use weir_admin::health::survey::Contact;
 use weir_protocol::ids::BrokerId;
 
 use super::found;
