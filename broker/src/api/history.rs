@@ -44,6 +44,6 @@ fn largest<'a, T>(
         return Vec::new();
     }
     let mut all = Vec::from_iter(all);
-    all.sort_by(|(_, one), (_, other)| size(other).total_cmp(&size(one)));
+    all.sort_unstable_by(|one, other| size(&other.1).total_cmp(&size(&one.1)).then_with(|| one.0.cmp(other.0)));
     all.into_iter().filter(|(name, _)| may_see(name)).take(most).map(|(name, it)| (name.to_owned(), it)).collect()
 }

@@ -41,7 +41,9 @@ pub(super) fn add_log_cleaning(broker: &Broker, results: &mut [DescribeLogDirsRe
         topic.partitions.iter_mut().map(move |it| (TopicPartition::new(name.clone(), it.partition_index), it))
     });
     let originals = partitions.filter(|(_, described)| !described.is_future_key);
-    let compacted = originals.filter_map(|(partition, described)| Some((cleaning(broker, &partition)?, described)));
+    // Most logs are not compacted, and this is the cheapest way to learn it.
+    let compacted = originals.filter(|(partition, _)| broker.logs.cleaning_status(partition).is_some());
+    let compacted = compacted.filter_map(|(partition, described)| Some((cleaning(broker, &partition)?, described)));
     for (cleaning, described) in compacted.take(MAX_LOGS) {
         described.unknown_tagged_fields.insert(LOG_CLEANING_TAG, cleaning.encode());
     }

@@ -76,7 +76,9 @@ impl Ledger {
         let tick = self.timeline.advance(reading.time_ms);
         let topics = self.rates_since_last(reading.uptime, reading.topics);
         // The counters of a topic that has only left this broker may go on when it comes back.
-        self.counters.retain(|name, _| topic_exists(name));
+        if self.counters.len() > topics.len() {
+            self.counters.retain(|name, _| topic_exists(name));
+        }
         self.traffic.add(tick, std::array::from_fn(|index| topics.iter().map(|(_, rates)| rates[index]).sum()));
         self.topics.add(tick, topics);
 

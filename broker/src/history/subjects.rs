@@ -5,6 +5,9 @@
 
 use std::ops::Deref;
 
+use ahash::RandomState;
+use hashbrown::HashTable;
+
 use super::series::{Series, Step, Tick};
 
 /// The most subjects with a series.
@@ -57,51 +60,46 @@ impl<K, const N: usize> Entry<K, N> {
     }
 }
 
-/// Sorted by name. Has the subjects of the last reading, and at most [`MAX_SERIES`] earlier ones.
-pub(super) struct Subjects<K, const N: usize>(Vec<Entry<K, N>>);
+/// Has the subjects of the last reading, and at most [`MAX_SERIES`] earlier ones.
+pub(super) struct Subjects<K, const N: usize> {
+    entries: HashTable<Entry<K, N>>,
+    hasher: RandomState,
+}
 
 impl<K: Deref<Target = str>, const N: usize> Subjects<K, N> {
     pub(super) fn new() -> Self {
-        Self(Vec::new())
+        Self { entries: HashTable::new(), hasher: RandomState::new() }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Entry<K, N>> {
-        self.0.iter()
+        self.entries.iter()
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&Entry<K, N>> {
-        self.position(name).map(|index| &self.0[index])
-    }
-
-    fn position(&self, name: &str) -> Option<usize> {
-        self.0.binary_search_by_key(&name, |entry| &*entry.name).ok()
+        self.entries.find(self.hasher.hash_one(name), |entry| *entry.name == *name)
     }
 
     /// Adds a reading, which names each subject once.
     pub(super) fn add(&mut self, tick: Tick, reading: impl IntoIterator<Item = (K, [f32; N])>) {
-        self.0.iter_mut().for_each(|entry| entry.present = [0.0; N]);
-        let mut new = Vec::new();
+        let hash = |entry: &Entry<K, N>| self.hasher.hash_one(&*entry.name);
+        self.entries.iter_mut().for_each(|entry| entry.present = [0.0; N]);
         for (name, figures) in reading {
-            match self.position(&name) {
-                Some(index) => (self.0[index].present, self.0[index].last_seen_ms) = (figures, tick.time_ms),
-                None => new.push(Entry::new(name, figures, tick.time_ms)),
-            }
+            let place = self.entries.entry(self.hasher.hash_one(&*name), |entry| *entry.name == *name, hash);
+            let entry = place.or_insert_with(|| Entry::new(name, figures, tick.time_ms)).into_mut();
+            (entry.present, entry.last_seen_ms) = (figures, tick.time_ms);
         }
         // A series outlives the move of its subject to another broker, which has only the time after that.
-        self.0.retain(|it| it.last_seen_ms >= if it.series.is_some() { tick.horizon_ms } else { tick.time_ms });
-        if !new.is_empty() {
-            self.0.append(&mut new);
-            self.0.sort_by(|one, other| str::cmp(&one.name, &other.name));
-        }
-        self.0.shrink_to_fit();
+        self.entries.retain(|it| it.last_seen_ms >= if it.series.is_some() { tick.horizon_ms } else { tick.time_ms });
+        self.entries.shrink_to_fit(hash);
         self.extend_series(tick);
     }
 
     fn extend_series(&mut self, tick: Tick) {
-        for entry in &mut self.0 {
+        for entry in &mut self.entries {
             entry.weight = entry.weight * DECAY + entry.present.iter().sum::<f32>();
         }
-        let mut claimants: Vec<_> = self.0.iter_mut().filter(|it| it.is_active() || it.series.is_some()).collect();
+        let mut claimants: Vec<_> =
+            self.entries.iter_mut().filter(|it| it.is_active() || it.series.is_some()).collect();
         if claimants.len() > MAX_SERIES {
             claimants.select_nth_unstable_by(MAX_SERIES, |one, other| other.claim().total_cmp(&one.claim()));
             for entry in claimants.drain(MAX_SERIES..) {

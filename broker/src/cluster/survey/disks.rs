@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use weir_insight::next_record::NextRecord;
 use weir_protocol::ids::Offset;
 use weir_storage::manager::usable_bytes;
@@ -19,6 +19,8 @@ use crate::process::lazy_thread::LazyHandle;
 /// Longest wait for disks. What they tell later is lost. Another broker that asks for the times of records gives up after
 /// a second, and must get the rest of its answer before.
 const PATIENCE: Duration = Duration::from_millis(500);
+/// Time for which outcomes pile up. A wake-up for each would cost more than a read from the page cache.
+const GATHERING: Duration = Duration::from_millis(1);
 /// Most threads that read from a directory. A read that hangs keeps its thread until it ends.
 const THREADS_PER_DIRECTORY: usize = 8;
 
@@ -104,8 +106,10 @@ impl Disks {
 async fn outcomes<T>(mut receiver: mpsc::UnboundedReceiver<T>) -> Vec<T> {
     let mut outcomes = Vec::new();
     let all = async {
-        while let Some(outcome) = receiver.recv().await {
-            outcomes.push(outcome);
+        while receiver.recv_many(&mut outcomes, usize::MAX).await > 0 {
+            if !receiver.is_closed() {
+                sleep(GATHERING).await;
+            }
         }
     };
     // Without the rest if that takes too long.

@@ -56,7 +56,7 @@ impl Leaders {
 
     /// Answers questions about partitions that this broker leads.
     async fn answer(&self, questions: Vec<Question>, disks: &Disks) -> Vec<(Question, Answer)> {
-        let (mut ends, mut behind) = (Vec::new(), Vec::new());
+        let (mut ends, mut behind) = (Vec::with_capacity(questions.len()), Vec::with_capacity(questions.len()));
         for question in &questions {
             let partition = self.partitions.get(question.partition.0, question.partition.1);
             let end = partition.as_ref().and_then(|partition| partition.surveyed_end(question.isolation));

@@ -26,8 +26,12 @@ impl Scope {
         self.group.is_none() && self.topics.is_none()
     }
 
+    pub(super) fn has_group(&self, group: &str) -> bool {
+        self.group.as_ref().is_none_or(|it| it == group)
+    }
+
     pub(super) fn has(&self, group: &str, topic: &str) -> bool {
-        self.group.as_ref().is_none_or(|it| it == group) && self.topics.as_ref().is_none_or(|it| it.contains(topic))
+        self.has_group(group) && self.topics.as_ref().is_none_or(|it| it.contains(topic))
     }
 }
 
@@ -40,7 +44,12 @@ pub(super) fn groups(
 ) -> Vec<Group> {
     let mut lags: AHashMap<&str, Vec<TopicLag>> = AHashMap::new();
     for committed in committed {
-        lags.entry(&committed.group).or_default().push(topic_lag(committed, known, now_ms, scope.group.is_some()));
+        lags.entry(&committed.group).or_insert_with(|| Vec::with_capacity(1)).push(topic_lag(
+            committed,
+            known,
+            now_ms,
+            scope.group.is_some(),
+        ));
     }
     let group = |summary: GroupSummary| {
         let mut topics = lags.remove(summary.id.as_str()).unwrap_or_default();

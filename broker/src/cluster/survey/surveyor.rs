@@ -92,6 +92,9 @@ impl Surveyor {
     fn committed(&self, image: &MetadataImage, scope: &Scope, deadline: Instant) -> Vec<Committed> {
         let mut committed = Vec::new();
         self.groups.for_each_with_offsets(deadline, |group, topics| {
+            if !scope.has_group(group) {
+                return;
+            }
             for (name, partitions) in topics.iter().filter(|(name, _)| scope.has(group, name)) {
                 let Some(topic) = image.topic_by_name(name) else { continue };
                 let offsets = partitions.iter().filter(|(_, offset)| !offset.is_of_another_topic(topic.id));
@@ -99,12 +102,15 @@ impl Surveyor {
                 let offsets = offsets.filter(|(_, offset)| offset.value.offset >= 0);
                 let offsets =
                     offsets.map(|(index, offset)| (PartitionIndex(*index), Progress::at(Offset(offset.value.offset))));
+                // `collect` would leave room for four, and there may be many groups with one.
+                let mut partitions = Vec::with_capacity(partitions.len());
+                partitions.extend(offsets);
                 committed.push(Committed {
                     group: group.clone(),
                     topic: topic.clone(),
                     is_share_group: false,
                     isolation: Isolation::ReadUncommitted,
-                    partitions: offsets.collect(),
+                    partitions,
                 });
             }
         });
