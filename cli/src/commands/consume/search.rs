@@ -30,7 +30,7 @@ const RECORDS_AT_A_TIME: u64 = 10_000;
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 /// Longest wait for an output that has paused, after Ctrl-C.
 const LAST_PRINT_TIMEOUT: Duration = Duration::from_secs(5);
-const HEADING: &str = "Search (on the brokers; from earliest to the present end, committed records only)";
+const HEADING: &str = "Search on the brokers";
 
 /// Any of these options makes the command a search.
 #[derive(Debug, Default, PartialEq, Args)]
