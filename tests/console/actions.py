@@ -31,12 +31,14 @@ def command(line):
 
 def topic(cluster, name):
     cluster.weir("topic", "create", name)
+    cluster.settle()
     cluster.produce(name, ["one"])
 
 
 def dead_letter_topic(cluster, name):
     cluster.weir("topic", "create", f"{name}-origin")
     cluster.weir("topic", "create", name)
+    cluster.settle()
     origin = {"topic": f"{name}-origin", "partition": "0", "offset": "0"}
     cluster.produce(name, [{"value": "one", "headers": {f"__connect.errors.{key}": it for key, it in origin.items()}}])
 
@@ -48,6 +50,7 @@ def group(cluster, name):
 
 def queue(cluster, name):
     cluster.weir("queue", "create", name)
+    cluster.settle()
     cluster.produce(name, ["one"])
 
 

@@ -80,6 +80,7 @@ def slow_move(cluster, topic):
     cluster.settle()
     cluster.produce(topic, [bytes(200_000)] * 40)
     cluster.weir("partition", "move", f"{topic}-0=1,3")
+    cluster.settle()
 
 
 @contextmanager
@@ -92,6 +93,7 @@ def one_of_each(cluster, name):
     for schema in ('"int"', '"long"'):
         register(cluster, f"{name}-value", schema)
     producer = open_transaction(cluster, name, name)
+    cluster.settle()
     user = cluster.admin.name if cluster.admin else "ANONYMOUS"
     yield all_called(name, queue=f"{name}-queue", subject=f"{name}-value", user=user)
     producer.purge()

@@ -29,6 +29,8 @@ def cluster(module_cluster, tmp_path_factory):
     with closing(shop.Shop(cluster)) as busy:
         for _ in range(4):
             busy.step()
+        for group, *_ in shop.MEMBERS:
+            eventually(lambda group=group: cluster.visitor().get(f"groups/{group}").status == 200 or busy.step())
         yield cluster
 
 
@@ -148,6 +150,7 @@ def test_a_topic_is_created_written_to_and_deleted(tab, cluster):
     follow(tab, "Topics", "Create a topic")
     tab.locator("input[name=name]").fill(topic)
     submit(tab, f"weir topic create {topic}")
+    cluster.settle()
     follow(tab, "Write a record")
     tab.locator("[name=value]").fill(value)
     submit(tab, value)

@@ -174,9 +174,9 @@ def test_a_failed_login_is_listed_without_its_secret(secured):
     user, secret = secured.user(), unique("secret")
     for login in (User(user.name, secret), User(secret, user.name)):
         assert secured.weir("topic", "list", user=login, check=False).returncode != 0
-    assert secured.visitor().get("clients/refusals", q=user.name).rows("refusals")[0]["Cause"] == "wrong password"
-    told = secured.weir("client", "refusals", "-o", "json")
-    assert "no such user" in told and secret not in told
+    eventually(lambda: secured.visitor().get("clients/refusals", q=user.name).rows("refusals")[0]["Cause"] == "wrong password")
+    told = eventually(lambda: "no such user" in (told := secured.weir("client", "refusals", "-o", "json")) and told)
+    assert secret not in told
     assert secured.json("client", "refusals", user=user) == []
 
 

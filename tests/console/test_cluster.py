@@ -1,5 +1,6 @@
 """The overview, the history behind its charts, brokers and moves."""
 
+import re
 import time
 
 import pytest
@@ -100,7 +101,7 @@ def test_a_user_with_one_topic_sees_it_alone_and_is_denied_nothing(secured):
     assert [row["Topic"] for row in page.rows("topics")] == [mine] and page.facts["Topics"] == "1"
     assert other not in page.html and group not in page.html and "On disks" not in page
     assert page.texts("#zones h3") == ["zone-a", "zone-b", "zone-c"] and not page.select("#zones a")
-    assert user.name not in admin.get("clients/refusals")
+    assert admin.get("clients/refusals", q=user.name).rows("refusals") == []
 
 
 def test_a_broker_shows_its_role_directories_and_settings(secured):
@@ -120,7 +121,7 @@ def test_a_move_is_watched_and_called_off_and_a_broker_that_is_down_is_named(new
     slow_move(cluster, "orders")
     [move] = eventually(lambda: visitor.get("moves").rows("moves"))
     assert (move["Partition"], move["From"], move["To"]) == ("orders-0", "brokers 1, 2", "brokers 1, 3")
-    eventually(lambda: int(visitor.get("moves").rows("moves")[0]["Copied"].removesuffix(" %")) < 100)
+    eventually(lambda: re.fullmatch(r"\d\d? %", visitor.get("moves").rows("moves")[0]["Copied"]))
     eventually(lambda: "1 partition on the move" in visitor.get())
     eventually(lambda: visitor.get("brokers").rows("brokers")[2]["State"] == "in service")
     # Two brokers have 8 MB each, so only their sum is that large.
@@ -133,7 +134,7 @@ def test_a_move_is_watched_and_called_off_and_a_broker_that_is_down_is_named(new
     assert "weir cluster unregister 3" in page.texts("#health code")
     eventually(lambda: visitor.get().texts(".tile.down strong") == ["Broker 3"])
     eventually(lambda: visitor.get("brokers").rows("brokers")[2]["State"] == "down")
-    assert all("Broker 3 is down" in visitor.get(path) for path in ("brokers/3", "brokers/3/settings"))
+    eventually(lambda: all("Broker 3 is down" in visitor.get(path) for path in ("brokers/3", "brokers/3/settings")))
 
     form = eventually(lambda: visitor.get("moves").link("Cancel"))
     assert visitor.get(form).commands == ["weir partition cancel orders-0"]

@@ -129,8 +129,10 @@ def test_every_page_that_a_link_leads_to_keeps_hostile_texts_harmless(cluster):
     ],
 )
 def test_markup_is_shown_as_text(cluster, path):
-    page = cluster.visitor().get(path.format(segment(HOSTILE), segment(SUBJECT)))
-    assert page.status == 200 and "<script>evil()" in page
+    # A page leaves out the records that it cannot read in time.
+    address = path.format(segment(HOSTILE), segment(SUBJECT))
+    page = eventually(lambda: "<script>evil()" in (page := cluster.visitor().get(address)) and page)
+    assert page.status == 200
 
 
 @pytest.mark.parametrize("route", ROUTES, ids=str)

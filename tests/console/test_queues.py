@@ -43,7 +43,7 @@ def test_a_queue_shows_the_record_that_blocks_it_and_what_that_waits_for(laptop,
 
     eventually(lambda: first_is("Waiting"))
     assert "has no consumers" in visitor.get(f"groups/{queue}")
-    assert visitor.get("queues", q=queue).rows("queues")[0]["Waiting"] == "1"
+    eventually(lambda: visitor.get("queues", q=queue).rows("queues")[0]["Waiting"] == "1")
     work = f"until [ -e {tmp_path}/go ]; do sleep 0.1; done; exit 1"
     with ThreadPoolExecutor() as pool:
         pool.submit(laptop.weir, "consume", "--queue", queue, "--max", 1, "--exec", work, check=False)
@@ -52,7 +52,7 @@ def test_a_queue_shows_the_record_that_blocks_it_and_what_that_waits_for(laptop,
         finally:
             (tmp_path / "go").touch()
         eventually(lambda: first_is("Delayed", "1 failure"))
-    assert f"got {queue} [0]" in visitor.get(f"queues/{queue}/rebalances")
+    eventually(lambda: f"got {queue} [0]" in visitor.get(f"queues/{queue}/rebalances"))
 
 
 @pytest.mark.complaint(9)
@@ -65,7 +65,7 @@ def test_the_dead_letters_of_a_queue_go_back_many_at_once_and_each_only_once(lap
     assert all("rejected" in row["Cause"] and "job-" in row["Value"] and row["State"] == "Dead" for row in rows)
     assert visitor.act(redrive, max="0").status == 400
     assert "sent 1 dead letter" in visitor.preview(redrive, max="1").run_command()
-    assert visitor.get(f"queues/{queue}").facts["Dead letters"] == "4"
+    eventually(lambda: visitor.get(f"queues/{queue}").facts["Dead letters"] == "4")
     assert "Sent 4 dead letters back" in visitor.act(redrive)
     assert "Sent 0 dead letters back" in visitor.act(redrive)
     assert sorted(record["value"] for record in records(laptop, queue)[5:]) == values

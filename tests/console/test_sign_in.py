@@ -139,6 +139,7 @@ def test_sessions_and_links_end_with_their_password_or_user(secured, change):
     assert open_link(by_link, secured.weir("console", user=user)).status == 303
     unused = secured.weir("console", user=user)
     secured.weir("user", *change, user.name)
+    secured.settle()
     eventually(lambda: not who(by_password))
     assert not who(by_link) and who(other) and open_link(secured.stranger(), unused).status == 401
 

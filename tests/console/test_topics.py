@@ -19,6 +19,7 @@ def create(cluster, topics):
     admin = AdminClient(cluster.config())
     for outcome in admin.create_topics(topics).values():
         outcome.result()
+    cluster.settle()
 
 
 def test_a_topic_counts_its_offsets_once_and_the_bytes_of_all_replicas(secured):
@@ -116,7 +117,7 @@ def test_a_tiered_topic_tells_its_size_in_the_bucket(new_cluster, tmp_path):
     topic, visitor = eventually(lambda: cluster.topic(settings={"remote.storage.enable": "true"})), cluster.visitor()
     cluster.produce(topic, [bytes(100_000)])
     eventually(lambda: listed(visitor, topic)["In bucket"] == "100 kB")
-    assert visitor.get(f"topics/{topic}").facts["To upload"] == "0 offsets"
+    eventually(lambda: visitor.get(f"topics/{topic}").facts["To upload"] == "0 offsets")
     assert "only in the bucket will be deleted" in visitor.preview(f"topics/{topic}/change", unset="remote.storage.enable")
 
 
