@@ -125,7 +125,12 @@ async fn topics(
     limit: Limit,
     may: Rights<'_>,
 ) -> (Answer<Arc<Metadata>>, Answer<BTreeMap<String, MinInsyncReplicas>>) {
-    let metadata = match limit.keep(admin.client().refresh(None, false)).await {
+    let mut metadata = limit.keep(admin.client().refresh(None, false)).await;
+    // A broker at its limit of connections answers this question, but closes the shared connection at the others.
+    if matches!(metadata, Err(NoAnswer::Closed(_))) {
+        metadata = limit.keep(admin.client().dedicated().refresh(None, false)).await;
+    }
+    let metadata = match metadata {
         Ok(metadata) => metadata,
         Err(error) => return (Err(error.clone()), Err(error)),
     };
