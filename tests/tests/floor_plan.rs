@@ -168,7 +168,10 @@ fn a_crate_depends_only_on_crates_before_it() {
 
 #[test]
 fn services_are_only_clients_and_schemas_need_no_other_crate() {
-    assert_eq!(dependencies("services"), ["protocol", "client", "schema"]);
+    assert_eq!(dependencies("services"), ["protocol", "client", "schema", "insight", "admin"]);
+    // The checks of health use the controller's rules for zones and moves.
+    assert_eq!(dependencies("admin"), ["protocol", "client", "controller", "insight", "schema"]);
+    assert_eq!(dependencies("insight"), ["protocol"]);
     assert_eq!(dependencies("schema"), [""; 0]);
 }
 

@@ -324,7 +324,7 @@ fn a_shell_completes_commands_and_the_names_of_the_cluster() {
         let output = command(&[("_WEIR_COMPLETE", "bash")], "--").args([line, last]).output();
         CommandOutput::from(output.expect("weir starts"))
     };
-    complete("weir cons").printed("consume\n");
+    complete("weir cons").printed("console\nconsume\n");
     complete("weir topic alter orders --set retention.m").printed("retention.ms=\n");
     complete("weir topic alter orders --unset retention.m").printed("retention.ms\n");
     complete("weir topic list --output=js").printed("json\n");
