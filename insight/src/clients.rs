@@ -4,6 +4,7 @@
 //! up the brokers, both with a [`Census`].
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::IpAddr;
@@ -221,14 +222,39 @@ impl Flows {
 
 /// Adds up clients by their identity.
 #[derive(Default)]
-pub struct Census(HashMap<Identity, Client>);
+pub struct Census(HashMap<Identity, Sum>);
+
+/// The connections of one identity.
+struct Sum {
+    client: Client,
+    /// The writes and the reads of all but the first. In [`Flows`], each new topic would move thousands of others.
+    further: [BTreeMap<Option<Arc<str>>, Flow>; 2],
+}
+
+impl Sum {
+    fn add(&mut self, mut other: Client) {
+        for (sums, flows) in self.further.iter_mut().zip([&mut other.writes, &mut other.reads]) {
+            for flow in flows.0.drain(..) {
+                sums.entry(flow.topic.clone()).and_modify(|sum| sum.add(&flow)).or_insert(flow);
+            }
+        }
+        self.client.add(other);
+    }
+
+    fn finish(self) -> Client {
+        let Self { mut client, further: [writes, reads] } = self;
+        client.writes.extend(writes.into_values());
+        client.reads.extend(reads.into_values());
+        client
+    }
+}
 
 impl Extend<Client> for Census {
     fn extend<I: IntoIterator<Item = Client>>(&mut self, clients: I) {
         for client in clients {
             match self.0.entry(client.identity.clone()) {
                 Entry::Occupied(known) => known.into_mut().add(client),
-                Entry::Vacant(new) => drop(new.insert(client)),
+                Entry::Vacant(new) => drop(new.insert(Sum { client, further: Default::default() })),
             }
         }
     }
@@ -237,12 +263,12 @@ impl Extend<Client> for Census {
 impl Census {
     /// The clients: throttled ones first, then the busiest, and last those that have left.
     pub fn ranked(self) -> Vec<Client> {
-        let mut clients = Vec::from_iter(self.0);
-        clients.sort_by_cached_key(|(identity, it)| {
+        let mut clients = Vec::from_iter(self.0.into_values().map(Sum::finish));
+        clients.sort_by_cached_key(|it| {
             let rate = it.writes.total().bytes_per_second + it.reads.total().bytes_per_second;
-            (it.connections == 0, it.throttled_by.is_empty(), Reverse(rate), identity.clone())
+            (it.connections == 0, it.throttled_by.is_empty(), Reverse(rate), it.identity.clone())
         });
-        clients.into_iter().map(|(_, client)| client).collect()
+        clients
     }
 }
 
