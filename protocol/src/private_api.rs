@@ -91,11 +91,13 @@ pub enum PrivateApi {
     Search = 20_016,
     /// A link that signs its caller in to the console once.
     SignIn = 20_017,
+    /// A command or a question about deliveries. The crate `delivery` has its bodies.
+    Deliveries = 20_018,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -114,6 +116,7 @@ impl PrivateApi {
         Self::Rebalances,
         Self::Search,
         Self::SignIn,
+        Self::Deliveries,
     ];
 
     /// The API with this key.

@@ -1,0 +1,14 @@
+//! Records as rows, rows as Parquet, and the metadata of Iceberg. No socket, no clock, no async runtime.
+//!
+//! A room imports only rooms above it in this table.
+//!
+//! | room | owns |
+//! |---|---|
+//! | `types` | the types of columns, and how a table's columns may change |
+//! | `mask` | the fields that are left out or hashed |
+//! | `entry` | a record with its schemas |
+//! | `columns` | values in memory, with Parquet's levels |
+//! | `rows` | from records to columns. The mapping of types is a format |
+//! | `parquet` | data files: writing and merging |
+//! | `iceberg` | metadata, manifests and snapshots of format 2; the choice of files to merge and to remove |
+
