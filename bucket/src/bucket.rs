@@ -10,6 +10,7 @@ use crate::blocks::{self, Decoder, HEADER_BYTES, RingKey};
 use crate::buffers::Buffers;
 use crate::config::BucketConfig;
 use crate::error::BucketError;
+use crate::folder::{FILES_FOLDER, TABLES_FOLDER};
 use crate::ring::{self, KeyWrap, Ring, RingKeys};
 use crate::store::{Download, Entry, MAX_DELETED, Store, retrying};
 
@@ -120,7 +121,7 @@ impl Bucket {
         folder: &str,
         pick: impl Fn(Listed) -> Option<T> + Clone + Send + Sync + 'static,
     ) -> Result<Vec<T>, BucketError> {
-        let pick = move |Entry { name, size }| pick(Listed { name, size });
+        let pick = move |Entry { name, size, .. }| pick(Listed { name, size });
         let mut picked = retrying(|| self.store.list(folder.trim_end_matches('/'), pick.clone())).await?;
         picked.sort_unstable();
         Ok(picked)
@@ -133,10 +134,10 @@ impl Bucket {
         Ok(folders)
     }
 
-    /// The top folders that are not the bucket's own. That of a cluster has its id as its name.
+    /// The top folders that hold neither keys nor deliveries. That of a cluster has its id as its name.
     pub async fn clusters(&self) -> Result<Vec<String>, BucketError> {
         let mut folders = self.folders("").await?;
-        folders.retain(|folder| ![ring::FOLDER, CHECK_FOLDER].contains(&folder.as_str()));
+        folders.retain(|folder| ![ring::FOLDER, CHECK_FOLDER, TABLES_FOLDER, FILES_FOLDER].contains(&folder.as_str()));
         Ok(folders)
     }
 

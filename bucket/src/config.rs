@@ -28,8 +28,7 @@ impl BucketConfig {
                 let whole: PathBuf = std::path::absolute(path).as_ref().unwrap_or(path).components().collect();
                 format!("file://{}", whole.display())
             }
-            Self::S3(config) if config.prefix.is_empty() => format!("s3://{}", config.bucket),
-            Self::S3(config) => format!("s3://{}/{}", config.bucket, config.prefix),
+            Self::S3(config) => config.url(),
         }
     }
 }
@@ -57,6 +56,13 @@ pub struct S3Config {
     pub payload_check: PayloadCheck,
     /// The longest silence of the store within a request.
     pub timeout: Duration,
+}
+
+impl S3Config {
+    pub(crate) fn url(&self) -> String {
+        let Self { bucket, prefix, .. } = self;
+        if prefix.is_empty() { format!("s3://{bucket}") } else { format!("s3://{bucket}/{prefix}") }
+    }
 }
 
 /// How the store can tell that an upload has arrived unchanged.

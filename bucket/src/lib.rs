@@ -3,6 +3,7 @@
 //! | module | owns |
 //! |---|---|
 //! | `bucket` | [`Bucket`]: puts, reads, lists and deletes objects; a few quick retries |
+//! | `folder` | [`Folder`]: plain objects for other programs, such as tables |
 //! | `blocks` | the stored form of an object: blocks that verify by themselves, in the clear or encrypted |
 //! | `buffers` | memory for large objects, which is used again |
 //! | `ring` | the keys under `keys/`, from which the key of each object is derived |
@@ -19,6 +20,7 @@ mod buffers;
 mod check;
 mod config;
 mod error;
+mod folder;
 pub mod layout;
 mod ring;
 mod store;
@@ -30,4 +32,6 @@ pub use buffers::Buffers;
 pub use check::{Step, TRIAL_BYTES, Trial};
 pub use config::{Authorization, BucketConfig, CredentialSource, Keys, PayloadCheck, S3Config};
 pub use error::{BucketError, Fault};
+pub use folder::{FILES_FOLDER, Folder, Stored, TABLES_FOLDER};
 pub use ring::{KeyWrap, RingKeys};
+pub use store::Signer;

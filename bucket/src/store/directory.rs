@@ -219,7 +219,7 @@ fn visit_files(root: &Path, folder: String, most: usize, mut visit: impl FnMut(E
                 folders.push(name);
                 continue;
             }
-            visit(Entry { name, size: metadata.len() });
+            visit(Entry { name, size: metadata.len(), modified: metadata.modified()? });
             count += 1;
             if count == most {
                 return Ok(count);

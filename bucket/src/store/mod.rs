@@ -9,17 +9,19 @@ mod directory;
 mod s3;
 
 use std::ops::Range;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
 use object_store::path::Path;
+use weir_client::http::HttpClient;
 
-use crate::config::BucketConfig;
+use crate::config::{BucketConfig, S3Config};
 use crate::error::{BucketError, Fault, StoreError};
 use directory::Directory;
 use s3::S3;
+pub use s3::Signer;
 
 /// The most objects in one listing.
 const MAX_LISTED: usize = 10_000_000;
@@ -31,6 +33,7 @@ pub(crate) const MAX_DELETED: usize = 1000;
 pub(crate) struct Entry {
     pub(crate) name: String,
     pub(crate) size: u64,
+    pub(crate) modified: SystemTime,
 }
 
 /// The stored bytes of an object or a range, as they arrive.
@@ -58,6 +61,10 @@ impl Store {
             BucketConfig::S3(config) => Kind::S3(S3::open(config)?),
         };
         Ok(Self { url: config.url(), kind })
+    }
+
+    pub(crate) fn open_over(config: &S3Config, client: HttpClient) -> Result<Self, BucketError> {
+        Ok(Self { url: config.url(), kind: Kind::S3(S3::open_over(config, client)?) })
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -194,7 +201,7 @@ where
 }
 
 /// A name stays below the prefix, and means the same in every store.
-fn check_name(name: &str) -> Result<(), BucketError> {
+pub(crate) fn check_name(name: &str) -> Result<(), BucketError> {
     if !name.is_empty() && Path::parse(name).is_ok_and(|path| path.as_ref() == name) {
         return Ok(());
     }

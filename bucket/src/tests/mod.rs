@@ -2,6 +2,7 @@
 
 mod credentials;
 mod directory;
+mod folder;
 mod keys;
 mod s3;
 mod stand_in;

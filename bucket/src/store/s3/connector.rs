@@ -11,8 +11,7 @@ use object_store::client::{
     self, HttpConnector, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService,
 };
 use parking_lot::Mutex;
-use weir_client::TlsConfig;
-use weir_client::http::{HttpClient, HttpError, Incoming, Limits, Method};
+use weir_client::http::{HttpClient, HttpError, Incoming, Method};
 
 use super::refusal::{self, Refusal};
 use crate::config::S3Config;
@@ -21,7 +20,7 @@ use crate::error::{Fault, StoreError};
 /// Enough for the ranges that readers fetch at once.
 const MAX_IDLE_CONNECTIONS: usize = 64;
 /// The limit for an answer that is no object: a page of a listing, or an error.
-const MAX_DOCUMENT_BYTES: usize = 16 * 1024 * 1024;
+pub(super) const MAX_DOCUMENT_BYTES: usize = 16 * 1024 * 1024;
 
 #[derive(Clone, Debug)]
 pub(super) struct Connector(Arc<Shared>);
@@ -36,10 +35,9 @@ struct Shared {
 }
 
 impl Connector {
-    pub(super) fn new(config: &S3Config, tls: Option<TlsConfig>) -> Self {
-        let limits = Limits { max_body_bytes: MAX_DOCUMENT_BYTES, timeout: config.timeout };
+    pub(super) fn new(config: &S3Config, client: HttpClient) -> Self {
         Self(Arc::new(Shared {
-            client: HttpClient::new(tls, config.proxies.clone(), limits).keeping_idle(MAX_IDLE_CONNECTIONS),
+            client: client.keeping_idle(MAX_IDLE_CONNECTIONS),
             address: config.endpoint.origin().ascii_serialization(),
             region: config.region.clone(),
             clock_ahead_s: Mutex::new(None),
@@ -92,7 +90,7 @@ impl Connector {
     fn unanswered(&self, error: &HttpError) -> StoreError {
         let address = &self.0.address;
         let (fault, what) = match error {
-            HttpError::Connect(_) => (Fault::Away, "cannot be reached"),
+            HttpError::Connect(_) | HttpError::LinkLocal => (Fault::Away, "cannot be reached"),
             HttpError::Protocol(_) | HttpError::Late(_) => (Fault::Away, "does not answer"),
             HttpError::Tls(_) => (Fault::Tls, "fails in the TLS handshake"),
             HttpError::BrokenOff | HttpError::Stalled => (Fault::CutBody, "has sent only a part of its answer"),

@@ -6,15 +6,17 @@
 //! | `connector` | the requests of `object_store`, on the node's HTTP client |
 //! | `refusal` | the meaning of a store's errors |
 //! | `credentials` | keys from their source, renewed in time |
+//! | `signer` | signatures with such keys for other services |
 
 mod connector;
 mod credentials;
 mod refusal;
+mod signer;
 
 use std::error::Error;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -22,13 +24,14 @@ use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
 use object_store::path::Path;
 use object_store::{GetOptions, GetRange, ObjectStore, PutOptions, RetryConfig};
 use weir_client::TlsConfig;
-use weir_client::http::{Url, system_authorities};
+use weir_client::http::{HttpClient, Limits, Url, system_authorities};
 
 use super::{Entry, MAX_LISTED, Stream, too_many_objects};
 use crate::config::{PayloadCheck, S3Config};
 use crate::error::{BucketError, Fault, StoreError};
-use connector::Connector;
+use connector::{Connector, MAX_DOCUMENT_BYTES};
 use credentials::Credentials;
+pub use signer::Signer;
 
 /// The limit for all pages of a listing together.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -48,7 +51,12 @@ impl std::fmt::Debug for S3 {
 
 impl S3 {
     pub(super) fn open(config: &S3Config) -> Result<Self, BucketError> {
-        let connector = Connector::new(config, trust(config, &config.endpoint)?);
+        let limits = Limits { max_body_bytes: MAX_DOCUMENT_BYTES, timeout: config.timeout };
+        Self::open_over(config, HttpClient::new(trust(config, &config.endpoint)?, config.proxies.clone(), limits))
+    }
+
+    pub(super) fn open_over(config: &S3Config, client: HttpClient) -> Result<Self, BucketError> {
+        let connector = Connector::new(config, client);
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(&config.bucket)
             .with_region(&config.region)
@@ -96,7 +104,9 @@ impl S3 {
                 // Some tools write an empty object with the name of a folder.
                 let is_below = object.location != folder && object.location.prefix_matches(&folder);
                 let name = object.location.as_ref().strip_prefix(&self.prefix).filter(|_| is_below);
-                picked.extend(name.and_then(|name| pick(Entry { name: name.to_owned(), size: object.size })));
+                let modified =
+                    UNIX_EPOCH + Duration::from_millis(object.last_modified.timestamp_millis().max(0) as u64);
+                picked.extend(name.and_then(|name| pick(Entry { name: name.to_owned(), size: object.size, modified })));
             }
             Ok(picked)
         })

@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 use weir_broker::config::BrokerConfig;
 use weir_broker::config::encryption::key_wrap;
 use weir_bucket::layout::{Contained, HEADER_BYTES, LayoutError, Manifest, contents_range, decode_contents};
-use weir_bucket::{Bucket, BucketConfig, BucketError, Fault};
+use weir_bucket::{Bucket, BucketConfig, BucketError, FILES_FOLDER, Fault, TABLES_FOLDER};
 use weir_protocol::bucket::ObjectId;
 
 use super::keys::{GIVE_KEYS, Keys};
@@ -200,9 +200,10 @@ fn read_manifests(content: &Bytes, manifests: &mut Vec<(usize, Manifest)>) -> Re
     Ok(())
 }
 
-/// The folder below the cluster's in the name of an object.
+/// The folder below the cluster's in the name of an object; `None` for an object of a delivery.
 fn folder_of(name: &str) -> Option<&str> {
-    name.split('/').nth(1)
+    let (top, rest) = name.split_once('/')?;
+    rest.split('/').next().filter(|_| ![TABLES_FOLDER, FILES_FOLDER].contains(&top))
 }
 
 /// Whether `path` is a cluster's folder of data objects or of manifests.
@@ -218,6 +219,11 @@ fn children(path: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_files_of_a_delivery_named_data_are_no_data_objects() {
+        assert_eq!((folder_of("id/data/a"), folder_of("files/data/a")), (Some(DATA), None));
+    }
 
     #[test]
     fn a_url_names_a_bucket_or_one_object() {

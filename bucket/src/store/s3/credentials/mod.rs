@@ -58,15 +58,19 @@ impl Credentials {
                 (trust(config, url)?, Proxies::default())
             }
         };
-        let state = State { current: Err(StoreError::Missing), expires_s: i64::MIN, ask_again_s: i64::MIN };
-        Ok(Self {
-            source: config.credentials.clone(),
-            client: HttpClient::new(tls, proxies, LIMITS),
-            state: state.into(),
-        })
+        Ok(Self::asking(config.credentials.clone(), HttpClient::new(tls, proxies, LIMITS)))
     }
 
-    async fn current(&self) -> Result<Arc<AwsCredential>, StoreError> {
+    pub(super) fn fixed(keys: Keys) -> Self {
+        Self::asking(CredentialSource::Keys(keys), HttpClient::new(None, Proxies::default(), LIMITS))
+    }
+
+    fn asking(source: CredentialSource, client: HttpClient) -> Self {
+        let state = State { current: Err(StoreError::Missing), expires_s: i64::MIN, ask_again_s: i64::MIN };
+        Self { source, client, state: state.into() }
+    }
+
+    pub(super) async fn current(&self) -> Result<Arc<AwsCredential>, StoreError> {
         let mut state = self.state.lock().await;
         if now_s() >= state.ask_again_s {
             let outcome = sources::ask(&self.source, &self.client).await.map_err(|cause| {

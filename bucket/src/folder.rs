@@ -1,0 +1,154 @@
+//! Plain objects for other programs to read: tables and files. They are stored as they are given, never in blocks and
+//! never encrypted.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use bytes::{Bytes, BytesMut};
+use weir_client::http::HttpClient;
+
+use crate::config::{BucketConfig, S3Config};
+use crate::error::BucketError;
+use crate::store::{Entry, MAX_DELETED, Store, check_name, retrying};
+
+/// The folder of tables below `bucket.url`.
+pub const TABLES_FOLDER: &str = "tables";
+/// The folder of delivered files below `bucket.url`.
+pub const FILES_FOLDER: &str = "files";
+
+/// A folder in S3 or in a directory. Cheap to clone. Names are relative to it, and cannot lead out of it.
+#[derive(Clone, Debug)]
+pub struct Folder {
+    store: Arc<Store>,
+    /// The way from the store's top, with a slash at its end unless it is empty.
+    prefix: Arc<str>,
+    url: Arc<str>,
+}
+
+/// A plain object in a listing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stored {
+    /// Its name, as [`Folder::get`] takes it.
+    pub name: String,
+    /// Its size in bytes.
+    pub size: u64,
+    /// The time since it was written, by the store's clock.
+    pub age: Duration,
+}
+
+impl Folder {
+    /// Prepares the connections, and asks the store nothing.
+    pub fn open(config: &BucketConfig) -> Result<Self, BucketError> {
+        Store::open(config).map(Self::top_of)
+    }
+
+    /// The same with the caller's client, whose trust, proxies and timeout take the place of those in `config`.
+    pub fn open_over(config: &S3Config, client: HttpClient) -> Result<Self, BucketError> {
+        Store::open_over(config, client).map(Self::top_of)
+    }
+
+    fn top_of(store: Store) -> Self {
+        Self { url: store.url().into(), prefix: "".into(), store: Arc::new(store) }
+    }
+
+    /// A folder below this one, on the same connections.
+    pub fn below(&self, name: &str) -> Result<Self, BucketError> {
+        check_name(name)?;
+        let prefix = format!("{}/", self.path(name)).into();
+        Ok(Self { store: self.store.clone(), prefix, url: self.url_of(name).into() })
+    }
+
+    /// `s3://bucket/folder` or `file:///folder`, without a slash at its end. Nothing is escaped, as in Iceberg.
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// The URL of an object.
+    pub fn url_of(&self, name: &str) -> String {
+        format!("{}/{name}", self.url)
+    }
+
+    /// The name of the object at `url`, if that lies below this folder. Hadoop's spellings are understood too.
+    pub fn name_of<'a>(&self, url: &'a str) -> Option<&'a str> {
+        let (scheme, own) = self.url.split_once("://")?;
+        let spellings = if scheme == "file" { ["file://", "file:", ""] } else { ["s3://", "s3a://", "s3n://"] };
+        let path = spellings.into_iter().find_map(|start| url.strip_prefix(start))?;
+        path.strip_prefix(own)?.strip_prefix('/').filter(|name| check_name(name).is_ok())
+    }
+
+    /// Stores an object durably. A reader sees all of it or nothing. After an error it may exist all the same.
+    pub async fn put(&self, name: &str, content: Bytes) -> Result<(), BucketError> {
+        self.put_joined(name, vec![content]).await
+    }
+
+    /// The same for content that lies in pieces.
+    pub async fn put_joined(&self, name: &str, mut pieces: Vec<Bytes>) -> Result<(), BucketError> {
+        pieces.retain(|piece| !piece.is_empty());
+        let path = self.path(name);
+        retrying(|| self.store.put(&path, pieces.clone())).await
+    }
+
+    /// A whole object. One of more than `max_bytes` is refused before it is read.
+    pub async fn get(&self, name: &str, max_bytes: u64) -> Result<Bytes, BucketError> {
+        let path = self.path(name);
+        retrying(|| self.read(&path, None, max_bytes)).await
+    }
+
+    /// Exactly these bytes of an object. The object counts as damaged if it ends before them.
+    pub async fn get_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
+        let (path, size) = (self.path(name), range.end - range.start);
+        let content = retrying(|| self.read(&path, Some(range.clone()), size)).await?;
+        if (content.len() as u64) < size {
+            return Err(BucketError::damaged(&path, "it ends before the range that is read"));
+        }
+        Ok(content)
+    }
+
+    /// All objects below `folder`, at any depth, sorted by name. This folder itself is `""`.
+    pub async fn list(&self, folder: &str) -> Result<Vec<Stored>, BucketError> {
+        let (path, now) = (self.path(folder), SystemTime::now());
+        let mut entries = retrying(|| self.store.list(path.trim_end_matches('/'), Some)).await?;
+        entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        entries.dedup_by(|one, other| one.name == other.name);
+        // A store whose clock is behind must not make a new object look abandoned.
+        let behind = Duration::from_secs(self.store.clock_ahead_s().unwrap_or(0).min(0).unsigned_abs());
+        let stored = |Entry { name, size, modified }| {
+            let age = now.duration_since(modified).unwrap_or_default().saturating_sub(behind);
+            Some(Stored { name: name.strip_prefix(&*self.prefix)?.to_owned(), size, age })
+        };
+        Ok(entries.into_iter().filter_map(stored).collect())
+    }
+
+    /// Deletes objects. A missing one is no error.
+    pub async fn delete(&self, names: &[String]) -> Result<(), BucketError> {
+        for names in names.chunks(MAX_DELETED) {
+            let paths: Vec<_> = names.iter().map(|name| self.path(name)).collect();
+            retrying(|| self.store.delete(&paths)).await?;
+        }
+        Ok(())
+    }
+
+    fn path(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
+    }
+
+    async fn read(&self, path: &str, range: Option<Range<u64>>, max_bytes: u64) -> Result<Bytes, BucketError> {
+        /// The most memory that is taken on the store's word alone.
+        const MAX_RESERVED_BYTES: u64 = 64 * 1024 * 1024;
+
+        let mut download = self.store.get(path, range).await?;
+        let size = download.left_bytes();
+        if size > max_bytes {
+            return Err(BucketError::damaged(path, format!("it has {size} bytes, and at most {max_bytes} are read")));
+        }
+        let mut content = BytesMut::with_capacity(size.min(MAX_RESERVED_BYTES) as usize);
+        while let Some(chunk) = download.next().await? {
+            content.extend_from_slice(&chunk);
+        }
+        Ok(content.freeze())
+    }
+}
