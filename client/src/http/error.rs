@@ -10,6 +10,9 @@ pub enum HttpError {
     /// No connection was made.
     #[error("{0}")]
     Connect(io::Error),
+    /// The address is refused, and was not dialled.
+    #[error("the address is link-local, or that of a cloud's metadata service")]
+    LinkLocal,
     /// The TLS handshake failed.
     #[error("{0}")]
     Tls(String),
@@ -51,6 +54,9 @@ impl From<reqwest::Error> for HttpError {
         let outermost: &(dyn Error + 'static) = &error;
         let causes = || std::iter::successors(Some(outermost), |error| cause(*error));
         let text = causes().last().unwrap_or(outermost).to_string();
+        if causes().any(|cause| matches!(cause.downcast_ref::<Self>(), Some(Self::LinkLocal))) {
+            return Self::LinkLocal;
+        }
         if !error.is_connect() {
             return Self::Protocol(text);
         }

@@ -7,10 +7,12 @@
 //! | file | owns |
 //! |---|---|
 //! | `proxies` | the choice between a proxy and a direct connection |
+//! | `link_local` | the addresses that a node does not call for a user |
 //! | `transfer` | requests and answers of many megabytes, which are streamed |
 //! | `error` | the reasons why a request has no answer |
 
 mod error;
+mod link_local;
 mod proxies;
 mod transfer;
 
@@ -28,6 +30,8 @@ use tokio::time::timeout;
 
 use crate::{SslKeys, TlsConfig};
 pub use error::HttpError;
+use link_local::JudgingResolver;
+pub use link_local::{names_link_local, resolve_unless_link_local};
 use proxies::Route;
 pub use proxies::{Proxies, ProxySettings, proxy_url};
 pub use reqwest::{Method, StatusCode, Url, header};
@@ -75,7 +79,8 @@ pub struct Response {
     pub status: StatusCode,
     /// The whole body.
     pub body: Bytes,
-    location: Option<HeaderValue>,
+    /// The headers.
+    pub headers: HeaderMap,
 }
 
 impl fmt::Debug for Response {
@@ -141,6 +146,8 @@ impl Exchange for Request {
 pub struct HttpClient {
     limits: Limits,
     max_idle_connections: usize,
+    refuses_link_local: bool,
+    connect_timeout: Option<Duration>,
     /// Takes the place of the host of every URL.
     socket: Option<PathBuf>,
     /// Without it, no server is trusted.
@@ -157,12 +164,33 @@ impl HttpClient {
     pub fn new(tls: Option<TlsConfig>, proxies: Proxies, limits: Limits) -> Self {
         let (direct, proxied, prefers_direct) = Default::default();
         let max_idle_connections = MAX_IDLE_CONNECTIONS;
-        Self { limits, max_idle_connections, socket: None, tls, proxies, direct, proxied, prefers_direct }
+        Self {
+            limits,
+            max_idle_connections,
+            refuses_link_local: false,
+            connect_timeout: None,
+            socket: None,
+            tls,
+            proxies,
+            direct,
+            proxied,
+            prefers_direct,
+        }
     }
 
     /// Keeps up to this many connections to a host, for a service that gets many requests at once.
     pub fn keeping_idle(self, max_idle_connections: usize) -> Self {
         Self { max_idle_connections, ..self }
+    }
+
+    /// Sets whether link-local addresses and metadata services are refused, for a service whose URL a user names.
+    pub fn refusing_link_local(self, refuses_link_local: bool) -> Self {
+        Self { refuses_link_local, ..self }
+    }
+
+    /// Bounds the time to connect, so that a host that drops packets is not taken for a slow one.
+    pub fn connecting_within(self, timeout: Duration) -> Self {
+        Self { connect_timeout: Some(timeout), ..self }
     }
 
     /// A client for the server on a Unix socket.
@@ -187,7 +215,7 @@ impl HttpClient {
             for _ in 0..=MAX_REDIRECTIONS {
                 request.url = without_credentials(request.url.clone());
                 let response = self.by_any_route(&request).await?;
-                match response.location.as_ref().filter(|_| response.status.is_redirection()) {
+                match response.headers.get(LOCATION).filter(|_| response.status.is_redirection()) {
                     Some(location) => request.url = redirected(&request.url, location)?,
                     None => return Ok(response),
                 }
@@ -208,6 +236,9 @@ impl HttpClient {
     }
 
     async fn by_any_route<E: Exchange>(&self, request: &E) -> Result<E::Answer, HttpError> {
+        if self.refuses_link_local && names_link_local(request.url()) {
+            return Err(HttpError::LinkLocal);
+        }
         match self.proxies.route(request.url()) {
             Route::Direct => self.exchange(request, false).await,
             Route::Exempt => self.exchange(request, false).await.map_err(|error| error.on_route("without the proxy")),
@@ -234,7 +265,7 @@ impl HttpClient {
             |outcome: &Result<E::Answer, HttpError>| outcome.as_ref().is_ok_and(|it| !E::may_be_of_proxy(it));
         let prefers_direct = self.prefers_direct.load(Ordering::Relaxed);
         let first = self.exchange(request, !prefers_direct).await;
-        if is_served(&first) {
+        if is_served(&first) || matches!(first, Err(HttpError::LinkLocal)) {
             return first;
         }
         let second = self.exchange(request, prefers_direct).await;
@@ -266,13 +297,17 @@ impl HttpClient {
             .pool_max_idle_per_host(self.max_idle_connections)
             .pool_idle_timeout(IDLE_TIMEOUT)
             .no_proxy();
-        if uses_proxy || self.proxies.of_scheme("http").is_some() {
+        if let Some(timeout) = self.connect_timeout {
+            builder = builder.connect_timeout(timeout);
+        } else if uses_proxy || self.proxies.of_scheme("http").is_some() {
             // The rest of the time is for the other route.
             builder = builder.connect_timeout(self.limits.timeout / 2);
         }
         if uses_proxy {
             let proxies = self.proxies.clone();
             builder = builder.proxy(Proxy::custom(move |url| proxies.of_scheme(url.scheme()).cloned()));
+        } else if self.refuses_link_local {
+            builder = builder.dns_resolver(JudgingResolver);
         }
         if let Some(socket) = &self.socket {
             builder = builder.unix_socket(socket.clone());
@@ -298,7 +333,7 @@ async fn read(mut response: reqwest::Response, max_bytes: usize) -> Result<Respo
         }
         body.extend_from_slice(&chunk);
     }
-    Ok(Response { status: response.status(), body: body.freeze(), location: response.headers_mut().remove(LOCATION) })
+    Ok(Response { status: response.status(), body: body.freeze(), headers: std::mem::take(response.headers_mut()) })
 }
 
 /// Whether `body` is empty, so that the status says all, or a complete JSON document.
