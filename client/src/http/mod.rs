@@ -141,6 +141,33 @@ impl Exchange for Request {
     }
 }
 
+/// A request with its own limit on the body of the answer.
+struct Bounded<'a> {
+    request: &'a Request,
+    max_body_bytes: usize,
+}
+
+impl Exchange for Bounded<'_> {
+    type Answer = Response;
+
+    fn url(&self) -> &Url {
+        self.request.url()
+    }
+
+    fn has_credentials(&self) -> bool {
+        self.request.has_credentials()
+    }
+
+    /// Only a URL of `https` has two routes, and an answer through a tunnel is the server's.
+    fn may_be_of_proxy(_: &Response) -> bool {
+        false
+    }
+
+    async fn over(&self, client: &Client, limits: Limits) -> Result<Response, HttpError> {
+        self.request.over(client, Limits { max_body_bytes: self.max_body_bytes, ..limits }).await
+    }
+}
+
 /// The client of one service.
 #[derive(Debug)]
 pub struct HttpClient {
@@ -206,6 +233,11 @@ impl HttpClient {
     /// Sends `request`. A redirection is an answer like any other, so headers and body reach no other server.
     pub async fn send(&self, request: &Request) -> Result<Response, HttpError> {
         self.in_time(self.by_any_route(request)).await
+    }
+
+    /// Like [`Self::send`], with another limit on the body of the answer. The first answer counts, whatever its status.
+    pub async fn send_bounded(&self, request: &Request, max_body_bytes: usize) -> Result<Response, HttpError> {
+        self.in_time(self.by_any_route(&Bounded { request, max_body_bytes })).await
     }
 
     /// Fetches `url` without credentials, and follows redirections. It never goes from `https` to `http`.
