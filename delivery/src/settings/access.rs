@@ -1,0 +1,126 @@
+//! The options that several targets share: the place of tables and files, and credentials.
+
+use std::time::Duration;
+
+use super::Kind::{Files, Http, Lambda, Search, Table};
+use super::values::{DAY_SECONDS, Values, seconds, word};
+use super::{Address, Flag, Kind, Section, Takes};
+
+const SIGNED: &[Kind] = &[Table, Files, Lambda, Search];
+
+pub(super) const PLACE_SECTION: Section = Section {
+    heading: "Tables and files",
+    flags: &[
+        Flag::new(
+            "to",
+            Takes::One("URL"),
+            &[Table, Files],
+            "s3://BUCKET/PATH, or a folder of the nodes; by default in Weir's bucket",
+        )
+        .fixed(),
+        Flag::new("interval", Takes::One("DURATION"), &[Table, Files], "Longest wait of a record for its commit")
+            .or("60s"),
+    ],
+};
+
+pub(super) const SECTION: Section = Section {
+    heading: "Access to the target",
+    flags: &[
+        Flag::new("ca-file", Takes::File, Kind::ALL, "Trust the private CAs of this PEM file").steering(),
+        Flag::new("bearer-token-file", Takes::Secret, &[Table, Http], "The token for the endpoint or the catalog"),
+        Flag::new(
+            "sigv4",
+            Takes::One("SERVICE"),
+            &[Table, Search],
+            "Sign requests for this service of AWS: glue, s3tables, es, aoss",
+        ),
+        Flag::new("endpoint", Takes::Address, &[Table, Files, Lambda], "The address of S3 or Lambda, if not AWS's")
+            .steering(),
+        Flag::new("region", Takes::One("NAME"), SIGNED, "The region of AWS"),
+        Flag::new("access-key-id", Takes::One("ID"), SIGNED, "The id of the access key"),
+        Flag::new("secret-key-file", Takes::Secret, SIGNED, "The secret of the access key"),
+    ],
+};
+
+/// A token, a key or a password: one line of text. It can be neither displayed nor debugged.
+#[derive(Clone)]
+pub struct Secret(String);
+
+impl Secret {
+    /// Reads the content of a secret's file, without the line break at its end.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let line = text.trim_end_matches(['\r', '\n']);
+        if line.is_empty() || line.contains(char::is_control) {
+            return Err("the file must hold one line of text".to_owned());
+        }
+        Ok(Self(line.to_owned()))
+    }
+
+    /// Returns the secret: for a request, never for a message.
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+/// The access to S3, Lambda or another service that takes SigV4.
+#[derive(Clone, Default)]
+pub struct Aws {
+    /// The address, if not AWS's. It always comes with `keys`.
+    pub endpoint: Option<Address>,
+    /// The region: letters, digits and dashes.
+    pub region: Option<String>,
+    /// The delivery's own keys.
+    pub keys: Option<AwsKeys>,
+}
+
+/// An access key.
+#[derive(Clone)]
+pub struct AwsKeys {
+    /// Its id.
+    pub access_key_id: String,
+    /// Its secret.
+    pub secret_key: Secret,
+}
+
+impl Aws {
+    pub(super) fn read(values: &Values<'_>) -> Result<Self, String> {
+        // The node's credentials never go to an endpoint that a user names.
+        values.need(&["endpoint", "secret-key-file"], "access-key-id")?;
+        values.need(&["access-key-id"], "secret-key-file")?;
+        let keys = values.optional("access-key-id", word(256, "-_.:@+"))?.zip(values.secret("secret-key-file")?);
+        Ok(Self {
+            endpoint: values.optional("endpoint", Address::parse_base)?,
+            region: values.optional("region", aws_name)?,
+            keys: keys.map(|(access_key_id, secret_key)| AwsKeys { access_key_id, secret_key }),
+        })
+    }
+}
+
+/// Reads the name of a region or a service, which becomes a label of a host name.
+pub(super) fn aws_name(text: &str) -> Result<String, String> {
+    word(63, "-")(text)
+}
+
+pub(super) fn ca_pem(values: &Values<'_>) -> Result<Option<String>, String> {
+    values.optional("ca-file", |text| {
+        if !text.contains("-----BEGIN CERTIFICATE-----") || text.contains("PRIVATE KEY-----") {
+            return Err("the file must hold certificates in PEM, and no private key".to_owned());
+        }
+        Ok(text.to_owned())
+    })
+}
+
+pub(super) fn interval(values: &Values<'_>) -> Result<Duration, String> {
+    values.get("interval", seconds(1..=DAY_SECONDS))
+}
+
+/// Reads `--to`. Whether a node may write there is judged by `place`.
+pub(super) fn to(values: &Values<'_>) -> Result<Option<String>, String> {
+    values.optional("to", |text| {
+        let is_bucket = text.starts_with("s3://") && !text.contains(['@', '?']);
+        if !(is_bucket || text.starts_with('/') || text.starts_with("file:///")) || text.contains(char::is_control) {
+            return Err("write s3://BUCKET/PATH, or the absolute path of a folder on the nodes".to_owned());
+        }
+        Ok(text.to_owned())
+    })
+}

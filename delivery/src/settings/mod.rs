@@ -1,0 +1,133 @@
+//! The options of a delivery. They travel and are stored as text, [`Options`], and are read as [`Settings`]. Pure.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `kind` | the kinds of targets |
+//! | `flag` | a row of the one table, from which the command's flags, their help and the console's form are made |
+//! | `options` | the options as text: their check against the table, their change, and the form in which they are shown |
+//! | `values` | reads single options, with their defaults and ranges |
+//! | `address`, `template` | URLs, which may hold a secret; the templates of `--prefix` and `--index` |
+//! | `records`, `access` | the options that targets share: the choice of records; places and credentials |
+//! | `table`, `files`, `calls`, `search` | the options of each target |
+
+mod access;
+mod address;
+mod calls;
+mod files;
+mod flag;
+mod kind;
+mod options;
+mod records;
+mod search;
+mod table;
+mod template;
+#[cfg(test)]
+mod tests;
+mod values;
+
+pub use access::{Aws, AwsKeys, Secret};
+pub use address::Address;
+pub use calls::{CallSettings, EventShape, HttpSettings, LambdaSettings, SchemaFormat};
+pub use files::{Compression, FileFormat, FilesSettings};
+pub use flag::{Flag, Section, Takes};
+pub use kind::Kind;
+pub use options::{MAX_VALUE_BYTES, Options};
+pub use records::Start;
+pub use search::{DocumentId, SearchLogin, SearchSettings};
+pub use table::{CatalogLogin, CatalogSettings, Columns, NAMESPACE, OAuth, PartitionBy, TableSettings};
+pub use template::{Field, Part, Template};
+use values::Values;
+use weir_table::mask::Mask;
+
+use crate::filter::Filter;
+
+/// The table of all options, in the order of the help.
+pub const SECTIONS: [Section; 8] = [
+    kind::SECTION,
+    records::SECTION,
+    access::PLACE_SECTION,
+    table::SECTION,
+    files::SECTION,
+    calls::SECTION,
+    search::SECTION,
+    access::SECTION,
+];
+
+/// Returns all rows of the table.
+pub fn flags() -> impl Iterator<Item = &'static Flag> {
+    SECTIONS.into_iter().flat_map(|section| section.flags)
+}
+
+/// Returns the row of the option `name`, which has no dashes in front.
+pub fn flag(name: &str) -> Option<&'static Flag> {
+    flags().find(|flag| flag.name == name)
+}
+
+/// The checked options of a delivery, with defaults filled in.
+pub struct Settings {
+    /// The first record. It counts only at `create` and `alter`, which turn it into offsets.
+    pub from: Start,
+    /// The records that are delivered.
+    pub filters: Filter,
+    /// The fields that are left out or hashed.
+    pub mask: Mask,
+    /// The topic for records that are set aside.
+    pub dead_letters: String,
+    /// The certificates (PEM) of the private CAs that the target is trusted by.
+    pub ca_pem: Option<String>,
+    /// The target.
+    pub target: Target,
+}
+
+/// A target with its own settings.
+pub enum Target {
+    /// An Iceberg table.
+    Table(TableSettings),
+    /// Files in a bucket or a folder.
+    Files(FilesSettings),
+    /// An HTTP endpoint.
+    Http(HttpSettings),
+    /// A function behind Lambda's Invoke API.
+    Lambda(LambdaSettings),
+    /// An index of OpenSearch or Elasticsearch.
+    Search(SearchSettings),
+}
+
+impl Settings {
+    /// Reads the options, with their secrets opened, of the delivery `name` from `topic`.
+    ///
+    /// The error names the option and the way out, and shows no secret.
+    pub fn parse(name: &str, topic: &str, options: &Options) -> Result<Self, String> {
+        records::check_name(name)?;
+        let kind = options.kind()?;
+        options.check(kind)?;
+        let values = &Values(options);
+        Ok(Self {
+            from: records::start(values, kind)?,
+            filters: records::filters(values)?,
+            mask: records::mask(values)?,
+            dead_letters: records::dead_letters(values, name, topic)?,
+            ca_pem: access::ca_pem(values)?,
+            target: match kind {
+                Kind::Table => Target::Table(TableSettings::read(values, name)?),
+                Kind::Files => Target::Files(FilesSettings::read(values)?),
+                Kind::Http => Target::Http(HttpSettings::read(values)?),
+                Kind::Lambda => Target::Lambda(LambdaSettings::read(values)?),
+                Kind::Search => Target::Search(SearchSettings::read(values, topic)?),
+            },
+        })
+    }
+}
+
+impl Target {
+    /// Returns its kind.
+    pub fn kind(&self) -> Kind {
+        match self {
+            Self::Table(_) => Kind::Table,
+            Self::Files(_) => Kind::Files,
+            Self::Http(_) => Kind::Http,
+            Self::Lambda(_) => Kind::Lambda,
+            Self::Search(_) => Kind::Search,
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! The options of a delivery as text: their check against the table, their change, and the form in which they are shown.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use weir_admin::text::nearest::{did_you_mean, nearest};
+
+use super::records::HASH_KEY;
+use super::{Address, Flag, Kind, Takes, flag, flags};
+
+/// Most bytes in the values of one option.
+pub const MAX_VALUE_BYTES: usize = 64 * 1024;
+/// Most bytes in all options, so that a definition fits into one record.
+const MAX_BYTES: usize = 128 * 1024;
+/// Most values of one option.
+const MAX_VALUES: usize = 256;
+const HIDDEN: &str = "(hidden)";
+
+/// The values of the options that were given, by their names without dashes in front.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Options(pub BTreeMap<String, Vec<String>>);
+
+impl Options {
+    /// Returns whether the option is given.
+    pub fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    /// Returns the option's first value.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name)?.first().map(String::as_str)
+    }
+
+    /// Returns the kind of the one target that is chosen.
+    pub fn kind(&self) -> Result<Kind, String> {
+        let mut chosen = Kind::ALL.iter().filter(|kind| self.has(kind.name()));
+        match (chosen.next(), chosen.next()) {
+            (Some(kind), None) => Ok(*kind),
+            (Some(one), Some(other)) => Err(format!(
+                "a delivery has one target: create one with --{} and another with --{}",
+                one.name(),
+                other.name()
+            )),
+            (None, _) => {
+                Err("name a target: --table, --files, --http URL, --lambda FUNCTION or --opensearch URL".to_owned())
+            }
+        }
+    }
+
+    /// Returns the options without their secrets: fit to be shown, and to be stored in the clear.
+    pub fn shown(&self) -> Self {
+        let show = |name: &str, value: &String| match flag(name).map(|flag| flag.takes) {
+            Some(Takes::Secret) | None => HIDDEN.to_owned(),
+            Some(Takes::Address) => Address::parse(value).map_or_else(|_| HIDDEN.to_owned(), |url| url.to_string()),
+            Some(_) => value.clone(),
+        };
+        let shown = self.0.iter().map(|(name, all)| (name.clone(), all.iter().map(|one| show(name, one)).collect()));
+        Self(shown.collect())
+    }
+
+    /// Returns the options that [`Self::shown`] changes. Laid over its result, they restore the whole.
+    pub fn secrets(&self) -> Self {
+        let (shown, mut secrets) = (self.shown(), self.clone());
+        secrets.0.retain(|name, values| shown.0.get(name) != Some(values));
+        secrets
+    }
+
+    /// Returns the options after `alter`. The caller still has to parse them.
+    pub fn altered(&self, set: &Self, unset: &[String]) -> Result<Self, String> {
+        let kind = self.kind()?;
+        let mut altered = self.clone();
+        for name in unset {
+            fitting(name, kind)?;
+            if set.has(name) {
+                return Err(format!("--{name} is both given and unset: leave one out"));
+            }
+            altered.0.remove(name);
+        }
+        altered.0.extend(set.0.clone());
+        if altered.kind() != Ok(kind) {
+            return Err(format!("the target stays --{}: create another delivery for another target", kind.name()));
+        }
+        // A credential that followed a new address could be collected by any user who may alter.
+        let is_credential = |flag: &&Flag| flag.takes == Takes::Secret && flag.name != HASH_KEY;
+        let kept = flags().filter(is_credential).find(|flag| altered.has(flag.name) && !set.has(flag.name));
+        for changed in flags().filter(|flag| self.effective(flag) != altered.effective(flag)) {
+            let name = changed.name;
+            if changed.fixed_for.contains(&kind) {
+                return Err(format!(
+                    "--{name} cannot be altered, for delivered records depend on it: create another delivery"
+                ));
+            }
+            if let Some(Flag { name: secret, .. }) = kept.filter(|_| changed.is_steering) {
+                return Err(format!(
+                    "a secret does not follow a change of --{name}: give --{secret} again, or --unset {secret}"
+                ));
+            }
+        }
+        Ok(altered)
+    }
+
+    /// Checks that each option exists, fits the target, and has as many values as it takes.
+    pub(super) fn check(&self, kind: Kind) -> Result<(), String> {
+        let mut total_bytes = 0;
+        for (name, values) in &self.0 {
+            match (fitting(name, kind)?.takes, values.len()) {
+                (Takes::Nothing, 0) | (Takes::Many(_), 1..=MAX_VALUES) => {}
+                (Takes::Nothing, _) => return Err(format!("--{name} takes no value")),
+                (Takes::Many(_), _) => return Err(format!("--{name} takes 1 to {MAX_VALUES} values")),
+                (_, 1) => {}
+                _ => return Err(format!("--{name} takes one value")),
+            }
+            if values.iter().any(String::is_empty) {
+                return Err(format!("--{name} is empty: give a value, or leave it out"));
+            }
+            let size_bytes: usize = values.iter().map(String::len).sum();
+            total_bytes += size_bytes;
+            if size_bytes > MAX_VALUE_BYTES || total_bytes > MAX_BYTES {
+                return Err(format!(
+                    "--{name} is too long: an option holds {MAX_VALUE_BYTES} bytes, and all hold {MAX_BYTES}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn effective(&self, flag: &Flag) -> Vec<&str> {
+        match self.0.get(flag.name) {
+            Some(values) => values.iter().map(String::as_str).collect(),
+            None => flag.default.into_iter().collect(),
+        }
+    }
+}
+
+impl fmt::Debug for Options {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.shown().0.fmt(formatter)
+    }
+}
+
+/// Returns the row of an option that fits `kind`.
+fn fitting(name: &str, kind: Kind) -> Result<&'static Flag, String> {
+    let Some(flag) = flag(name) else {
+        let name = format!("{name:.64}");
+        let near = did_you_mean(&nearest(&name, flags().map(|flag| flag.name)));
+        return Err(format!("a delivery has no option {name:?}{near}"));
+    };
+    if !flag.kinds.contains(&kind) {
+        let fits: Vec<_> = flag.kinds.iter().map(|kind| kind.name()).collect();
+        return Err(format!("--{name} is for --{}, not for --{}: leave it out", fits.join(" or --"), kind.name()));
+    }
+    Ok(flag)
+}

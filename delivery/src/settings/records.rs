@@ -1,0 +1,90 @@
+//! The options of every delivery: the records and fields that it takes, and the topic for the bad ones.
+
+use weir_admin::log_position::LogPosition;
+use weir_table::mask::Mask;
+
+use super::values::{Values, word};
+use super::{Flag, Kind, Section, Takes};
+use crate::filter::Filter;
+
+/// The one secret that is sent nowhere.
+pub(super) const HASH_KEY: &str = "hash-key-file";
+/// Longest name of a delivery. It leaves room for the names of its group and its dead-letter topic.
+pub(super) const MAX_NAME_BYTES: usize = 200;
+const MAX_TOPIC_BYTES: usize = 249;
+
+pub(super) const SECTION: Section = Section {
+    heading: "Records",
+    flags: &[
+        Flag::new(
+            "from",
+            Takes::One("WHEN"),
+            Kind::ALL,
+            "beginning, end, a time or an age; a new delivery starts at the beginning, but --http and --lambda at the end",
+        ),
+        Flag::new(
+            "filter",
+            Takes::Many("JSON"),
+            Kind::ALL,
+            "Take the records that match this pattern of Lambda's, or one of several",
+        ),
+        Flag::new("omit", Takes::Many("FIELD"), Kind::ALL, "Leave out this field of the value; may be repeated"),
+        // A hash is a string, and a column keeps its type.
+        Flag::new("hash", Takes::Many("FIELD"), Kind::ALL, "Replace this field by its hash; may be repeated")
+            .fixed_for(&[Kind::Table]),
+        Flag::new(HASH_KEY, Takes::Secret, Kind::ALL, "The key of the hashes, so that guesses cannot be tested"),
+        Flag::new(
+            "dead-letters",
+            Takes::One("TOPIC"),
+            Kind::ALL,
+            "The topic for bad records; by default NAME.dead-letters",
+        ),
+    ],
+};
+
+/// The first record of a delivery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Start {
+    /// The oldest record that is kept.
+    Beginning,
+    /// The next record that is written.
+    End,
+    /// The first record of this time or later, in milliseconds since 1970.
+    At(i64),
+}
+
+pub(super) fn check_name(name: &str) -> Result<(), String> {
+    word(MAX_NAME_BYTES, "._-")(name).map(drop).map_err(|cause| format!("the name of a delivery: {cause}"))
+}
+
+pub(super) fn start(values: &Values<'_>, kind: Kind) -> Result<Start, String> {
+    let given = values.optional("from", |text| match text.parse() {
+        Ok(LogPosition::Earliest) => Ok(Start::Beginning),
+        Ok(LogPosition::Latest) => Ok(Start::End),
+        Ok(LogPosition::At(time_ms)) => Ok(Start::At(time_ms)),
+        _ => Err("say beginning, end, a time such as 2026-01-02T03:04:05Z, or how long ago, such as 15m".to_owned()),
+    })?;
+    Ok(given.unwrap_or(if matches!(kind, Kind::Http | Kind::Lambda) { Start::End } else { Start::Beginning }))
+}
+
+pub(super) fn filters(values: &Values<'_>) -> Result<Filter, String> {
+    Filter::parse(values.all("filter")).map_err(|cause| format!("--filter: {cause}"))
+}
+
+pub(super) fn mask(values: &Values<'_>) -> Result<Mask, String> {
+    values.need(&[HASH_KEY], "hash")?;
+    let key = values.secret(HASH_KEY)?;
+    Mask::new(values.all("omit"), values.all("hash"), key.as_ref().map(|key| key.expose().as_bytes()))
+}
+
+pub(super) fn dead_letters(values: &Values<'_>, name: &str, topic: &str) -> Result<String, String> {
+    let given = values.optional("dead-letters", word(MAX_TOPIC_BYTES, "._-"))?;
+    let letters = given.unwrap_or_else(|| format!("{name}.dead-letters"));
+    if letters == topic {
+        return Err(format!("the delivery would read its own dead letters from {topic}: give another --dead-letters"));
+    }
+    if letters.starts_with("__") {
+        return Err(format!("{letters} is the name of an internal topic: give another --dead-letters"));
+    }
+    Ok(letters)
+}

@@ -1,0 +1,173 @@
+//! The options of `--table`.
+
+use std::time::Duration;
+
+use super::records::MAX_NAME_BYTES;
+use super::values::{DAY_SECONDS, Values, seconds, word};
+use super::{Address, Aws, Flag, Kind, Secret, Section, Takes, access};
+
+/// The namespace of a table whose name has none.
+pub const NAMESPACE: &str = "weir";
+const TABLE: &[Kind] = &[Kind::Table];
+
+pub(super) const SECTION: Section = Section {
+    heading: "Tables",
+    flags: &[
+        Flag::new(
+            "table-name",
+            Takes::One("[NS.]NAME"),
+            TABLE,
+            "The table; by default the delivery's name, with _ for . and -",
+        )
+        .fixed(),
+        Flag::new("partition-by", Takes::Choice(&["hour", "day", "month"]), TABLE, "The time that a partition spans")
+            .or("day")
+            .fixed(),
+        Flag::new("columns", Takes::Choice(&["auto", "json", "schema", "bytes"]), TABLE, "The source of the columns")
+            .or("auto")
+            .fixed(),
+        Flag::new("keep-snapshots", Takes::One("DURATION"), TABLE, "Keep old snapshots and their files this long")
+            .or("1h"),
+        Flag::new("catalog", Takes::Address, TABLE, "Commit to this REST catalog instead of Weir's").fixed(),
+        Flag::new("warehouse", Takes::One("NAME"), TABLE, "The warehouse in that catalog").fixed(),
+        Flag::new("oauth-client", Takes::One("ID"), TABLE, "Log in to the catalog as this OAuth client"),
+        Flag::new("oauth-secret-file", Takes::Secret, TABLE, "The secret of that client"),
+        Flag::new("oauth-url", Takes::Address, TABLE, "The token endpoint, if not the catalog's").steering(),
+        Flag::new("oauth-scope", Takes::One("SCOPE"), TABLE, "The scope to ask for; by default catalog"),
+    ],
+};
+
+/// The settings of a table.
+#[derive(Clone)]
+pub struct TableSettings {
+    /// The namespace: letters, digits, `_` and `-`. In Weir's own catalog it is always [`NAMESPACE`].
+    pub namespace: String,
+    /// The table's name, of the same signs and in lower case.
+    pub name: String,
+    /// The time between commits.
+    pub interval: Duration,
+    /// The time that a partition spans.
+    pub partition_by: PartitionBy,
+    /// The source of the columns.
+    pub columns: Columns,
+    /// The age at which a snapshot expires.
+    pub keep_snapshots: Duration,
+    /// The place, if not the default.
+    pub to: Option<String>,
+    /// The access to S3, and the keys for a catalog that takes SigV4.
+    pub aws: Aws,
+    /// The user's catalog, if not Weir's.
+    pub catalog: Option<CatalogSettings>,
+}
+
+/// The time that a partition of a table spans.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PartitionBy {
+    /// An hour.
+    Hour,
+    /// A day in UTC.
+    Day,
+    /// A month in UTC.
+    Month,
+}
+
+/// The source of a table's columns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Columns {
+    /// A record's schema, else its JSON, else its bytes.
+    Auto,
+    /// Plain JSON.
+    Json,
+    /// The registry's schema.
+    Schema,
+    /// Key and value stay bytes.
+    Bytes,
+}
+
+/// A REST catalog of the user's.
+#[derive(Clone)]
+pub struct CatalogSettings {
+    /// Its address, without a slash at the end.
+    pub url: Address,
+    /// The warehouse to ask for.
+    pub warehouse: Option<String>,
+    /// The login, if it needs one.
+    pub login: Option<CatalogLogin>,
+}
+
+/// The login to a catalog.
+#[derive(Clone)]
+pub enum CatalogLogin {
+    /// A bearer token.
+    Token(Secret),
+    /// OAuth's client credentials.
+    OAuth(OAuth),
+    /// Signatures for this service of AWS.
+    SigV4(String),
+}
+
+/// OAuth's client credentials.
+#[derive(Clone)]
+pub struct OAuth {
+    /// The client's id.
+    pub client: String,
+    /// The client's secret.
+    pub secret: Secret,
+    /// The token endpoint, if not the catalog's.
+    pub url: Option<Address>,
+    /// The scope to ask for.
+    pub scope: String,
+}
+
+impl TableSettings {
+    pub(super) fn read(values: &Values<'_>, delivery: &str) -> Result<Self, String> {
+        let catalog = CatalogSettings::read(values)?;
+        let given = values.optional("table-name", |text| {
+            let (namespace, name) = text.split_once('.').unwrap_or((NAMESPACE, text));
+            if namespace != NAMESPACE && catalog.is_none() {
+                return Err(format!("Weir's catalog has only the namespace {NAMESPACE}: write a name without a dot"));
+            }
+            let part = word(MAX_NAME_BYTES, "_-");
+            Ok((part(namespace)?, part(name)?))
+        })?;
+        let (namespace, name) = given.unwrap_or_else(|| (NAMESPACE.to_owned(), delivery.replace(['.', '-'], "_")));
+        if catalog.is_none() {
+            values.need(&["endpoint", "region", "access-key-id"], "to")?;
+        }
+        Ok(Self {
+            namespace,
+            // SQL engines ignore case, and some find no table with a capital.
+            name: name.to_ascii_lowercase(),
+            interval: access::interval(values)?,
+            partition_by: values.choice("partition-by", &[PartitionBy::Hour, PartitionBy::Day, PartitionBy::Month])?,
+            columns: values.choice("columns", &[Columns::Auto, Columns::Json, Columns::Schema, Columns::Bytes])?,
+            keep_snapshots: values.get("keep-snapshots", seconds(1..=365 * DAY_SECONDS))?,
+            to: access::to(values)?,
+            aws: Aws::read(values)?,
+            catalog,
+        })
+    }
+}
+
+impl CatalogSettings {
+    fn read(values: &Values<'_>) -> Result<Option<Self>, String> {
+        values.need(&["warehouse", "bearer-token-file", "oauth-client", "sigv4"], "catalog")?;
+        values.at_most_one(&["bearer-token-file", "oauth-client", "sigv4"])?;
+        values.need(&["oauth-secret-file", "oauth-url", "oauth-scope"], "oauth-client")?;
+        values.need(&["oauth-client"], "oauth-secret-file")?;
+        let Some(url) = values.optional("catalog", Address::parse_base)? else { return Ok(None) };
+        let login = if let Some(client) = values.string("oauth-client") {
+            Some(CatalogLogin::OAuth(OAuth {
+                client,
+                secret: values.get("oauth-secret-file", Secret::parse)?,
+                url: values.optional("oauth-url", Address::parse)?,
+                scope: values.text("oauth-scope").unwrap_or("catalog").to_owned(),
+            }))
+        } else if let Some(service) = values.optional("sigv4", access::aws_name)? {
+            Some(CatalogLogin::SigV4(service))
+        } else {
+            values.secret("bearer-token-file")?.map(CatalogLogin::Token)
+        };
+        Ok(Some(Self { url, warehouse: values.string("warehouse"), login }))
+    }
+}
