@@ -73,7 +73,7 @@ pub fn reason(cause: &Cause) -> String {
             None => "the ACLs did not allow it".to_owned(),
             Some(Standing::Missing) => "no ACL allows it".to_owned(),
             Some(Standing::DeniedBy(acl)) => format!("an ACL denies it: {}", sentence(acl)),
-            Some(Standing::Reserved) => "only nodes may change this topic".to_owned(),
+            Some(Standing::Reserved) => "only nodes may do this".to_owned(),
             Some(Standing::Allowed) => "it is allowed by now".to_owned(),
         },
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::RwLock;
-use tokio::sync::oneshot;
+use tokio::sync::{SetOnce, oneshot};
 use tokio::time::Instant;
 use weir_controller::decide::{ControllerRequest, ControllerResponse, CreateTopicsRequest, NewTopic};
 use weir_controller::image::MetadataImage;
@@ -33,6 +33,7 @@ use crate::config::internal_topics::{coordinator_topic, usage_topic};
 use crate::config::{Settings, TopicConfig};
 use crate::coordinators::Coordinators;
 use crate::coordinators::transactions::Transactions;
+use crate::deliveries::Deliveries;
 use crate::history::Ledger;
 use crate::metering::clients::Clients;
 use crate::metering::telemetry::Telemetry;
@@ -85,6 +86,7 @@ pub struct Broker {
     pub(crate) links: Links,
     pub(crate) validation: Validation,
     pub(crate) searches: Searches,
+    pub(crate) deliveries: SetOnce<Deliveries>,
     pub(crate) auto_create_topics: bool,
     pub(crate) fetch_max_bytes: usize,
     pub(crate) loaded: AtomicBool,

@@ -2,7 +2,7 @@
 //!
 //! A room imports only rooms before it in this list: `net`, `config`, `process`, `security`, `metering`, `partition`,
 //! `peers`, `coordinators`, `replication`, `cluster`, `tiering`, `backup`, `scrub`, `queues`, `validation`, `search`,
-//! `sign_in`, `history`, `broker`, `api`, `observe`, `serverless`, `server`.
+//! `sign_in`, `deliveries`, `history`, `broker`, `api`, `observe`, `serverless`, `server`.
 
 pub mod api;
 mod backup;
@@ -10,6 +10,7 @@ pub mod broker;
 pub mod cluster;
 pub mod config;
 mod coordinators;
+mod deliveries;
 mod history;
 mod metering;
 pub mod net;

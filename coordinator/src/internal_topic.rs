@@ -3,6 +3,7 @@
 //! Clients read internal topics; only the coordinators write to them or delete from them. This is the one place that
 //! defines them. It needs no running coordinator, for a node that is only a controller has none.
 
+use weir_protocol::private_api::DELIVERIES_TOPIC;
 use weir_protocol::usage::USAGE_TOPIC;
 
 /// Every topic that has a coordinator in this broker.
@@ -47,7 +48,9 @@ pub fn internal_topic(name: &str) -> Option<&'static InternalTopic> {
 
 /// Whether clients may neither write to this topic nor delete from it.
 pub fn is_internal(name: &str) -> bool {
-    internal_topic(name).is_some() || WITHOUT_COORDINATOR.contains(&name) || name == USAGE_TOPIC
+    internal_topic(name).is_some()
+        || WITHOUT_COORDINATOR.contains(&name)
+        || matches!(name, USAGE_TOPIC | DELIVERIES_TOPIC)
 }
 
 #[cfg(test)]

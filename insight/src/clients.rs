@@ -61,6 +61,8 @@ pub enum Kind {
     Http,
     /// The console, which acts for a user.
     Console,
+    /// A delivery, which acts for its owner.
+    Delivery,
     /// A node of the cluster.
     Node,
 }

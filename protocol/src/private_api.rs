@@ -43,6 +43,9 @@ pub const MARKER_ATTEMPT_TAG: i32 = 10_000;
 /// it to clients, so it shows that a node writes to [`crate::usage::USAGE_TOPIC`].
 pub const LEADER_INCARNATION_TAG: i32 = 10_000;
 
+/// The compacted topic with the state behind [`PrivateApi::Deliveries`]. Only nodes create and write it.
+pub const DELIVERIES_TOPIC: &str = "__weir_deliveries";
+
 /// A tagged field of Produce that only Weir knows: the offset, as an int64, at which the log must end for the batch to be
 /// appended. If it ends elsewhere, the answer is OFFSET_OUT_OF_RANGE. The request names its topic by id.
 pub const LOG_END_TAG: i32 = 10_001;

@@ -6,6 +6,7 @@ use weir_controller::record::AccessKeyRecord;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse, VERSION};
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::private_api::DELIVERIES_TOPIC;
 use weir_protocol::sasl::{Secret, random_bytes};
 use weir_protocol::usage::USAGE_TOPIC;
 
@@ -36,7 +37,7 @@ async fn answer(call: &PrivateCall, request: AccountsRequest) -> Result<Accounts
         AccountsRequest::GuardedTopics => {
             let allows =
                 |operation, name| call.access().allows(|| Some(node.image()), operation, Resource::Topic(name));
-            let own = node.security.audit.topic().into_iter().chain([USAGE_TOPIC]);
+            let own = node.security.audit.topic().into_iter().chain([USAGE_TOPIC, DELIVERIES_TOPIC]);
             let guarded = own.filter(|name| allows(Operation::Describe, *name) && !allows(Operation::Write, *name));
             Ok(AccountsResponse::GuardedTopics(guarded.map(str::to_owned).collect()))
         }

@@ -2,6 +2,8 @@
 //!
 //! It does for a connection what Kafka's Envelope does for one request. The sender needs ClusterAction. Without ACLs every
 //! client has that right, so the sender must also know this broker's incarnation id, which no API tells to clients.
+//!
+//! A request without a user makes the connection a node's, which the state of deliveries asks for.
 
 use weir_protocol::error_code::ErrorCode;
 
@@ -16,7 +18,8 @@ const MAX_REQUEST_BYTES: usize = 256 * 1024;
 pub(super) fn handle(call: PrivateCall) -> Dispatch {
     let (request, state) = (&call.request, &call.connection.state);
     // A connection counts in the limits of one tenant for good.
-    let is_unused = !state.session.acts_for_user() && state.accounts.tenancy.get().is_none();
+    let is_unused =
+        !state.session.acts_for_user() && !state.session.is_node() && state.accounts.tenancy.get().is_none();
     let body = Some(&request.body).filter(|body| request.version == ACT_FOR_VERSION && body.len() <= MAX_REQUEST_BYTES);
     let Some(request) = body.filter(|_| is_unused).and_then(|body| serde_json::from_slice::<ActFor>(body).ok()) else {
         return refuse_private(&call.connection);
@@ -24,7 +27,11 @@ pub(super) fn handle(call: PrivateCall) -> Dispatch {
     if let Err(code) = check_sender(&call, &request) {
         return Dispatch::Ready(call.reply(&code).then_close());
     }
-    state.session.act_for(&User { name: request.user, address: request.address });
+    match (request.user, request.address) {
+        (Some(name), Some(address)) => state.session.act_for(&User { name, address }),
+        (None, None) => state.session.act_as_node(),
+        _ => return refuse_private(&call.connection),
+    }
     Dispatch::Ready(call.reply(&ErrorCode::None))
 }
 

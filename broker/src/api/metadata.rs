@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
-use weir_client::host::SCHEMAS_TOPIC;
+use weir_client::host::{DELIVERIES_TOPIC, SCHEMAS_TOPIC};
 use weir_controller::decide::ControllerResponse;
 use weir_controller::image::{MetadataImage, PartitionRegistration, Topic};
 use weir_coordinator::TRANSACTION_STATE;
@@ -176,6 +176,8 @@ fn missing(image: &MetadataImage, asked: &[Asked]) -> Vec<String> {
     let mut names: Vec<String> = asked
         .iter()
         .filter_map(|topic| match topic {
+            // Only the first delivery creates it.
+            Asked::Name(name) if name.as_str() == DELIVERIES_TOPIC => None,
             // The topic would count as a sign that the cluster has had transactions.
             Asked::Name(name) if name.as_str() == TRANSACTION_STATE.name && !transaction::is_offered(image) => None,
             // With default settings it would lose schemas, and Weir's registry would take it for that of another.

@@ -28,6 +28,7 @@ mod create_topics;
 mod delegation_tokens;
 mod delete_records;
 mod delete_topics;
+mod deliveries;
 mod describe_cluster;
 mod describe_configs;
 mod describe_log_dirs;

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-use weir_client::host::SCHEMAS_TOPIC;
+use weir_client::host::{DELIVERIES_TOPIC, SCHEMAS_TOPIC};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::messages::produce_request::TopicProduceData;
@@ -246,7 +246,9 @@ fn locate(call: &Call, request: ProduceRequest, condition: Option<Offset>, frame
     let locate_topic = |topic: TopicProduceData| {
         let name =
             if by_id { image.topic(topic.topic_id).map_or("", |topic| &*topic.name) } else { topic.name.as_str() };
-        let is_internal = is_internal(name) && !call.writes_usage(name, &request.unknown_tagged_fields);
+        // Only nodes are authorised to write the state of deliveries.
+        let is_internal =
+            is_internal(name) && name != DELIVERIES_TOPIC && !call.writes_usage(name, &request.unknown_tagged_fields);
         let authorised = call.authorise(Operation::Write, Resource::Topic(name));
         let parts = topic.partition_data.into_iter().map(|data| {
             let index = PartitionIndex(data.index);

@@ -186,6 +186,7 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(Refusals, refusals::handle, [Describe on Cluster | Topic | Group | TransactionalId, Alter on Cluster]),
     private_api!(Search, search::handle, [Read on Topic]),
     private_api!(SignIn, sign_in::handle, [ClusterAction on Cluster, Alter on Cluster]),
+    private_api!(Deliveries, deliveries::handle, [Describe on Cluster | Topic, Alter on Cluster, Read on Topic]),
 ];
 
 /// Closes the connection of a request that the codec crate has decoded as another API's.

@@ -3,6 +3,7 @@
 use weir_controller::decide::NewTopic;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
+use weir_protocol::private_api::DELIVERIES_TOPIC;
 use weir_protocol::usage::USAGE_TOPIC;
 
 use super::{Key, Settings, Text, key};
@@ -59,7 +60,7 @@ pub(crate) fn coordinator_topic(name: &str, settings: &Settings, brokers: usize)
     })
 }
 
-/// The replicas with which the topics of usage and of schemas begin.
+/// The replicas with which the topics of usage, of schemas and of deliveries begin.
 pub(crate) fn first_replicas(settings: &Settings, image: &MetadataImage) -> i16 {
     let brokers = image.brokers().filter(|broker| broker.is_active()).count().max(1);
     settings.get(OFFSETS_KEYS.replication_factor).min(brokers.try_into().unwrap_or(i16::MAX))
@@ -76,12 +77,33 @@ pub(crate) fn usage_topic(settings: &Settings, image: &MetadataImage) -> NewTopi
         ("message.timestamp.type", "CreateTime"),
         ("message.timestamp.before.max.ms", "9223372036854775807"),
     ];
+    with_one_partition(USAGE_TOPIC, first_replicas(settings, image), &configs)
+}
+
+/// The request to create the state of deliveries. It gets more replicas as the offsets topic does.
+pub(crate) fn deliveries_topic(settings: &Settings, image: &MetadataImage) -> NewTopic {
+    // Every node reads the whole topic at its start, so segments are small. Files are published and deleted on the
+    // strength of a record, so a power cut must not take one back.
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("compression.type", "producer"),
+        ("delete.retention.ms", "86400000"),
+        ("flush.messages", "1"),
+        ("max.message.bytes", "8388608"),
+        ("min.compaction.lag.ms", "0"),
+        ("segment.bytes", "8388608"),
+        ("unclean.leader.election.enable", "false"),
+    ];
+    with_one_partition(DELIVERIES_TOPIC, first_replicas(settings, image), &configs)
+}
+
+fn with_one_partition(name: &str, replication_factor: i16, configs: &[(&str, &str)]) -> NewTopic {
     NewTopic {
-        name: USAGE_TOPIC.into(),
+        name: name.into(),
         num_partitions: 1,
-        replication_factor: first_replicas(settings, image),
+        replication_factor,
         assignments: Vec::new(),
-        configs: configs.map(|(name, value)| (name.into(), Some(value.into()))).into(),
+        configs: configs.iter().map(|&(name, value)| (name.into(), Some(value.into()))).collect(),
     }
 }
 

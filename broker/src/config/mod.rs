@@ -15,6 +15,7 @@ pub mod connection_limits;
 pub(crate) mod console;
 pub(crate) mod consumer_intervals;
 pub mod definition;
+pub(crate) mod delivery;
 pub mod effective;
 pub mod encryption;
 pub mod group_keys;

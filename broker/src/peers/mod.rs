@@ -3,9 +3,11 @@
 //! - `quorum`: the connections between members of the metadata quorum, and the listener that accepts them.
 //! - `controller_client`: requests to the active controller; `load_exchange`: the loads that heartbeats carry.
 //! - `brokers`: the one client for other brokers; `pool`: its idle connections.
+//! - `ending`: sockets that fail when their broker is fenced, or their user is deleted.
 
 pub(crate) mod brokers;
 pub(crate) mod controller_client;
+mod ending;
 pub mod load_exchange;
 mod pool;
 pub(crate) mod quorum;
@@ -18,6 +20,7 @@ use weir_protocol::ids::Offset;
 
 pub(crate) use brokers::for_services::{ACT_FOR_VERSION, ActFor};
 pub(crate) use brokers::{PeerListener, Peers, Purpose, until_replaced};
+pub(crate) use ending::usable_until;
 
 /// Returns the current metadata.
 pub(crate) type ImageSource = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;

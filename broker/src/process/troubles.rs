@@ -17,7 +17,7 @@ pub struct Troubles(Arc<Mutex<List>>);
 #[derive(Default)]
 struct List {
     raised: BTreeMap<String, Trouble>,
-    checks: Vec<Arc<dyn Fn() -> Option<Trouble> + Send + Sync>>,
+    checks: Vec<Arc<dyn Fn() -> Vec<Trouble> + Send + Sync>>,
     security_checks: Vec<Arc<dyn Fn() -> Vec<Trouble> + Send + Sync>>,
 }
 
@@ -52,6 +52,11 @@ impl Troubles {
 
     /// Adds a check that runs whenever the list is asked for, for a trouble that no event announces.
     pub fn watch(&self, check: impl Fn() -> Option<Trouble> + Send + Sync + 'static) {
+        self.watch_all(move || Vec::from_iter(check()));
+    }
+
+    /// [`Troubles::watch`] for a check that finds several, and bounds their number.
+    pub fn watch_all(&self, check: impl Fn() -> Vec<Trouble> + Send + Sync + 'static) {
         self.0.lock().checks.push(Arc::new(check));
     }
 
@@ -71,7 +76,7 @@ impl Troubles {
         let list = self.0.lock();
         let (mut all, checks): (Vec<_>, _) = (list.raised.values().cloned().collect(), list.checks.clone());
         drop(list);
-        all.extend(checks.iter().filter_map(|check| check()));
+        all.extend(checks.iter().flat_map(|check| check()));
         all
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use weir_client::host::{CONSOLE_CLIENT_ID, SCHEMAS_TOPIC};
+use weir_client::host::{CONSOLE_CLIENT_ID, DELIVERIES_TOPIC, SCHEMAS_TOPIC};
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
 use weir_insight::refusals::Standing;
@@ -15,6 +15,7 @@ use crate::net::{Connection, ConnectionContext, User};
 use crate::security::acl_authoriser::denying;
 use crate::security::audit::{Event, Kind};
 use crate::security::refusals::{Fault, Incident};
+use crate::security::reserved::{is_of_deliveries, needed_right};
 use crate::security::{Operation, Resource, Security, Session, WithSession};
 
 /// The most bytes of a resource's name in the log.
@@ -72,14 +73,17 @@ impl<'a> Access<'a> {
         if is_allowed { Ok(()) } else { Err(resource.refusal()) }
     }
 
-    /// Whether the client may perform `operation` on `resource`. Records nothing. `image` is read only if there is an
-    /// authoriser.
+    /// Whether the client may perform `operation` on `resource`. Records nothing. `image` is read only if the
+    /// decision depends on it.
     pub(crate) fn allows(
         &self,
         image: impl FnOnce() -> Option<Arc<MetadataImage>>,
         operation: Operation,
         resource: Resource<'_>,
     ) -> bool {
+        if is_of_deliveries(resource) {
+            return self.allows_of_deliveries(image().as_deref(), operation, resource);
+        }
         let Some(authoriser) = &self.security.authoriser else { return true };
         if self.session.is_node() {
             return true;
@@ -102,6 +106,21 @@ impl<'a> Access<'a> {
         }
     }
 
+    #[cold]
+    fn allows_of_deliveries(
+        &self,
+        image: Option<&MetadataImage>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> bool {
+        let asker = self.session.asker(self.session.address(self.connection).ip());
+        let has = |(operation, resource)| {
+            let authoriser = self.security.authoriser.as_ref();
+            authoriser.is_none_or(|it| it.allows(image.map(MetadataImage::acls), asker, operation, resource))
+        };
+        self.session.is_node() || needed_right(image, operation, resource).is_some_and(has)
+    }
+
     /// Decides as [`Access::allows`], and gives the reason.
     pub(crate) fn standing(
         &self,
@@ -112,14 +131,20 @@ impl<'a> Access<'a> {
         let asker = self.session.asker(self.session.address(self.connection).ip());
         match resource {
             _ if self.allows(|| Some(image.clone()), operation, resource) => Standing::Allowed,
+            _ if is_of_deliveries(resource)
+                && needed_right(Some(image), operation, resource) != Some((operation, resource)) =>
+            {
+                Standing::Reserved
+            }
             Resource::Topic(name) if self.is_topic_of_brokers(name) && !reads(operation) => Standing::Reserved,
             _ => denying(image.acls(), asker, operation, resource).map_or(Standing::Missing, Standing::DeniedBy),
         }
     }
 
-    /// Whether this is the topic of the audit log or of usage. A right on the whole cluster does not suffice to change it.
+    /// Whether this is the topic of the audit log, of usage or of deliveries. A right on the whole cluster does not
+    /// suffice to change it.
     pub(crate) fn is_topic_of_brokers(&self, name: &str) -> bool {
-        self.security.audit.topic() == Some(name) || name == USAGE_TOPIC
+        self.security.audit.topic() == Some(name) || matches!(name, USAGE_TOPIC | DELIVERIES_TOPIC)
     }
 
     /// Records a decision. A denial is logged once for each connection, operation and resource.

@@ -23,6 +23,7 @@ mod delegation;
 pub(crate) mod gate;
 mod principal;
 pub(crate) mod refusals;
+mod reserved;
 mod resource;
 pub(crate) mod sasl;
 pub(crate) mod sealed_settings;

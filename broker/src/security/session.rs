@@ -34,7 +34,7 @@ pub(crate) struct Session {
     principal: OnceCell<Principal>,
     /// The principal and the address of the user for whom a service makes the requests.
     user: OnceCell<Box<(Principal, SocketAddr)>>,
-    is_node: bool,
+    is_node: Cell<bool>,
     is_by_delegation_token: Cell<bool>,
     /// The password or access key of the last login, if the metadata had it.
     pub(crate) stored_login: RefCell<Option<StoredLogin>>,
@@ -85,9 +85,9 @@ impl Session {
         }
         let certificate_name = context.certificate_name.as_deref();
         let principal = certificate_name.map_or_else(|| Principal::ANONYMOUS.clone(), Principal::user);
-        let mut session = Self::new(principal.into(), Progress::LoggedIn(None));
+        let session = Self::new(principal.into(), Progress::LoggedIn(None));
         match context.in_process.as_deref() {
-            Some(InProcessClient::Node) => session.is_node = true,
+            Some(InProcessClient::Node) => session.act_as_node(),
             Some(InProcessClient::User(user)) => session.act_for(user),
             None => {}
         }
@@ -99,7 +99,7 @@ impl Session {
         Self {
             principal,
             user: OnceCell::new(),
-            is_node: false,
+            is_node: Cell::new(false),
             is_by_delegation_token: Cell::new(false),
             stored_login: RefCell::default(),
             progress: progress.into(),
@@ -118,10 +118,15 @@ impl Session {
         self.user.get().map_or(context.peer_address, |user| user.1)
     }
 
-    /// Whether the client is this node itself, inside its process. No ACL, quota or limit applies to it, and the audit log
-    /// leaves it out.
+    /// Whether the client is this node itself, inside its process, or the deliveries of another. No ACL, quota or limit
+    /// applies to it, and the audit log leaves it out.
     pub(crate) fn is_node(&self) -> bool {
-        self.is_node
+        self.is_node.get()
+    }
+
+    /// Makes all further requests those of a node.
+    pub(crate) fn act_as_node(&self) {
+        self.is_node.set(true);
     }
 
     /// Whether a service makes the requests for a user.

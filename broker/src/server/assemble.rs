@@ -127,6 +127,7 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         links: Default::default(),
         validation: Validation::new(),
         searches: Searches::default(),
+        deliveries: Default::default(),
         lifecycle,
         logs: logs.clone(),
         arrivals: partitions.local().committed().clone(),

@@ -16,6 +16,7 @@ use weir_controller::quorum::{
     ConfiguredVoters, Controller, ControllerConfig, ControllerEndpoint, MAX_PEER_RPC_BYTES, MemberRecord, PeerConfig,
     StartError as ControllerError,
 };
+use weir_protocol::private_api::DELIVERIES_TOPIC;
 use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
@@ -233,8 +234,9 @@ impl MemberRecord for Recorded {
 fn internal_replication(settings: &Settings) -> BTreeMap<Arc<str>, i16> {
     let of_coordinators =
         TOPIC_KEYS.into_iter().map(|keys| (keys.topic.name.into(), settings.get(keys.replication_factor)));
-    let of_usage = (USAGE_TOPIC.into(), settings.get(OFFSETS_KEYS.replication_factor));
-    of_coordinators.chain([of_usage]).collect()
+    let of_weir =
+        [USAGE_TOPIC, DELIVERIES_TOPIC].map(|name| (name.into(), settings.get(OFFSETS_KEYS.replication_factor)));
+    of_coordinators.chain(of_weir).collect()
 }
 
 fn leader_rebalance_interval(settings: &Settings) -> Option<Duration> {

@@ -55,6 +55,7 @@ use assemble::{Assembled, Foundation};
 use disks::Disks;
 pub use formatted::{Formatted, FormattedError};
 use host::BoundWeb;
+use host::delivery::DeliveryConfig;
 use listeners::Listeners;
 pub use node::Node;
 use own_clients::OwnClients;
@@ -77,6 +78,7 @@ pub struct Server {
     http: HttpServer,
     /// Until the services take it.
     web: Option<BoundWeb>,
+    delivery: DeliveryConfig,
     disks: Disks,
     /// Runs requests to the controller, and tasks that wait for replicas.
     side: RuntimeThread,
@@ -92,6 +94,7 @@ impl Server {
         interrupt: &StartInterrupt,
         adapt: impl FnOnce(&mut Security),
     ) -> Result<Self, StartError> {
+        let delivery = DeliveryConfig::of(config)?;
         let troubles = Troubles::default();
         at_rest::begin(config, &troubles)?;
         without_zookeeper::check(config, &troubles)?;
@@ -174,6 +177,7 @@ impl Server {
             endpoints,
             http,
             web,
+            delivery,
             disks,
             side,
             survey,

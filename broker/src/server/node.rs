@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use weir_client::host::{ConsoleSetup, Host, WebListener};
+use weir_client::host::{ConsoleSetup, DeliveryHost, DeliveryService, Host, WebListener};
 use weir_client::validator::Validator;
 use weir_insight::search::Schemas;
 
@@ -12,6 +12,7 @@ use super::Formatted;
 use super::Server;
 use super::controller_node::ControllerNode;
 use super::host::ServiceHost;
+use super::host::delivery::{self, DeliveryNode};
 use super::zone;
 use crate::backup::choose_cluster;
 use crate::config::BrokerConfig;
@@ -87,13 +88,22 @@ impl Node {
     /// This node as the host of services; `None` on a controller alone. Only the first call gets the web listener.
     pub fn host(&mut self) -> Option<(Arc<dyn Host>, Option<Web>)> {
         let Self::Broker(server) = self else { return None };
-        let host = Arc::new(ServiceHost {
-            node: server.broker.administration.clone(),
-            clients: server.own_clients.clone(),
-            listener: server.web.as_ref().map(|web| web.secured_as()),
-        });
+        let host = service_host(server);
         let listener = server.web.take().map(|web| web.open(&host, &server.endpoints, &server.broker.links));
         Some((host, listener))
+    }
+
+    /// This node as the host of deliveries; `None` on a controller alone.
+    pub fn delivery_host(&self) -> Option<Arc<dyn DeliveryHost>> {
+        let Self::Broker(server) = self else { return None };
+        Some(Arc::new(DeliveryNode::new(service_host(server), server.delivery.clone(), &server.broker)))
+    }
+
+    /// Has `service` answer the commands and questions about deliveries. Until then, they wait.
+    pub fn install_deliveries(&self, service: Arc<dyn DeliveryService>) {
+        if let Self::Broker(server) = self {
+            delivery::install(service, service_host(server), &server.broker);
+        }
     }
 
     /// Has `validator` check the records of topics that ask for it. Until then, their producers are told to retry.
@@ -117,4 +127,12 @@ impl Node {
             Self::Controller(node) => node.shutdown(),
         }
     }
+}
+
+fn service_host(server: &Server) -> Arc<ServiceHost> {
+    Arc::new(ServiceHost {
+        node: server.broker.administration.clone(),
+        clients: server.own_clients.clone(),
+        listener: server.web.as_ref().map(|web| web.secured_as()),
+    })
 }

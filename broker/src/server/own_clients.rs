@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | for a user | it is that user | the node passes the user on |
 //! | as the node | nothing is checked, charged or audited | it has the rights of the node's principal |
+//! | for the cluster | likewise | nothing is checked, charged or audited there either |
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -59,15 +60,20 @@ impl OwnClients {
         self.config(Purpose::Service, None)
     }
 
-    /// The settings of a client that acts for `user`.
-    pub(super) fn for_user(&self, user: User, client_id: String) -> ClientConfig {
-        ClientConfig { client_id, ..self.config(Purpose::Service, Some(user)) }
+    /// The settings of a client that every broker takes for its own node. Releases without deliveries refuse it.
+    pub(super) fn of_cluster(&self) -> ClientConfig {
+        self.config(Purpose::Service, Some(InProcessClient::Node))
     }
 
-    fn config(&self, purpose: Purpose, user: Option<User>) -> ClientConfig {
+    /// The settings of a client that acts for `user`.
+    pub(super) fn for_user(&self, user: User, client_id: String) -> ClientConfig {
+        ClientConfig { client_id, ..self.config(Purpose::Service, Some(InProcessClient::User(user))) }
+    }
+
+    fn config(&self, purpose: Purpose, passed_on: Option<InProcessClient>) -> ClientConfig {
         ClientConfig {
             client_id: self.peers.client_id(purpose),
-            dialler: Some(Arc::new(OwnDialler { node: self.clone(), purpose, user })),
+            dialler: Some(Arc::new(OwnDialler { node: self.clone(), purpose, passed_on })),
             connect_timeout: purpose.connect_timeout(),
             ..ClientConfig::new(vec![self.address.clone()])
         }
@@ -77,8 +83,8 @@ impl OwnClients {
 struct OwnDialler {
     node: OwnClients,
     purpose: Purpose,
-    /// `None` for the node itself.
-    user: Option<User>,
+    /// The client that other brokers are told of; `None` leaves it at the node's principal.
+    passed_on: Option<InProcessClient>,
 }
 
 impl Dialler for OwnDialler {
@@ -86,20 +92,23 @@ impl Dialler for OwnDialler {
         let failed = |source| ClientError::Connect { address: address.clone(), source: Arc::new(source) };
         Box::pin(async move {
             if *address == self.node.address {
-                let client = self.user.clone().map_or(InProcessClient::Node, InProcessClient::User);
+                let client = self.passed_on.clone().unwrap_or(InProcessClient::Node);
                 let (reader, writer) = self.node.network.connect(client).map_err(failed)?.into_split();
                 return Ok(Socket { reader: Box::new(reader), writer: Box::new(writer), usable_until: None });
             }
             let controller =
                 self.node.controller.upgrade().ok_or_else(|| failed(io::Error::other("this node has stopped")))?;
-            self.node.peers.open(controller, address, self.purpose, self.user.as_ref()).await
+            self.node.peers.open(controller, address, self.purpose, self.passed_on.as_ref()).await
         })
     }
 }
 
 impl fmt::Debug for OwnDialler {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("OwnDialler").field("purpose", &self.purpose).field("user", &self.user).finish_non_exhaustive()
+        f.debug_struct("OwnDialler")
+            .field("purpose", &self.purpose)
+            .field("passed_on", &self.passed_on)
+            .finish_non_exhaustive()
     }
 }
 

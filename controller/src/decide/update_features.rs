@@ -10,9 +10,13 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::private_api::DELIVERIES_TOPIC;
 
 use super::{ApiError, Context, Decision, SupportedFeatures, automatic_features, eligible};
-use crate::image::{BUCKET_VERSION_FEATURE, ELIGIBLE_LEADER_REPLICAS_FEATURE, METADATA_VERSION_FEATURE, MetadataImage};
+use crate::image::{
+    BUCKET_VERSION_FEATURE, DELIVERY_VERSION_FEATURE, ELIGIBLE_LEADER_REPLICAS_FEATURE, METADATA_VERSION_FEATURE,
+    MetadataImage,
+};
 use crate::record::{FeatureLevelRecord, MetadataRecord};
 
 /// The first `metadata.version` (4.0-IV1) in which partition records may name eligible leaders.
@@ -129,6 +133,10 @@ fn check(
         return Err(format!("Topic {} is tiered. Switch off remote.storage.enable of every topic first.", topic.name));
     }
     let current = image.feature_level(name);
+    if level != current && &**name == DELIVERY_VERSION_FEATURE && image.topic_by_name(DELIVERIES_TOPIC).is_some() {
+        let reason = if current == 0 { "was created by a user. Delete it first" } else { "depends on it" };
+        return Err(format!("Topic {DELIVERIES_TOPIC} {reason}."));
+    }
     let upgrade = update.update_type == FeatureUpdateType::Upgrade;
     if level < current && upgrade {
         let reason = "Can't downgrade the version of this feature without setting the upgrade type to either safe or \

@@ -25,6 +25,7 @@ use std::sync::Arc;
 
 use imbl::{HashMap, OrdMap};
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
+use weir_protocol::private_api::DELIVERIES_TOPIC;
 
 pub use accounts::Accounts;
 pub use acls::{Acls, PatternAcls};
@@ -63,6 +64,9 @@ pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
 
 /// The feature whose level 1 allows the records of ACLs, accounts and quotas.
 pub const SECURITY_VERSION_FEATURE: &str = "weir.security.version";
+
+/// The feature under which only nodes write [`DELIVERIES_TOPIC`]. The first delivery finalizes it.
+pub const DELIVERY_VERSION_FEATURE: &str = "weir.delivery.version";
 
 /// The level of [`SECURITY_VERSION_FEATURE`] at which nodes enforce ACLs for ranges of addresses.
 pub const SECURITY_VERSION_WITH_RANGES: i16 = 2;
@@ -117,6 +121,11 @@ impl MetadataImage {
     /// The finalized level of a feature; zero if it is off.
     pub fn feature_level(&self, name: &str) -> i16 {
         self.features.get(name).copied().unwrap_or(0)
+    }
+
+    /// Whether the nodes have created [`DELIVERIES_TOPIC`]. Without the feature, a topic of that name is a user's.
+    pub fn has_deliveries(&self) -> bool {
+        self.feature_level(DELIVERY_VERSION_FEATURE) >= 1 && self.topic_by_name(DELIVERIES_TOPIC).is_some()
     }
 
     /// Every finalized feature, by name.

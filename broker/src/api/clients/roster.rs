@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
-use weir_client::host::CONSOLE_CLIENT_ID;
+use weir_client::host::{CONSOLE_CLIENT_ID, DELIVERY_CLIENT_ID};
 use weir_coordinator::clock::now_ms;
 use weir_insight::Refused;
 use weir_insight::clients::{Client, Identity, Kind};
@@ -142,7 +142,11 @@ fn kind(broker: &Broker, connection: &Connection, client_id: &str) -> Kind {
     let access = Access::new(&broker.administration.security, connection, &(), None);
     let may_be_node = || access.allows(|| Some(broker.image()), Operation::ClusterAction, Resource::Cluster);
     if session.acts_for_user() {
-        if client_id == CONSOLE_CLIENT_ID { Kind::Console } else { Kind::Http }
+        match client_id {
+            CONSOLE_CLIENT_ID => Kind::Console,
+            DELIVERY_CLIENT_ID => Kind::Delivery,
+            _ => Kind::Http,
+        }
     } else if session.is_node() || is_client_id_of_broker(client_id) && may_be_node() {
         Kind::Node
     } else {

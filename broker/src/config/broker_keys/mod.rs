@@ -5,6 +5,7 @@
 
 mod bucket;
 mod cluster;
+mod delivery;
 mod group;
 mod kubernetes;
 mod limits;
@@ -33,9 +34,10 @@ use super::definition::Kind::{Boolean, List, Long, String};
 use super::definition::Update::{ClusterWide, ReadOnly};
 
 /// The tables of the listed keys.
-static FAMILIES: [&[Definition]; 17] = [
+static FAMILIES: [&[Definition]; 18] = [
     bucket::KEYS,
     cluster::KEYS,
+    delivery::KEYS,
     group::KEYS,
     kubernetes::KEYS,
     limits::KEYS,

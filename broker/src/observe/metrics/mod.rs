@@ -7,6 +7,7 @@
 mod bucket;
 mod cleaning;
 mod clients;
+mod deliveries;
 mod detail;
 mod limits;
 mod process;
@@ -138,6 +139,9 @@ impl Collector for Gathered {
         let Broker { partitions, logs, scrub_figures, tiering, .. } = &*self.exposition.broker;
         scrub::encode(&mut encoder, scrub_figures, tiering.get().is_some())?;
         validation::encode(&mut encoder, &self.exposition.broker.validation.figures, self.detail)?;
+        if let Some(installed) = self.exposition.broker.deliveries.get() {
+            deliveries::encode(&mut encoder, &installed.service.figures())?;
+        }
         let cleaned = cleaned_topics(partitions, logs);
         cleaning::encode(&mut encoder, logs, &cleaned)?;
         let lags = match self.detail {

@@ -6,8 +6,10 @@
 //! | `entrance` | its TLS and its logins |
 //! | `sessions` | signing in to the console |
 //! | `visitor` | the rights of a client that has logged in there |
+//! | `delivery` | the owners, the secrets and the topic of deliveries |
 
 mod bound;
+pub(super) mod delivery;
 mod entrance;
 mod sessions;
 mod visitor;

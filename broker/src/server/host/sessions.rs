@@ -7,12 +7,12 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use weir_client::Client;
-use weir_client::host::{CONSOLE_CLIENT_ID, Caller, Peer, Proof, Resumed, Sessions, SignInError};
+use weir_client::host::{CONSOLE_CLIENT_ID, Caller, HTTP_CLIENT_ID, Peer, Proof, Resumed, Sessions, SignInError};
 use weir_coordinator::clock::now_ms;
 use weir_insight::sign_in::{Answer, Grant, SignIn};
 use weir_insight::{Outcome, Question};
 use weir_protocol::ids::BrokerId;
-use weir_protocol::sasl::Secret;
+use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use super::entrance::WebEntrance;
 use super::visitor::{Validity, Visitor};
@@ -152,6 +152,24 @@ impl Sessions for WebSessions {
         Some(Resumed { caller: Arc::new(visitor), renewed })
     }
 
+    fn catalog_token<'a>(&'a self, caller: &'a dyn Caller, life_ms: i64) -> BoxFuture<'a, Result<String, SignInError>> {
+        Box::pin(async move {
+            let (user, began_ms) = (caller.name().to_owned(), now_ms());
+            let expires_ms = Some(began_ms + life_ms);
+            let token = Cookie { user, is_by_link: false, began_ms, used_ms: began_ms, expires_ms };
+            let key = obtain(&self.entrance.host.node, owner(&self.entrance, &token)).await;
+            let key = for_catalog(&key.map_err(|it| SignInError::Unavailable(it.message))?);
+            caller.is_logged_in().then(|| token.sign(&key)).ok_or_else(|| refused(WRONG_PASSWORD))
+        })
+    }
+
+    fn catalog_caller(&self, peer: &Peer, token: &str) -> Option<Arc<dyn Caller>> {
+        let (token, _) = Cookie::verify(token, |token| key_of(&self.entrance, token).map(|key| for_catalog(&key)))?;
+        let validity = Validity::Until(token.expires_ms?);
+        let visitor = Visitor::new(self.entrance.host.clone(), peer, &token.user, HTTP_CLIENT_ID, validity);
+        visitor.is_logged_in().then(|| Arc::new(visitor) as _)
+    }
+
     fn note(&self, caller: &dyn Caller, detail: &str) {
         let principal = Principal::user(caller.name());
         let event = Event {
@@ -174,4 +192,9 @@ fn owner<'a>(entrance: &'a WebEntrance, cookie: &'a Cookie) -> Owner<'a> {
 
 fn key_of(entrance: &WebEntrance, cookie: &Cookie) -> Option<Secret> {
     current(&entrance.host.node, owner(entrance, cookie))
+}
+
+/// Another key than that of sessions, so that a token of the catalog is no cookie of the console.
+fn for_catalog(key: &Secret) -> Secret {
+    ScramMechanism::Sha256.sign(key, b"catalog")
 }

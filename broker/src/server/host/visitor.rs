@@ -1,4 +1,4 @@
-//! A client of the web listener. It has a session like a Kafka connection, so the same code authorises and audits it.
+//! A user of a service. It has a session like a Kafka connection, so the same code authorises and audits it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -55,12 +55,15 @@ impl Validity {
 pub(super) struct Visitor {
     host: Arc<ServiceHost>,
     user: User,
+    /// The audit log's name for the way by which the user has come.
+    via: &'static str,
     client_id: &'static str,
     validity: Validity,
     connection: Mutex<(ConnectionContext, Session)>,
 }
 
 impl Visitor {
+    /// A client of the web listener.
     pub(super) fn new(
         host: Arc<ServiceHost>,
         peer: &Peer,
@@ -68,15 +71,33 @@ impl Visitor {
         client_id: &'static str,
         validity: Validity,
     ) -> Self {
-        let (user, context) = (User { name: name.to_owned(), address: peer.address }, context_of(peer));
+        let user = User { name: name.to_owned(), address: peer.address };
+        Self::on(host, context_of(peer), user, "HTTP", client_id, validity)
+    }
+
+    /// A user that has come by any listener.
+    pub(super) fn on(
+        host: Arc<ServiceHost>,
+        context: ConnectionContext,
+        user: User,
+        via: &'static str,
+        client_id: &'static str,
+        validity: Validity,
+    ) -> Self {
         let session = Session::of(&context);
         session.act_for(&user);
-        Self { host, user, client_id, validity, connection: Mutex::new((context, session)) }
+        Self { host, user, via, client_id, validity, connection: Mutex::new((context, session)) }
     }
 
     fn with_access<T>(&self, ask: impl FnOnce(Access<'_>) -> T) -> T {
         let (context, session) = &*self.connection.lock();
-        ask(Access::of_session(&self.host.node.security, context, session, &format_args!("HTTP"), Some(self.client_id)))
+        ask(Access::of_session(
+            &self.host.node.security,
+            context,
+            session,
+            &format_args!("{}", self.via),
+            Some(self.client_id),
+        ))
     }
 }
 

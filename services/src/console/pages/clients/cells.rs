@@ -31,6 +31,7 @@ pub(super) fn badges(client: &Client) -> Markup {
         Kind::Kafka => None,
         Kind::Http => Some("HTTP"),
         Kind::Console => Some("console"),
+        Kind::Delivery => Some("delivery"),
         Kind::Node => Some("node"),
     };
     html! {

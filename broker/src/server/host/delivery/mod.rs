@@ -1,0 +1,155 @@
+//! This node as its deliveries see it.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `owner` | the user for whom a delivery acts |
+//! | `secrets` | the sealing of a delivery's secrets |
+//! | `state_topic` | the creation of `__weir_deliveries` |
+
+mod owner;
+mod secrets;
+mod state_topic;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use weir_client::ClientConfig;
+use weir_client::host::{Caller, DELIVERY_CLIENT_ID, DeliveryHost, DeliveryService, DeliverySettings, Hold, Owner};
+use weir_protocol::ids::BrokerId;
+
+use super::ServiceHost;
+use super::visitor::{Validity, Visitor};
+use crate::broker::Broker;
+use crate::cluster::retention_holds::RetentionHolds;
+use crate::config::delivery::delivery_settings;
+use crate::config::{BrokerConfig, ConfigError, serverless};
+use crate::deliveries::Deliveries;
+use crate::net::{ConnectionContext, User};
+use crate::peers::other_metadata_than;
+use owner::Delegate;
+use secrets::Keys;
+
+/// The folder of a single node's tables and files. No partition's folder has such a name.
+const FOLDER: &str = "deliveries";
+/// The file with the key that a single node makes for itself. It lies outside [`FOLDER`], which users read.
+const KEY_FILE: &str = "deliveries.key";
+
+/// The part of a broker's configuration that deliveries need.
+#[derive(Clone)]
+pub(in crate::server) struct DeliveryConfig {
+    settings: DeliverySettings,
+    /// The directory of the metadata log, which stays when log directories are added or removed.
+    home: PathBuf,
+}
+
+impl DeliveryConfig {
+    pub(in crate::server) fn of(config: &BrokerConfig) -> Result<Self, ConfigError> {
+        Ok(Self { settings: delivery_settings(&config.settings)?, home: config.metadata_log_dir.clone() })
+    }
+}
+
+/// The parts of a broker that deliveries use.
+pub(in crate::server) struct DeliveryNode {
+    host: Arc<ServiceHost>,
+    config: DeliveryConfig,
+    keys: Keys,
+    holds: Arc<RetentionHolds>,
+}
+
+impl DeliveryNode {
+    pub(in crate::server) fn new(host: Arc<ServiceHost>, config: DeliveryConfig, broker: &Broker) -> Self {
+        let keys = Keys::new(host.node.clone(), config.home.join(KEY_FILE));
+        Self { host, config, keys, holds: broker.retention_holds.clone() }
+    }
+
+    /// Whether no other broker takes a share of a delivery, or will be started for one.
+    fn is_alone(&self) -> bool {
+        self.host.node.image().broker_count() <= 1 && !self.host.node.settings.flag(serverless::ENABLE)
+    }
+}
+
+impl DeliveryHost for DeliveryNode {
+    fn node_id(&self) -> BrokerId {
+        self.host.node.id
+    }
+
+    fn cluster_id(&self) -> Arc<str> {
+        self.host.node.controller.cluster_id().clone()
+    }
+
+    fn settings(&self) -> &DeliverySettings {
+        &self.config.settings
+    }
+
+    fn restores(&self) -> u64 {
+        self.host.node.image().bucket().state().ordinal().saturating_sub(1).into()
+    }
+
+    fn default_folder(&self) -> Option<PathBuf> {
+        self.config.home.canonicalize().ok().filter(|_| self.is_alone()).map(|home| home.join(FOLDER))
+    }
+
+    fn own_client(&self) -> ClientConfig {
+        self.host.clients.of_cluster()
+    }
+
+    fn has_state_topic(&self) -> bool {
+        self.host.node.image().has_deliveries()
+    }
+
+    fn until_state_topic(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let mut image = self.host.node.image();
+            while !image.has_deliveries() {
+                other_metadata_than(&self.host.node.controller, &image).await;
+                image = self.host.node.image();
+            }
+        })
+    }
+
+    fn create_state_topic(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(state_topic::create(&self.host.node))
+    }
+
+    fn owner(&self, caller: &dyn Caller) -> Owner {
+        let has_account = owner::has_account(&self.host.node, caller.name());
+        Owner { name: caller.name().to_owned(), address: caller.address(), has_account }
+    }
+
+    fn act_for(&self, owner: &Owner) -> Arc<dyn Caller> {
+        let user = User { name: owner.name.clone(), address: owner.address };
+        let context = ConnectionContext::outside_network("", owner.address, owner.address);
+        let visitor = visitor(&self.host, context, user);
+        if owner.has_account { Arc::new(Delegate { visitor, node: self.host.node.clone() }) } else { Arc::new(visitor) }
+    }
+
+    fn seal(&self, secret: &[u8], label: &str) -> Result<String, String> {
+        self.keys.seal(secret, label, self.is_alone())
+    }
+
+    fn open(&self, sealed: &str, label: &str) -> Result<Vec<u8>, String> {
+        self.keys.open(sealed, label)
+    }
+
+    fn hold(&self, holds: Vec<Hold>) {
+        self.holds.set_deliveries(holds);
+    }
+}
+
+/// Has `service` answer the broker's clients, its metrics and `weir health`.
+pub(in crate::server) fn install(service: Arc<dyn DeliveryService>, host: Arc<ServiceHost>, broker: &Broker) {
+    // The service owns the list of troubles, by way of its host.
+    let watched = Arc::downgrade(&service);
+    host.node.troubles.watch_all(move || watched.upgrade().map(|it| it.troubles()).unwrap_or_default());
+    let caller = move |connection: &ConnectionContext, user: User| -> Arc<dyn Caller> {
+        let context = ConnectionContext::outside_network(&connection.listener, connection.local_address, user.address);
+        Arc::new(visitor(&host, context, user))
+    };
+    let installed = broker.deliveries.set(Deliveries { service, caller: Box::new(caller) });
+    assert!(installed.is_ok(), "a broker has one service of deliveries");
+}
+
+fn visitor(host: &Arc<ServiceHost>, context: ConnectionContext, user: User) -> Visitor {
+    Visitor::on(host.clone(), context, user, "Deliveries", DELIVERY_CLIENT_ID, Validity::Lasting)
+}
