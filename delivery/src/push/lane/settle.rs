@@ -1,0 +1,115 @@
+//! The end of a lane's task. Only a handler's failure uses up an attempt, and halving uses up none.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+
+use super::{Activity, Lane};
+use crate::halt::Halt;
+use crate::letters::Letter;
+use crate::push::outcome::{Outcome, Verdict};
+
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+/// Longest pause that a target can ask for.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
+
+/// The end of a [`Task`](super::Task).
+pub(in crate::push) enum Done {
+    Called(Outcome),
+    SetAside(Vec<Letter>, Result<(), Halt>),
+}
+
+/// A reason to pause, and the least pause that the target has asked for.
+struct Setback(Halt, Option<Duration>);
+
+impl Lane {
+    /// Ends the task. `jitter` is a random number from 0 to 1.
+    pub(in crate::push) fn on_done(&mut self, now: Instant, jitter: f64, done: Done) {
+        let records = self.in_call();
+        assert!(self.activity != Activity::Idle, "a task was under way");
+        (self.activity, self.has_dropped) = (Activity::Idle, false);
+        let setback = match done {
+            Done::Called(outcome) => self.on_outcome(records, outcome),
+            Done::SetAside(letters, Ok(())) => {
+                self.size_bytes -= letters.iter().map(Letter::size_bytes).sum::<usize>();
+                None
+            }
+            Done::SetAside(letters, Err(halt)) => {
+                self.letters.splice(..0, letters);
+                Some(Setback(halt, None))
+            }
+        };
+        let Some(Setback(halt, asked)) = setback else {
+            (self.pauses, self.paused_until, self.trouble) = (0, None, None);
+            return;
+        };
+        let pause = FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(self.pauses)).min(MAX_PAUSE);
+        let least = asked.unwrap_or_default().clamp(pause / 2, MAX_RETRY_AFTER);
+        self.paused_until = Some(now + least + (pause / 2).mul_f64(jitter));
+        (self.pauses, self.trouble) = (self.pauses.saturating_add(1), Some(halt));
+    }
+
+    fn on_outcome(&mut self, records: usize, outcome: Outcome) -> Option<Setback> {
+        self.end_batch_after(records);
+        let verdicts = match outcome {
+            Outcome::Each(verdicts) => verdicts,
+            Outcome::Failed(cause) if records == 1 || !self.settings.bisect => vec![Verdict::Failed(cause); records],
+            Outcome::TooLarge if records == 1 => {
+                vec![Verdict::Refused("the record is too large for the target".into())]
+            }
+            Outcome::Failed(_) | Outcome::TooLarge => {
+                self.end_batch_after(records / 2);
+                return None;
+            }
+            Outcome::Overwhelmed(halt) => {
+                self.end_batch_after(records / 2);
+                return Some(Setback(halt, None));
+            }
+            Outcome::Away { halt, retry_after } => return Some(Setback(halt, retry_after)),
+        };
+        assert_eq!(verdicts.len(), records);
+        self.on_verdicts(verdicts).map(|halt| Setback(halt, None))
+    }
+
+    /// Returns a reason if any record must be sent again.
+    fn on_verdicts(&mut self, verdicts: Vec<Verdict>) -> Option<Halt> {
+        let (records, mut verdicts, mut reason) = (verdicts.len(), verdicts.into_iter(), None);
+        let kept = self.sift(records, &mut |lane, queued| {
+            let verdict = verdicts.next().expect("each record has a verdict");
+            queued.attempts += u32::from(matches!(verdict, Verdict::Failed(_) | Verdict::Refused(_)));
+            match verdict {
+                Verdict::Delivered => {
+                    let parts = [&queued.item.record.key, &queued.item.record.value];
+                    lane.counts.bytes += parts.into_iter().flatten().map(Bytes::len).sum::<usize>() as u64;
+                    lane.counts.records += 1;
+                    false
+                }
+                Verdict::Later(halt) => {
+                    reason.get_or_insert(halt);
+                    true
+                }
+                Verdict::Failed(_) if queued.attempts < lane.settings.max_attempts => {
+                    let next = "see its log; after --max-attempts the record becomes a dead letter with the cause";
+                    reason.get_or_insert_with(|| Halt::wait("the handler fails on a record", next));
+                    true
+                }
+                Verdict::Failed(cause) | Verdict::Refused(cause) => {
+                    lane.set_aside(queued, &cause);
+                    false
+                }
+            }
+        });
+        if kept < records {
+            self.pauses = 0;
+        }
+        self.end_batch_after(kept);
+        reason
+    }
+
+    fn end_batch_after(&mut self, records: usize) {
+        if let Some(last) = records.checked_sub(1) {
+            self.queue[last].ends_batch = true;
+        }
+    }
+}

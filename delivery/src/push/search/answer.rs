@@ -1,0 +1,98 @@
+//! Reads the answer to `_bulk`, which is HTTP 200 also if items fail. Pure.
+
+use weir_table::json::Json;
+
+use crate::halt::Halt;
+use crate::push::outcome::{Verdict, error_name, quote};
+
+/// Errors with status 400 that concern the index, and would hit every document.
+const ERRORS_OF_INDEX: [&str; 4] =
+    ["index_closed_exception", "invalid_index_name_exception", "validation_exception", "index_creation_exception"];
+/// The same among the reasons of `illegal_argument_exception`.
+const REASONS_OF_INDEX: [&str; 5] =
+    ["no write index", "only write ops", "pipeline with id", "Validation Failed", "Document ID is not supported"];
+
+pub(super) struct Answer {
+    pub(super) verdicts: Vec<Verdict>,
+    /// Whether the index had the same or a later version of any document.
+    pub(super) has_conflict: bool,
+}
+
+impl Answer {
+    /// `None` unless `body` has a status for each of `records`.
+    pub(super) fn read(body: &[u8], records: usize) -> Option<Self> {
+        let mut answer = Self { verdicts: Vec::with_capacity(records), has_conflict: false };
+        for item in Json::parse(body)?.get("items")?.items().take(records + 1) {
+            let (action, result) = item.members().next()?;
+            let status = result.get("status")?.text().parse().ok()?;
+            answer.has_conflict |= status == 409;
+            answer.verdicts.push(verdict(&action.as_str()?, status, result.get("error")));
+        }
+        (answer.verdicts.len() == records).then_some(answer)
+    }
+
+    /// Sends again every document after one that must wait. Without versions, the older one would win otherwise.
+    pub(super) fn keep_order(&mut self) {
+        let mut rest = self.verdicts.iter_mut().skip_while(|verdict| !matches!(verdict, Verdict::Later(_)));
+        if let Some(first) = rest.next() {
+            rest.for_each(|verdict| verdict.clone_from(first));
+        }
+    }
+}
+
+fn verdict(action: &str, status: u16, error: Option<Json<'_>>) -> Verdict {
+    let text = |name| error.and_then(|error| error.get(name)?.as_str()).unwrap_or_default();
+    let (kind, reason) = (text("type"), text("reason"));
+    let of_index = REASONS_OF_INDEX.iter().find(|start| reason.starts_with(**start));
+    match status {
+        200..300 | 409 => Verdict::Delivered,
+        404 if action == "delete" => Verdict::Delivered,
+        400 | 413 if of_index.is_none() && !ERRORS_OF_INDEX.contains(&&*kind) => {
+            Verdict::Refused(format!("the index refuses the document: {}", quote(&format!("{kind}: {reason}"))))
+        }
+        _ => {
+            let detail = of_index.map_or_else(|| error_name(Some(&kind)), |start| format!(" ({start} ...)"));
+            let next = "check the index, the server's load and disks, and the rights of the login";
+            Verdict::Later(Halt::wait(format!("the index answers {status}{detail}"), next))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BODY: &str = r#"{"items":[{"index":{"status":201}},{"create":{"status":409}},{"delete":{"status":404}},
+        {"index":{"status":400,"error":{"type":"mapper_parsing_exception","reason":"value 'no write index'"}}},
+        {"index":{"status":400,"error":{"type":"index_closed_exception"}}},
+        {"index":{"status":400,"error":{"type":"illegal_argument_exception","reason":"no write index is defined"}}},
+        {"index":{"status":404}},{"index":{"status":403}},{"index":{"status":429}},{"index":{"status":200}}]}"#;
+
+    fn signs(answer: &Answer) -> String {
+        let sign = |verdict: &Verdict| match verdict {
+            Verdict::Delivered => '+',
+            Verdict::Later(_) => '.',
+            Verdict::Refused(_) | Verdict::Failed(_) => '-',
+        };
+        answer.verdicts.iter().map(sign).collect()
+    }
+
+    #[test]
+    fn a_bad_document_is_refused_and_a_bad_index_is_waited_for() {
+        let mut answer = Answer::read(BODY.as_bytes(), 10).unwrap();
+        assert_eq!((&*signs(&answer), answer.has_conflict), ("+++-.....+", true));
+        answer.keep_order();
+        assert_eq!(signs(&answer), "+++-......");
+    }
+
+    #[test]
+    fn an_answer_counts_only_with_a_status_for_each_record() {
+        assert!([9, 11].iter().all(|&records| Answer::read(BODY.as_bytes(), records).is_none()));
+        let mut random = fastrand::Rng::with_seed(1);
+        for _ in 0..5000 {
+            let mut body = BODY.as_bytes().to_vec();
+            body[random.usize(..BODY.len())] = random.choice(BODY.bytes()).unwrap();
+            assert!(Answer::read(&body, 10).is_none_or(|answer| answer.verdicts.len() == 10));
+        }
+    }
+}
