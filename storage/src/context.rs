@@ -82,6 +82,8 @@ pub struct StorageContext {
     offline: OnceLock<String>,
     /// The disk is nearing its reserve mark.
     tight: AtomicBool,
+    /// Whether a firm hold may have kept records that a tight disk gives up.
+    has_held: AtomicBool,
     full: AtomicBool,
     /// Half of the reserve is used up.
     refuses_replicas: AtomicBool,
@@ -118,6 +120,7 @@ impl StorageContext {
             keyring,
             offline: OnceLock::new(),
             tight: AtomicBool::new(false),
+            has_held: AtomicBool::new(false),
             full: AtomicBool::new(false),
             refuses_replicas: AtomicBool::new(false),
             out_of_room: AtomicBool::new(false),
@@ -240,6 +243,15 @@ impl StorageContext {
     /// True while the disk is near its reserve mark, or at it: logs keep no segment that is in the bucket.
     pub(crate) fn is_tight(&self) -> bool {
         self.tight.load(Ordering::Relaxed) || self.is_full()
+    }
+
+    pub(crate) fn note_firm_hold(&self) {
+        self.has_held.store(true, Ordering::Relaxed);
+    }
+
+    /// True once after the disk has become too tight for its holds.
+    pub(crate) fn take_broken_holds(&self) -> bool {
+        self.is_tight() && self.has_held.swap(false, Ordering::Relaxed)
     }
 
     pub(crate) fn set_tight(&self, tight: bool) {

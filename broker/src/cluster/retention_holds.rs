@@ -1,4 +1,4 @@
-//! The records that retention by time keeps for share groups with `share.not.before.header`.
+//! The records that retention keeps for deliveries, and for share groups with `share.not.before.header`.
 //!
 //! A delayed record must outlive `retention.ms`, and no broker knows that a record is delayed before its group has looked
 //! at it. So every record from the group's start offset on is held, for `share.not.before.max.ms` at most.
@@ -6,15 +6,20 @@
 //! Every replica applies retention by itself, so every broker asks the groups' coordinators for the start offsets now and
 //! then. The last answer counts until there is another. Before its first one, a group holds all records of all topics:
 //! only its coordinator knows which it reads.
+//!
+//! Every node follows the state of deliveries, and tells its broker their positions. Until it has read that state, all
+//! topics of users are held.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use weir_client::host::Hold;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::group::GroupCoordinator;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId, TopicPartition};
+use weir_protocol::private_api::DELIVERIES_TOPIC;
 use weir_storage::config::LogConfig;
 use weir_storage::manager::LogManager;
 use weir_storage::retention_hold::RetentionHold;
@@ -37,15 +42,35 @@ pub(crate) struct RetentionHolds {
     settings: Settings,
     /// The last answer for each group that has had one.
     answers: Mutex<BTreeMap<Arc<str>, Starts>>,
+    /// `None` until the node has read the state of deliveries.
+    deliveries: Mutex<Option<Vec<Hold>>>,
 }
 
 impl RetentionHolds {
     /// Makes retention in `logs` ask for holds. [`refresh`] keeps them current.
     pub(crate) fn install(id: BrokerId, settings: &Settings, image: ImageSource, logs: &LogManager) -> Arc<Self> {
-        let holds = Arc::new(Self { id, settings: settings.clone(), answers: Mutex::default() });
+        let holds =
+            Arc::new(Self { id, settings: settings.clone(), answers: Mutex::default(), deliveries: Mutex::default() });
         let source = holds.clone();
         logs.set_hold_source(Arc::new(move |partition, topic, config| source.of(&image(), partition, topic, config)));
         holds
+    }
+
+    /// Replaces the positions of all deliveries.
+    pub(crate) fn set_deliveries(&self, holds: Vec<Hold>) {
+        *self.deliveries.lock() = Some(holds);
+    }
+
+    fn of_deliveries(
+        &self,
+        image: &MetadataImage,
+        partition: PartitionKey,
+        config: &LogConfig,
+    ) -> Option<RetentionHold> {
+        image.topic_id(DELIVERIES_TOPIC).filter(|_| !config.internal)?;
+        let from = first_undelivered(self.deliveries.lock().as_deref(), partition)?;
+        let extra_ms: i64 = self.settings.get(key!("delivery.retention.hold.ms"));
+        (extra_ms > 0).then_some(RetentionHold { from, extra_ms, is_firm: true })
     }
 
     fn of(
@@ -65,10 +90,19 @@ impl RetentionHolds {
             let from = first_held(answers.get(group), (topic, partition.partition))?;
             let max_ms =
                 GroupSettings::new(self.id, &self.settings, image, group).number(of_group!("share.not.before.max.ms"));
-            Some(RetentionHold { from, extra_ms: max_ms.min(most_extra_ms) })
+            Some(RetentionHold { from, extra_ms: max_ms.min(most_extra_ms), is_firm: false })
         };
-        delaying_groups(image).filter_map(hold).collect()
+        let deliveries =
+            self.of_deliveries(image, (topic, partition.partition), config).filter(|_| shortened_ms.is_none());
+        delaying_groups(image).filter_map(hold).chain(deliveries).collect()
     }
+}
+
+/// The first record of a partition that a delivery may still need.
+fn first_undelivered(holds: Option<&[Hold]>, (topic, index): PartitionKey) -> Option<Offset> {
+    let Some(holds) = holds else { return Some(Offset(0)) };
+    let of_topic = holds.iter().filter(|hold| hold.topic == topic);
+    of_topic.map(|hold| Offset(hold.offsets.get(&index.get()).copied().unwrap_or(0))).min()
 }
 
 /// The first record of a partition that a group may still need; `None` if it does not read the topic.
@@ -122,6 +156,14 @@ mod tests {
 
     fn key(topic: u128, index: i32) -> PartitionKey {
         (TopicId::from_u128(topic), PartitionIndex(index))
+    }
+
+    #[test]
+    fn the_slowest_delivery_holds_its_topic_and_all_topics_are_held_until_the_state_is_read() {
+        let holds = [9, 7].map(|offset| Hold { topic: TopicId::from_u128(1), offsets: [(0, offset)].into() });
+        let held = [key(1, 0), key(1, 1), key(2, 0)].map(|partition| first_undelivered(Some(&holds), partition));
+        assert_eq!(held, [Some(Offset(7)), Some(Offset(0)), None]);
+        assert_eq!(first_undelivered(None, key(2, 0)), Some(Offset(0)));
     }
 
     #[test]

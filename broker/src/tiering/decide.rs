@@ -6,7 +6,7 @@ use weir_controller::image::BucketImage;
 use weir_controller::record::{BucketPointer, PointerStart};
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
-use weir_storage::retention_hold::{RetentionHold, extra_ms};
+use weir_storage::retention_hold::{RetentionHold, extra_ms, spared_ms};
 
 /// An upload of one partition that has not been committed yet.
 #[derive(Clone, Debug)]
@@ -78,6 +78,7 @@ pub struct Expiry<'a> {
     /// Parts that are older have expired, unless they are held.
     oldest_ms: i64,
     holds: &'a [RetentionHold],
+    now_ms: i64,
     /// The size that the parts may keep beside the records that are only on disk.
     limit_bytes: Option<i64>,
     /// The size of the entries that have not been passed.
@@ -95,13 +96,13 @@ impl Expiry<'_> {
     ) -> Self {
         let oldest_ms = if retention_ms < 0 { i64::MIN } else { now_ms.saturating_sub(retention_ms) };
         let limit_bytes = (retention_bytes >= 0).then(|| retention_bytes.saturating_sub_unsigned(pending_bytes));
-        Self { pointer, oldest_ms, holds: &[], limit_bytes, left_bytes: pointer.size_bytes() }
+        Self { pointer, oldest_ms, holds: &[], now_ms, limit_bytes, left_bytes: pointer.size_bytes() }
     }
 
-    /// The same rules, with retention by time waiting for `holds`.
+    /// The same rules, with retention waiting for `holds`.
     pub fn with_holds(self, holds: &[RetentionHold]) -> Expiry<'_> {
-        let Self { pointer, oldest_ms, limit_bytes, left_bytes, .. } = self;
-        Expiry { pointer, oldest_ms, holds, limit_bytes, left_bytes }
+        let Self { pointer, oldest_ms, now_ms, limit_bytes, left_bytes, .. } = self;
+        Expiry { pointer, oldest_ms, holds, now_ms, limit_bytes, left_bytes }
     }
 
     /// The pointer that it judges.
@@ -113,13 +114,13 @@ impl Expiry<'_> {
     pub fn is_due(&self) -> bool {
         let PointerStart { offset, oldest_ms, .. } = self.pointer.start;
         let is_old = oldest_ms == PointerStart::UNKNOWN_MS || self.is_too_old(oldest_ms, offset + 1);
-        !self.pointer.is_empty() && (is_old || self.keeps_limit_without(1))
+        !self.pointer.is_empty() && (is_old || self.is_surplus(1, oldest_ms, offset + 1))
     }
 
     /// Whether all parts have expired, which the pointer tells too.
     pub fn takes_all(&self) -> bool {
         self.is_too_old(self.pointer.end.newest_ms, self.pointer.end.offset)
-            || self.keeps_limit_without(self.left_bytes)
+            || self.is_surplus(self.left_bytes, self.pointer.end.newest_ms, self.pointer.end.offset)
     }
 
     /// Begins a walk over `manifest`.
@@ -131,7 +132,7 @@ impl Expiry<'_> {
     pub fn keeps(&mut self, entry: &Entry) -> bool {
         let has_expired = entry.end <= self.pointer.start.offset
             || self.is_too_old(entry.newest_ms, entry.end)
-            || self.keeps_limit_without(entry.bytes);
+            || self.is_surplus(entry.bytes, entry.newest_ms, entry.end);
         if has_expired {
             self.left_bytes = self.left_bytes.saturating_sub(entry.bytes);
         }
@@ -153,6 +154,12 @@ impl Expiry<'_> {
     /// Whether records up to `end`, of which the newest has this time, have expired by their age.
     fn is_too_old(&self, newest_ms: i64, end: Offset) -> bool {
         newest_ms < self.oldest_ms.saturating_sub(extra_ms(self.holds, end))
+    }
+
+    /// Whether `bytes` of records up to `end`, of which the newest has this time, have expired by the log's size.
+    fn is_surplus(&self, bytes: u64, newest_ms: i64, end: Offset) -> bool {
+        self.keeps_limit_without(bytes)
+            && spared_ms(self.holds, end).is_none_or(|ms| newest_ms.saturating_add(ms) <= self.now_ms)
     }
 
     fn keeps_limit_without(&self, bytes: u64) -> bool {
@@ -237,10 +244,10 @@ mod tests {
     }
 
     #[test]
-    fn held_parts_outlive_the_retention_by_time_for_a_while_and_not_that_by_size() {
+    fn held_parts_outlive_the_retention_by_time_for_a_while_and_that_by_size_if_the_hold_is_firm() {
         let (pointer, manifest) = uploaded(0, &[100, 200, 300, 400]);
-        let start = |from, extra_ms, retention_bytes| {
-            let holds = [RetentionHold { from: Offset(from), extra_ms }];
+        let start = |from, extra_ms, retention_bytes, is_firm| {
+            let holds = [RetentionHold { from: Offset(from), extra_ms, is_firm }];
             let expiry = Expiry::new(pointer, 500, retention_bytes, 0, 1_000).with_holds(&holds);
             let mut walking = expiry.over(&manifest);
             let first = manifest.entries.iter().find(|entry| walking.keeps(entry));
@@ -248,9 +255,10 @@ mod tests {
             assert_eq!((expiry.is_due(), expiry.takes_all()), (start > 0, start == 40));
             start
         };
-        assert_eq!([0, 19, 20, 40].map(|from| start(from, i64::MAX, -1)), [0, 10, 20, 40]);
-        assert_eq!([0, 200].map(|extra_ms| start(0, extra_ms, -1)), [40, 20]);
-        assert_eq!(start(0, i64::MAX, 100), 30);
+        assert_eq!([0, 19, 20, 40].map(|from| start(from, i64::MAX, -1, false)), [0, 10, 20, 40]);
+        assert_eq!([0, 200].map(|extra_ms| start(0, extra_ms, -1, false)), [40, 20]);
+        assert_eq!(start(0, i64::MAX, 100, false), 30);
+        assert_eq!([(0, i64::MAX), (10, i64::MAX), (0, 750)].map(|(from, ms)| start(from, ms, 0, true)), [0, 10, 20]);
     }
 
     #[test]

@@ -4,13 +4,16 @@
 //! in memory at once, and on disk before a follower appends again ([`Log::owes_checkpoint`]). Knows which records can no
 //! longer be cut off alone. Decides nothing: the manager chooses what to clean, and when.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::Offset;
 use weir_protocol::records::NO_TIMESTAMP;
 
+use super::retention::spared_until_ms;
 use super::state::State;
 use super::{Log, ReadError};
+use crate::retention_hold::spared_ms;
 
 /// How far a log was cleaned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,6 +48,8 @@ pub(crate) struct Dirt {
     pub(crate) is_active_cleaned: bool,
     /// The last stable offset. Segments that end above it cannot be cleaned yet.
     pub(crate) last_stable_offset: Offset,
+    /// The time until which a hold keeps a sealed segment from being cleaned, by the segment's base offset.
+    pub(crate) held_until_ms: BTreeMap<Offset, i64>,
 }
 
 /// A segment that was not cleaned to its end. A time is -1 if it is unknown, or if no lag in the configuration
@@ -135,7 +140,7 @@ impl Log {
         let (config, cleaned) = (self.config(), self.cleaned_mark().offset);
         let (has_min_lag, has_max_lag) = (config.min_compaction_lag_ms > 0, config.max_compaction_lag_ms < i64::MAX);
         let mut dirt = Dirt::default();
-        let mut unread = Vec::new();
+        let (holds, mut held, mut unread) = (self.holds_on_disk(), Vec::new(), Vec::new());
         {
             let state = self.lock_to_read()?;
             dirt.last_stable_offset = state.last_stable_offset();
@@ -152,8 +157,14 @@ impl Log {
                 if lacks_largest || lacks_first || segment.base_offset < cleaned {
                     unread.push((dirt.segments.len(), state.view(at), state.sealed.get(at).cloned()));
                 }
+                if let Some((sealed, ms)) = state.sealed.get(at).zip(spared_ms(&holds, segment.end_offset)) {
+                    held.push((sealed.clone(), state.dir.clone(), ms));
+                }
                 dirt.segments.push(segment);
             }
+        }
+        for (sealed, dir, ms) in held {
+            dirt.held_until_ms.insert(sealed.base_offset(), spared_until_ms(&sealed, &dir, ms));
         }
         for (at, view, sealed) in unread {
             let segment = &mut dirt.segments[at];

@@ -2,7 +2,7 @@
 //!
 //! Segments are deleted whole, from the front, and never beyond the high watermark. Their files are renamed to
 //! `.deleted` and queued at the directory's context. A log that is only compacted loses only the segments below its log
-//! start. Retention by time waits for the log's holds ([`crate::retention_hold`]).
+//! start. Retention waits for the log's holds ([`crate::retention_hold`]).
 
 use std::sync::atomic::Ordering;
 
@@ -13,7 +13,7 @@ use super::{Log, LogStartError, StorageError, Uploaded};
 use crate::config::LogConfig;
 use crate::context::PendingDeletion;
 use crate::faults::{self, Operation};
-use crate::retention_hold::{RetentionHold, extra_ms};
+use crate::retention_hold::{RetentionHold, extra_ms, spared_ms};
 use crate::segment::SealedSegment;
 
 /// The size from which an active segment is sealed to make room on its disk.
@@ -99,11 +99,21 @@ impl Log {
         }
     }
 
-    /// The holds for which retention by time waits at present.
+    /// The holds for which retention waits at present.
     pub fn retention_holds(&self) -> Vec<RetentionHold> {
         self.context
             .hold_source()
             .map_or_else(Vec::new, |source| source(self.topic_partition(), self.topic_id(), &self.config()))
+    }
+
+    /// The holds for which the disk has room.
+    pub(super) fn holds_on_disk(&self) -> Vec<RetentionHold> {
+        let mut holds = self.retention_holds();
+        holds.retain(|hold| !(hold.is_firm && self.context.is_tight()));
+        if holds.iter().any(|hold| hold.is_firm) {
+            self.context.note_firm_hold();
+        }
+        holds
     }
 
     /// Applies `retention.bytes` and `retention.ms`. No segment expires by its age before the records in front of the
@@ -113,13 +123,17 @@ impl Log {
             return Ok(0);
         }
         let by_size = self.delete_front(config, now_ms, |front, _, log_bytes| {
-            Ok(front.is_beyond(config.retention_bytes, log_bytes))
+            let is_held = || {
+                spared_ms(&self.holds_on_disk(), front.end_offset)
+                    .is_some_and(|ms| now_ms < spared_until_ms(&front.segment, &front.dir, ms))
+            };
+            Ok(front.is_beyond(config.retention_bytes, log_bytes) && !is_held())
         })?;
         let oldest_ms = now_ms.saturating_sub(config.retention_ms);
         let by_age = self.delete_front(config, now_ms, |front, _, _| {
             let is_older_than =
                 |time_ms| earlier_ms < time_ms && self.is_older_than(time_ms, &front.segment, &front.dir);
-            let is_held = || match extra_ms(&self.retention_holds(), front.end_offset) {
+            let is_held = || match extra_ms(&self.holds_on_disk(), front.end_offset) {
                 0 => false,
                 extra_ms => !is_older_than(oldest_ms.saturating_sub(extra_ms)),
             };
@@ -205,6 +219,11 @@ impl Log {
         self.context.defer_deletion(PendingDeletion { delay_ms, files });
         Ok(())
     }
+}
+
+/// The end of a firm hold on a segment. It counts from the time of the file, because records may have any timestamp.
+pub(super) fn spared_until_ms(sealed: &SealedSegment, dir: &std::path::Path, spared_ms: i64) -> i64 {
+    sealed.segment.last_write_ms(dir).map_or(i64::MAX, |written_ms| written_ms.saturating_add(spared_ms))
 }
 
 /// The first segment of a log, as a retention rule sees it.

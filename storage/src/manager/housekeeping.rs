@@ -73,6 +73,10 @@ impl Schedule {
 
     /// Does the tasks that are due at `now_ms`; returns the time of the next one.
     pub(super) fn run(&mut self, shared: &Shared, now_ms: i64) -> i64 {
+        if shared.directories.iter().any(|directory| directory.context.take_broken_holds()) {
+            // The disk could fill before the next regular check.
+            self.retention = now_ms;
+        }
         if now_ms >= self.retention && self.to_expire.is_empty() {
             self.to_expire = shared.online();
             self.retention = now_ms.saturating_add(shared.config.retention_check_interval_ms);

@@ -430,7 +430,7 @@ impl LogManager {
         self.shared.directories.iter().for_each(|directory| directory.context.on_suspicion(Arc::clone(&tell)));
     }
 
-    /// Sets the function that retention by time asks before it deletes records, in any directory.
+    /// Sets the function that retention and compaction ask before they delete records, in any directory.
     pub fn set_hold_source(&self, source: crate::retention_hold::HoldSource) {
         self.shared.directories.iter().for_each(|directory| directory.context.set_hold_source(Arc::clone(&source)));
     }

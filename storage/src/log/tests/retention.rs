@@ -30,7 +30,8 @@ fn held_log(holds: &[(i64, i64)]) -> TestLog {
         log.append(stamped(2, 1, NOW - 2000));
         log.roll(NOW).unwrap();
     }
-    let holds: Vec<_> = holds.iter().map(|&(from, extra_ms)| RetentionHold { from: Offset(from), extra_ms }).collect();
+    let holds: Vec<_> =
+        holds.iter().map(|&(from, extra_ms)| RetentionHold { from: Offset(from), extra_ms, is_firm: false }).collect();
     log.context.set_hold_source(Arc::new(move |_, _, _| holds.clone()));
     log
 }
@@ -52,6 +53,22 @@ fn the_log_start_and_retention_by_size_wait_for_no_hold() {
     assert_eq!(log.delete_expired_segments(NOW).unwrap(), 1);
     log.set_config(Arc::new(LogConfig { retention_bytes: 0, ..(*log.config()).clone() }));
     assert_eq!(log.delete_expired_segments(NOW).unwrap(), 3);
+}
+
+#[test]
+fn retention_by_size_waits_for_a_firm_hold_until_it_ends_or_the_disk_is_nearly_full() {
+    for (later_ms, is_tight) in [(i64::MAX, false), (NOW, true)] {
+        let log = new_log(LogConfig { retention_bytes: 0, ..keep_all() });
+        for _ in 0..4 {
+            log.append(stamped(2, 1, 0));
+            log.roll(NOW).unwrap();
+        }
+        let hold = RetentionHold { from: Offset(3), extra_ms: NOW, is_firm: true };
+        log.context.set_hold_source(Arc::new(move |_, _, _| vec![hold]));
+        assert_eq!(log.delete_expired_segments(NOW).unwrap(), 1);
+        log.context.set_tight(is_tight);
+        assert_eq!(log.delete_expired_segments(later_ms).unwrap(), 3);
+    }
 }
 
 #[test]

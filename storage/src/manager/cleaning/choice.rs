@@ -22,6 +22,9 @@ const LEAST_DIRTY_INTERNAL_BYTES: u64 = 128 << 10;
 /// space that the files of a new segment take.
 pub(super) const LEAST_DIRTY_BYTES_IF_FULL: u64 = 32 << 10;
 
+/// Time after which a held log is looked at again: no event tells that its reader has gone on.
+const HOLD_CHECK_MS: i64 = 1000;
+
 /// The demands of requests and earlier passes, which count beside the log's dirty bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Demands {
@@ -81,7 +84,9 @@ pub(super) fn choose(dirt: &Dirt, config: &LogConfig, demands: &Demands, now_ms:
     let up_to = obstacle.map_or(Offset(i64::MAX), |segment| segment.base_offset);
     let can_start = !is_postponed && ((is_wanted && (cleanable_bytes > 0 || rolls)) || is_due);
     let settled_ms = obstacle.filter(|_| is_wanted).and_then(|segment| log.settled_ms(segment));
-    let later = [overdue_ms, settled_ms, demands.due_ms, demands.postponed_ms].into_iter().flatten();
+    // The end of a hold can make enough bytes cleanable.
+    let held_ms = obstacle.filter(|_| !dirt.held_until_ms.is_empty()).and_then(|segment| log.settled_ms(segment));
+    let later = [overdue_ms, settled_ms, held_ms, demands.due_ms, demands.postponed_ms].into_iter().flatten();
     let wake_ms = later.filter(|at| *at > now_ms).min();
     let waits_for_commit = is_wanted && !is_postponed && settled_ms.is_none();
     let next = match (&demands.blocked_by, wake_ms) {
@@ -122,9 +127,12 @@ impl Figures<'_> {
         segment.is_active && segment.base_offset < self.dirt.last_stable_offset && self.settled_ms(segment).is_none()
     }
 
-    /// The time until which `min.compaction.lag.ms` keeps the segment from being cleaned, or from being closed if it is
-    /// the active one; `None` if that is over.
+    /// The time until which a hold or `min.compaction.lag.ms` keeps the segment from being cleaned, or from being closed
+    /// if it is the active one; `None` if that is over.
     fn settled_ms(&self, segment: &DirtySegment) -> Option<i64> {
+        if self.dirt.held_until_ms.get(&segment.base_offset).is_some_and(|until_ms| self.now_ms < *until_ms) {
+            return Some(self.now_ms.saturating_add(HOLD_CHECK_MS));
+        }
         // A sealed segment waits until its newest record is old enough. The active one counts from its first record,
         // because steady appends would otherwise keep it open for ever.
         let written_ms = if segment.is_active { segment.first_ms } else { segment.largest_ms };
@@ -194,7 +202,7 @@ mod tests {
         };
         let segments = (0..).zip(sizes).map(segment).filter(|segment| segment.size_bytes > 0).collect();
         let last_stable_offset = Offset(count * 100);
-        Dirt { clean_bytes: u64::from(clean_bytes), segments, is_active_cleaned: false, last_stable_offset }
+        Dirt { clean_bytes: u64::from(clean_bytes), segments, last_stable_offset, ..Dirt::default() }
     }
 
     fn choose_by_default(dirt: &Dirt) -> Choice {
@@ -234,6 +242,15 @@ mod tests {
         assert_eq!((waiting.start, waiting.next), (None, NextPass::Now));
         assert_eq!(choose_by_default(&uncommitted(100)).start, start(false, 100), "none of the active segment is");
         assert_eq!(choose_by_default(&uncommitted(101)).start, start(true, 100));
+    }
+
+    #[test]
+    fn a_held_segment_stays_until_its_hold_ends_and_is_looked_at_again() {
+        let held = |from, until_ms| Dirt { held_until_ms: [(Offset(from), until_ms)].into(), ..log(0, &[9, 9, 9]) };
+        let waiting = choose_by_default(&held(0, NOW + 1));
+        assert_eq!((waiting.start, waiting.wake_ms), (None, Some(NOW + HOLD_CHECK_MS)));
+        assert_eq!(choose_by_default(&held(100, NOW + 1)).start, start(false, 100));
+        assert_eq!(choose_by_default(&held(0, NOW)).start, start(false, 200));
     }
 
     #[test]
