@@ -101,7 +101,8 @@ impl<'a> Letter<'a> {
 
     /// Whether it has its record's key and value. A record with neither looks like one that a broker has not copied.
     pub fn has_copy(&self) -> bool {
-        self.record.key.is_some() || self.record.value.is_some() || self.queue().is_none()
+        let always_copies = self.queue().is_none() && self.last(dead_letter::OMITTED).is_none();
+        self.record.key.is_some() || self.record.value.is_some() || always_copies
     }
 
     /// `record` as it is written again, without the headers of this kind of letter. It gets a new timestamp, so that retention

@@ -6,11 +6,13 @@
 //! the records up to the damage, and the error after them.
 
 use bytes::Bytes;
+use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::ops::Range;
 use weir_protocol::messages::fetch_response::AbortedTransaction;
 use weir_protocol::records::{
-    BatchError, ControlRecordType, Record, RecordError, RecordIter, TimestampType, batch, batches,
+    BatchError, BatchHeader, ControlRecordType, Record, RecordError, RecordIter, RecordViews, TimestampType, batch,
+    batches,
 };
 
 /// The visible records of a fetched partition.
@@ -22,6 +24,42 @@ pub struct Visible {
     pub log_append_times: Vec<Range<i64>>,
     /// The offset of the next fetch.
     pub next_offset: i64,
+}
+
+/// Most bytes that a control batch may decompress to. It has one small record.
+const MAX_CONTROL_BYTES: usize = 1 << 20;
+
+/// Follows the aborted transactions through the batches of one fetched partition.
+#[derive(Debug)]
+pub struct Aborts {
+    /// The first offsets and producers of the transactions that have not begun, the next one last.
+    ahead: Vec<(i64, i64)>,
+    producers: HashSet<i64>,
+}
+
+impl Aborts {
+    /// Begins before the first batch, with the list in the fetch's answer.
+    pub fn new(aborted: &[AbortedTransaction]) -> Self {
+        let mut ahead: Vec<_> = aborted.iter().map(|it| (it.first_offset, it.producer_id.0)).collect();
+        ahead.sort_by_key(|transaction| Reverse(transaction.0));
+        Self { ahead, producers: HashSet::new() }
+    }
+
+    /// Whether `batch` is aborted or a control batch. The caller shows it every batch in order, and may repeat the last.
+    pub fn hides(&mut self, header: &BatchHeader, batch: &[u8]) -> Result<bool, RecordError> {
+        while let Some((_, producer)) = self.ahead.pop_if(|(first_offset, _)| *first_offset <= header.last_offset()) {
+            self.producers.insert(producer);
+        }
+        if !header.is_control() {
+            return Ok(header.is_transactional() && self.producers.contains(&header.producer_id));
+        }
+        for record in RecordViews::new(header, &batch::decompressed_records(header, batch, MAX_CONTROL_BYTES)?) {
+            if ControlRecordType::from_key(record?.key) == Ok(ControlRecordType::Abort) {
+                self.producers.remove(&header.producer_id);
+            }
+        }
+        Ok(true)
+    }
 }
 
 /// Reads `bytes`, fetched at `fetch_offset`. `aborted` is `None` if the application reads uncommitted records too.
@@ -47,10 +85,7 @@ fn read(
     found: &mut Visible,
 ) -> Result<(), RecordError> {
     let fetch_offset = found.next_offset;
-    let mut aborted_transactions: Vec<_> = aborted.unwrap_or_default().iter().collect();
-    aborted_transactions.sort_by_key(|transaction| transaction.first_offset);
-    let mut starting = aborted_transactions.into_iter().peekable();
-    let mut aborted_producers = HashSet::new();
+    let mut aborts = Aborts::new(aborted.unwrap_or_default());
     for walked in batches(bytes) {
         let (header, whole) = match walked {
             Ok(walked) => walked,
@@ -58,22 +93,14 @@ fn read(
             Err(error) => return Err(error.into()),
         };
         batch::verify_crc(whole)?;
-        while let Some(transaction) = starting.next_if(|it| it.first_offset <= header.last_offset()) {
-            aborted_producers.insert(transaction.producer_id.0);
-        }
         let next_offset = found.next_offset.max(header.next_offset());
-        let hidden = header.is_transactional() && aborted_producers.contains(&header.producer_id);
         if header.timestamp_type() == TimestampType::LogAppendTime {
             found.log_append_times.push(header.base_offset..header.next_offset());
         }
-        if header.is_control() || !hidden {
+        if !aborts.hides(&header, whole)? {
             for record in RecordIter::new(bytes.slice_ref(whole), max_decompressed_bytes)? {
                 let record = record?;
-                if header.is_control() {
-                    if ControlRecordType::from_key(record.key.as_deref()) == Ok(ControlRecordType::Abort) {
-                        aborted_producers.remove(&header.producer_id);
-                    }
-                } else if record.offset >= fetch_offset {
+                if record.offset >= fetch_offset {
                     found.next_offset = record.offset.saturating_add(1);
                     found.records.push(record);
                 }

@@ -37,6 +37,29 @@ pub(super) fn decode<'a>(
     cursor.finish()
 }
 
+/// Whether the plain style writes `name` around a record of some union.
+pub(super) fn has_branch(types: &Types, name: &str) -> bool {
+    let has_name = |id: TypeId| types[id].named.as_ref().is_some_and(|named| named.name.is(name));
+    types.unions().any(|branches| branches.iter().any(|id| has_name(*id) && needs_name(types, branches, *id)))
+}
+
+/// Records with the same fields, such as events, differ only in their names.
+fn needs_name(types: &Types, branches: &[TypeId], id: TypeId) -> bool {
+    let is_record = |id: TypeId| matches!(types[id].kind, Kind::Record(_));
+    is_record(id)
+        && (branches.len() > MAX_SEARCHED_BRANCHES || branches.iter().any(|other| *other != id && is_record(*other)))
+}
+
+/// Appends the next value of `cursor` in the plain style.
+pub(super) fn part<'a>(
+    types: &'a Types,
+    id: TypeId,
+    cursor: &mut Cursor<'a>,
+    json: &mut Vec<u8>,
+) -> Result<(), Fault<'a>> {
+    Decoder { types, style: JsonStyle::Plain, max_length: json.len() + MAX_JSON_BYTES, json }.value(id, cursor, 0)
+}
+
 struct Decoder<'a, 'j> {
     types: &'a Types,
     style: JsonStyle,
@@ -68,11 +91,7 @@ impl<'a> Decoder<'a, '_> {
 
     fn branch(&mut self, branches: &'a [TypeId], cursor: &mut Cursor<'a>, depth: usize) -> Result<(), Fault<'a>> {
         let id = *cursor.one_of(branches)?;
-        // Records with the same fields, such as events, differ only in their names.
-        let is_record = |id: TypeId| matches!(self.types[id].kind, Kind::Record(_));
-        let needs_name = is_record(id)
-            && (branches.len() > MAX_SEARCHED_BRANCHES
-                || branches.iter().any(|other| *other != id && is_record(*other)));
+        let needs_name = needs_name(self.types, branches, id);
         if self.style == JsonStyle::Plain && !needs_name || matches!(self.types[id].kind, Kind::Null) {
             return self.value(id, cursor, depth);
         }

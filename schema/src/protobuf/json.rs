@@ -4,7 +4,7 @@ use std::io;
 
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::Any;
-use prost_reflect::{DynamicMessage, ReflectMessage, Value};
+use prost_reflect::{DynamicMessage, ReflectMessage, SerializeOptions, Value};
 
 use super::limits::{MAX_ANY_DEPTH, MAX_JSON_VALUES, at_most, shorten};
 use super::tables::{Table, Tables};
@@ -14,10 +14,23 @@ use crate::terms::BadPayload;
 
 const ANY: &str = "google.protobuf.Any";
 
+/// The mapping that Protobuf specifies.
+pub(super) const STANDARD: SerializeOptions = SerializeOptions::new();
+/// The mapping that shows fields as the schema declares them.
+pub(super) const DECLARED: SerializeOptions =
+    SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false).stringify_64_bit_integers(false);
+
 /// Appends `payload` to `json`.
-pub(super) fn decode(tables: &Tables, table: &Table, payload: &[u8], json: &mut Vec<u8>) -> Result<(), BadPayload> {
+pub(super) fn decode(
+    tables: &Tables,
+    table: &Table,
+    payload: &[u8],
+    options: &SerializeOptions,
+    json: &mut Vec<u8>,
+) -> Result<(), BadPayload> {
     let message = Reader { tables, values: 0, any_depth: 0 }.read(table, payload, 1)?;
-    serde_json::to_writer(Bounded { json, left_bytes: MAX_JSON_BYTES }, &message).map_err(|error| {
+    let mut writer = serde_json::Serializer::new(Bounded { json, left_bytes: MAX_JSON_BYTES });
+    message.serialize_with_options(&mut writer, options).map_err(|error| {
         let name = table.descriptor.full_name();
         BadPayload(if error.is_io() {
             format!("{name}: its JSON has more than {MAX_JSON_BYTES} bytes")

@@ -1,0 +1,97 @@
+//! One record that is set aside, with the headers of KIP-1191. Pure.
+
+use bytes::Bytes;
+use weir_client::NewRecord;
+use weir_protocol::records::{Header, Record};
+use weir_protocol::share::dead_letter::{DELIVERY_COUNT, MESSAGE, OFFSET, OMITTED, PARTITION, TOPIC};
+
+/// The header with the name of the delivery.
+const DELIVERY: &str = "__dlq.errors.delivery.name";
+/// The header with the record's time. The letter gets a new one, so that retention does not delete it at once.
+const TIMESTAMP: &str = "__dlq.errors.timestamp";
+const MAX_CAUSE_BYTES: usize = 1000;
+
+/// A record as it was written, unmasked, and the reason why it is not delivered.
+#[derive(Clone, Debug)]
+pub(crate) struct Letter {
+    pub(crate) partition: i32,
+    pub(crate) record: Record,
+    cause: String,
+    attempts: Option<u32>,
+}
+
+impl Letter {
+    pub(crate) fn new(partition: i32, record: &Record, cause: impl ToString) -> Self {
+        let cause = cause.to_string();
+        let cause = cause[..cause.floor_char_boundary(MAX_CAUSE_BYTES)].to_owned();
+        Self { partition, record: detached(record), cause, attempts: None }
+    }
+
+    /// A letter that only tells where its record is, because that does not fit the memory.
+    pub(crate) fn without_copy(partition: i32, offset: i64, timestamp: i64, cause: String) -> Self {
+        let headers = vec![header(OMITTED, "the record is too large")];
+        Self::new(partition, &Record { offset, timestamp, key: None, value: None, headers }, cause)
+    }
+
+    /// Notes how often the target was called with the record.
+    pub(crate) fn with_attempts(self, attempts: u32) -> Self {
+        Self { attempts: Some(attempts), ..self }
+    }
+
+    /// The offset of its record.
+    pub(crate) fn offset(&self) -> i64 {
+        self.record.offset
+    }
+
+    /// The memory that it takes.
+    pub(crate) fn size_bytes(&self) -> usize {
+        size_of::<Self>() + self.cause.len() + weir_table::entry::content_bytes(&self.record)
+    }
+
+    pub(super) fn to_record(&self, delivery: &str, topic: &str) -> NewRecord {
+        let Record { offset, timestamp, key, value, mut headers } = self.record.clone();
+        headers.extend([
+            header(TOPIC, topic),
+            header(PARTITION, self.partition),
+            header(OFFSET, offset),
+            header(TIMESTAMP, timestamp),
+            header(DELIVERY, delivery),
+            header(MESSAGE, &self.cause),
+        ]);
+        headers.extend(self.attempts.map(|attempts| header(DELIVERY_COUNT, attempts)));
+        NewRecord { key, value, headers, ..NewRecord::default() }
+    }
+}
+
+fn header(name: &'static str, value: impl ToString) -> Header {
+    (name.into(), Some(value.to_string().into()))
+}
+
+/// A copy that does not keep the memory of a whole batch alive.
+pub(crate) fn detached(record: &Record) -> Record {
+    let copy = |bytes: &Bytes| Bytes::copy_from_slice(bytes);
+    let headers = record.headers.iter().map(|(name, value)| (copy(name), value.as_ref().map(copy))).collect();
+    Record { key: record.key.as_ref().map(copy), value: record.value.as_ref().map(copy), headers, ..*record }
+}
+
+#[cfg(test)]
+mod tests {
+    use weir_admin::queues::letter::Letter as Read;
+
+    use super::*;
+
+    fn written(letter: &Letter) -> Record {
+        let NewRecord { key, value, headers, .. } = letter.to_record("hook", "orders");
+        Record { offset: 0, timestamp: 0, key, value, headers }
+    }
+
+    #[test]
+    fn the_tools_of_queues_read_a_letter_and_know_if_it_lacks_its_record() {
+        let record = Record { offset: 9, timestamp: 1, key: None, value: None, headers: Vec::new() };
+        let letter = written(&Letter::new(2, &record, "€".repeat(999)).with_attempts(3));
+        let read = Read::of(&letter).unwrap();
+        assert_eq!(read.origin().map(|it| (it.partition.to_string(), it.offset)), Some(("orders-2".to_owned(), 9)));
+        assert_eq!((read.cause().unwrap().len(), read.deliveries(), read.has_copy()), (999, Some(3), true));
+        assert!(!Read::of(&written(&Letter::without_copy(2, 9, 1, String::new()))).unwrap().has_copy());
+    }
+}

@@ -1,0 +1,49 @@
+//! The unit in which a target gets records.
+
+use weir_table::entry::Entry;
+
+use crate::letters::Letter;
+use crate::position::Position;
+
+/// All that lies between two positions of a partition, which may be nothing.
+pub(crate) struct Chunk {
+    pub(crate) partition: i32,
+    /// The offset at which the previous chunk ended.
+    pub(crate) from: i64,
+    /// The position after it, and after the markers and aborted batches at its end.
+    pub(crate) next: Position,
+    /// The records to deliver, in order.
+    pub(crate) entries: Vec<Entry>,
+    /// The records that are already known to be bad. The target sends them.
+    pub(crate) letters: Vec<Letter>,
+    /// The number of records that matched no filter.
+    pub(crate) filtered: u64,
+    /// The number of offsets that were deleted before they were read.
+    pub(crate) gap: u64,
+    /// The memory of its entries and letters.
+    pub(crate) size_bytes: usize,
+    /// Whether the partition had no later committed record.
+    pub(crate) is_at_end: bool,
+}
+
+impl Chunk {
+    pub(super) fn empty(partition: i32, at: Position) -> Self {
+        let (entries, letters) = (Vec::new(), Vec::new());
+        Self {
+            partition,
+            from: at.offset,
+            next: at,
+            entries,
+            letters,
+            filtered: 0,
+            gap: 0,
+            size_bytes: 0,
+            is_at_end: false,
+        }
+    }
+
+    /// A position inside it. Its last epoch reaches beyond every such offset, unless the log is cut.
+    pub(crate) fn position_at(&self, offset: i64) -> Position {
+        Position { offset, ..self.next }
+    }
+}

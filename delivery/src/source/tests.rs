@@ -1,0 +1,114 @@
+//! From fetched bytes to chunks, and from tags to schemas.
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::ready;
+use weir_protocol::compression::Codec;
+use weir_protocol::records::{BatchBuilder, Record, TimestampType};
+use weir_schema::frame::{SchemaId, VALUE_HEADER};
+use weir_schema::{Format, Origin, Schema};
+use weir_table::entry::{Entry, Part};
+
+use super::framing::{Lookup, SchemaCache};
+use super::piece::Room;
+use super::*;
+use crate::job::SchemaError;
+use crate::letters::Letter;
+
+const ROOM: Room = Room { batch_bytes: 10_000, record_bytes: 500_000, streams: false };
+
+fn record(offset: i64, value: &[u8]) -> Record {
+    Record { offset, timestamp: 1, key: None, value: Some(Bytes::copy_from_slice(value)), headers: Vec::new() }
+}
+
+fn batch(codec: Codec, records: &[Record]) -> Vec<u8> {
+    let mut builder = BatchBuilder::new(codec).base_offset(records[0].offset).partition_leader_epoch(3);
+    records.iter().for_each(|record| builder.append_record(record).unwrap());
+    builder.build().unwrap().into()
+}
+
+fn piece(offset: i64, bytes: Vec<u8>, last_stable_offset: i64) -> Piece {
+    Piece::new(0, Position { offset, epoch: None }, bytes.into(), &[], last_stable_offset)
+}
+
+fn chunks(mut piece: Piece) -> Vec<Chunk> {
+    let mut chunks = Vec::new();
+    while !piece.is_done() {
+        chunks.push(
+            piece.unpack(ROOM).unwrap().or_else(|| piece.unpack(Room { streams: true, ..ROOM }).unwrap()).unwrap(),
+        );
+    }
+    chunks
+}
+
+#[test]
+fn chunks_are_bounded_and_have_each_record_once_however_batches_are_packed() {
+    let mut random = fastrand::Rng::with_seed(1);
+    for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd].repeat(4) {
+        let records: Vec<_> = (0..200).map(|offset| record(offset, &vec![7; random.usize(..500)])).collect();
+        let mut bytes: Vec<_> =
+            records.chunks(random.usize(1..100)).flat_map(|records| batch(codec, records)).collect();
+        bytes.extend_from_within(..40);
+        let start = random.usize(..50);
+        let chunks = chunks(piece(start as i64, bytes, 200));
+        assert!(chunks.iter().flat_map(|chunk| &chunk.entries).map(|entry| &entry.record).eq(&records[start..]));
+        assert!(chunks.iter().all(|chunk| chunk.size_bytes < ROOM.batch_bytes + 1000 && chunk.gap == 0));
+        assert!(chunks.windows(2).all(|pair| pair[0].next.offset == pair[1].from));
+        assert_eq!(
+            chunks.last().map(|it| (it.next, it.is_at_end)),
+            Some((Position { offset: 200, epoch: Some(3) }, true))
+        );
+    }
+}
+
+#[test]
+fn a_record_beyond_the_memory_becomes_a_letter_and_its_neighbours_pass() {
+    let headed = Record { headers: vec![(Bytes::new(), None); 10_000], ..record(2, b"") };
+    let records = [record(0, b"a"), record(1, &vec![0; 4 << 20]), headed, record(3, &vec![0; 400_000])];
+    let chunks = chunks(piece(0, batch(Codec::Zstd, &records), 4));
+    assert!(chunks.iter().flat_map(|chunk| &chunk.entries).map(|entry| entry.record.offset).eq([0, 3]));
+    assert!(chunks.iter().flat_map(|chunk| &chunk.letters).map(Letter::offset).eq([1, 2]));
+}
+
+#[test]
+fn damage_is_an_error_after_the_records_before_it() {
+    let mut bytes = [0, 1].map(|offset| batch(Codec::None, &[record(offset, b"a")])).concat();
+    *bytes.last_mut().unwrap() ^= 1;
+    let mut piece = piece(0, bytes, 2);
+    assert_eq!(piece.unpack(ROOM).unwrap().unwrap().next.offset, 1);
+    assert!(piece.unpack(ROOM).is_err());
+}
+
+/// Has an Avro string as 1 and a Protobuf message as 2, and is away for 0 and 9.
+fn look_up(id: SchemaId, _: &str) -> Lookup<'_> {
+    let parse = |format, text| Ok(Arc::new(Schema::parse(format, text, &[], Origin::New).unwrap()));
+    Box::pin(ready(match id {
+        SchemaId::Number(1) => parse(Format::Avro, r#""string""#),
+        SchemaId::Number(2) => parse(Format::Protobuf, r#"syntax = "proto3"; message M { string a = 1; }"#),
+        SchemaId::Number(0 | 9) => Err(SchemaError::Away(String::new())),
+        _ => Err(SchemaError::Unknown(String::new())),
+    }))
+}
+
+/// The start of the payload, if the part has a schema.
+fn framed(part: Part, tag: Option<&'static [u8]>, data: &'static [u8]) -> Result<Option<usize>, &'static str> {
+    let headers = tag.map(|tag| (VALUE_HEADER.into(), Some(tag.into()))).into_iter().collect();
+    let mut entries =
+        [Entry::new(Record { key: Some(data.into()), headers, ..record(0, data) }, TimestampType::CreateTime)];
+    let framer = SchemaCache::new("t", part).framer_for(&entries, look_up).now_or_never().unwrap();
+    framer.map_err(|_| "waits")?.attach(&mut entries[0]).map_err(|_| "bad")?;
+    Ok(entries[0].framing(part).map(|framing| framing.payload_start))
+}
+
+#[test]
+fn a_tag_counts_if_its_id_is_known_and_an_absent_registry_makes_no_record_bad() {
+    assert_eq!(framed(Part::Key, None, b"\0\0\0\0\x01\x02a"), Ok(Some(5)));
+    assert_eq!(framed(Part::Key, None, b"\0\0\0\0\x01\0\0\0"), Ok(None), "the number 2^24");
+    assert_eq!(framed(Part::Key, None, b"\0\0\0\0\0\0\0\x07"), Ok(None), "needs no registry");
+    assert_eq!(framed(Part::Value, None, b"\0\0\0\0\x07x"), Ok(None));
+    assert_eq!(framed(Part::Value, None, b"\0\0\0\0\x02\0\n\x01a"), Ok(Some(6)));
+    assert_eq!(framed(Part::Value, None, b"\0\0\0\0\x02\n\x04bdfh"), Ok(Some(5)), "without a path");
+    assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x01"), b"\x02a"), Ok(Some(0)));
+    assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x07"), b"x"), Err("bad"));
+    assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x09"), b"x"), Err("waits"));
+}
