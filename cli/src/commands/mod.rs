@@ -13,6 +13,7 @@ mod config;
 mod console;
 pub(crate) mod consume;
 mod context;
+mod delivery;
 pub(crate) mod group;
 mod health;
 mod log;
@@ -25,6 +26,7 @@ mod recover_quorum;
 mod schema;
 mod security;
 pub(crate) mod serve;
+mod sql;
 mod topic;
 mod transaction;
 mod user;
@@ -73,6 +75,11 @@ pub(crate) enum Command {
     /// Register, show, compare and import schemas.
     #[command(alias = "schemas")]
     Schema(schema::Arguments),
+    /// Deliver a topic to a table, files, an endpoint, a function or an index.
+    #[command(alias = "deliveries")]
+    Delivery(delivery::Arguments),
+    /// Query the tables of deliveries with DuckDB.
+    Sql(sql::Arguments),
     /// Show consumer groups and their lag, and change their offsets.
     #[command(alias = "groups")]
     Group(group::Arguments),
@@ -131,6 +138,8 @@ pub(crate) fn carry_out(command: Command) -> Result<(), CommandError> {
         Command::Consume(arguments) => run(consume::run(arguments)),
         Command::Queue(arguments) => run(queue::run(arguments)),
         Command::Schema(arguments) => run_with_schemas(|| schema::run(arguments)),
+        Command::Delivery(arguments) => run(delivery::run(arguments)),
+        Command::Sql(arguments) => run(sql::run(arguments)),
         Command::Group(arguments) => run(group::run(arguments)),
         Command::Transaction(arguments) => run(transaction::run(arguments)),
         Command::Client(arguments) => run(client::run(arguments)),

@@ -50,6 +50,16 @@ pub(crate) fn queues() -> ArgValueCandidates {
     })
 }
 
+/// Completes the names of deliveries.
+pub(crate) fn deliveries() -> ArgValueCandidates {
+    ArgValueCandidates::new(|| {
+        listed(async |options| {
+            let deliveries = weir_delivery::api::list(&options.connect().await.ok()?).await.ok()?;
+            Some(deliveries.into_iter().map(|delivery| delivery.name).collect())
+        })
+    })
+}
+
 /// Completes the names of contexts.
 pub(crate) fn contexts() -> ArgValueCandidates {
     ArgValueCandidates::new(|| {

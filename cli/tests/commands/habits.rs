@@ -225,7 +225,7 @@ fn only_a_terminal_gets_colours_unless_an_option_says_otherwise() {
 }
 
 /// Commands that print tables, for a topic `t`.
-const TABLES: [&str; 15] = [
+const TABLES: [&str; 16] = [
     "topic list",
     "topic describe t --all-configs",
     "topic offsets t",
@@ -234,6 +234,7 @@ const TABLES: [&str; 15] = [
     "config get topics",
     "config get brokers --all",
     "group list",
+    "delivery list",
     "cluster describe",
     "cluster quorum",
     "cluster dirs",

@@ -1,0 +1,45 @@
+//! The words that `weir delivery` and `weir sql` share: failures of the API, and the names of tables in SQL.
+
+use weir_admin::brokers::Unanswered;
+use weir_delivery::api::ApiError;
+use weir_delivery::settings::NAMESPACE;
+
+use crate::error::{CommandError, Failure};
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {doing}: {source}")]
+struct Failed {
+    doing: String,
+    source: ApiError,
+}
+
+impl Failure for Failed {
+    fn hint(&self) -> Option<String> {
+        let hint = match self.source {
+            ApiError::Unanswered(Unanswered::Closed) => {
+                "deliveries need brokers of Weir, in this release or a later one"
+            }
+            ApiError::Unanswered(_) => "a change may have been made: see `weir delivery list` and `weir health`",
+            ApiError::Refused(_) | ApiError::Unreached(_) => return None,
+        };
+        Some(hint.to_owned())
+    }
+}
+
+/// Returns the error for `doing`, which follows "cannot".
+pub(crate) fn failed(doing: impl Into<String>, error: ApiError) -> CommandError {
+    match error {
+        ApiError::Unreached(source) => CommandError::client(doing, source),
+        source => Failed { doing: doing.into(), source }.into(),
+    }
+}
+
+/// Returns the quoted name of a table's view. The views of Weir's namespace need no prefix.
+pub(crate) fn sql_name(namespace: &str, name: &str) -> String {
+    if namespace == NAMESPACE { identifier(name) } else { format!("{}.{}", identifier(namespace), identifier(name)) }
+}
+
+/// Quotes a name for SQL.
+pub(crate) fn identifier(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}

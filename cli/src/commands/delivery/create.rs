@@ -1,0 +1,108 @@
+//! `weir delivery create`. It waits for the first outcome, so that a query in the next line finds rows, and a wrong
+//! address shows at once.
+
+use std::time::Duration;
+
+use clap::Args;
+use tokio::time::{Instant, sleep, timeout};
+use weir_admin::text::quantity;
+use weir_client::Client;
+use weir_delivery::api::{self, Create, Description, Status};
+use weir_delivery::settings::{Settings, Start, Target};
+
+use super::flags::Flags;
+use super::shown;
+use crate::admin::deliveries::{failed, sql_name};
+use crate::connection::{ClusterOptions, candidates};
+use crate::error::CommandError;
+use crate::input::help::examples;
+use crate::output::{self, Format};
+
+const POLL: Duration = Duration::from_millis(100);
+/// Time for the other nodes after the first commit. The lag of a busy topic never reaches zero.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// Start to deliver a topic.
+#[derive(Debug, Args)]
+#[command(after_help = examples![
+    "weir delivery create orders --table",
+    "weir delivery create orders --http https://shop.example/hook",
+    "weir delivery create archive --topic orders --files --compression zstd",
+])]
+pub(super) struct Arguments {
+    /// Its name, and by default that of its topic.
+    #[arg(add = candidates::topics())]
+    name: String,
+    /// The topic to deliver.
+    #[arg(long, add = candidates::topics())]
+    topic: Option<String>,
+    /// Longest wait for the first delivered records or the first error.
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = quantity::duration)]
+    wait: Duration,
+    #[command(flatten)]
+    flags: Flags,
+}
+
+pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Result<(), CommandError> {
+    let Arguments { name, topic, wait, flags } = arguments;
+    let options = flags.read_files()?;
+    Settings::parse(&name, topic.as_ref().unwrap_or(&name), &options).map_err(CommandError::Usage)?;
+    let client = cluster.connect().await?;
+    let created =
+        api::create(&client, Create { name: name.clone(), topic: topic.clone(), options: options.clone() }).await;
+    let created = created.map_err(|error| failed(format!("create delivery {name}"), error))?;
+    shown::print_change(&created, "created", "exists already with these options", cluster.output)?;
+    let tell = |line: &str| if cluster.output == Format::Table { output::print(line) } else { Ok(()) };
+    if created.name != name {
+        tell(&format!("the name {name} is taken by a delivery to another kind of target"))?;
+    }
+
+    // Defaults follow the name that the delivery has got.
+    let settings =
+        Settings::parse(&created.name, topic.as_ref().unwrap_or(&name), &options).map_err(CommandError::Usage)?;
+    let mut latest = None;
+    // The delivery exists, however the wait ends.
+    let _ = timeout(wait, watch(&client, &created.name, &settings.target, &mut latest)).await;
+    if let Some(delivery) = &latest {
+        let records = if settings.from == Start::End { "new records" } else { "the records" };
+        tell(&format!("{records} of topic {} go to {}", delivery.topic, shown::destination(delivery)))?;
+        tell(&shown::totals(delivery))?;
+        delivery.obstacles.iter().for_each(|obstacle| output::remark(&shown::obstacle(obstacle)));
+    }
+    if let Target::Table(table) = &settings.target {
+        let (view, interval) = (sql_name(&table.namespace, &table.name), quantity::rough_duration(table.interval));
+        tell(&format!("`weir sql 'from {view} limit 10'` reads the table, which gets new records within {interval}"))?;
+    }
+    tell(&format!("`weir delivery describe {}` shows its progress", created.name))
+}
+
+/// Keeps `latest` up to date until the delivery has shown that it works, or that it does not.
+async fn watch(client: &Client, name: &str, target: &Target, latest: &mut Option<Description>) {
+    let mut first_advance = None;
+    loop {
+        // Another node may answer, which has not heard of the delivery yet.
+        if let Ok(delivery) = api::describe(client, name).await {
+            let delivery = latest.insert(delivery);
+            let has_advanced = delivery.counts != api::Counts::default();
+            let is_decided = match delivery.status {
+                Status::Starting => false,
+                Status::Running if delivery.lag == Some(0) => {
+                    delivery.counts.records > 0 || exists(client, target).await
+                }
+                Status::Running => has_advanced && first_advance.get_or_insert_with(Instant::now).elapsed() >= GRACE,
+                Status::Waiting | Status::Paused | Status::Stopped => true,
+            };
+            if is_decided {
+                return;
+            }
+        }
+        sleep(POLL).await;
+    }
+}
+
+/// Whether the target is there without any record. Only a table has to be made first.
+async fn exists(client: &Client, target: &Target) -> bool {
+    let Target::Table(table) = target else { return true };
+    let tables = api::tables(client, Some(Vec::new())).await.unwrap_or_default();
+    tables.iter().any(|it| it.namespace == table.namespace && it.name == table.name && it.version.is_ok())
+}

@@ -1,0 +1,60 @@
+//! `weir delivery describe`.
+
+use weir_client::Client;
+use weir_delivery::api::{self, Description, Status};
+use weir_delivery::settings::{self, Options, Takes};
+
+use super::shown::{self, Shown};
+use crate::admin::deliveries::failed;
+use crate::error::CommandError;
+use crate::output::{self, Format, numbers, or_dash, words};
+
+pub(super) async fn run(client: &Client, name: &str, format: Format) -> Result<(), CommandError> {
+    let delivery = api::describe(client, name).await;
+    let delivery = &delivery.map_err(|error| failed(format!("describe delivery {name}"), error))?;
+    match format {
+        Format::Json => output::print_json(&Shown::from(delivery)),
+        Format::Table => {
+            output::print(&[head(delivery), partitions(delivery), options(&delivery.options)].join("\n\n"))
+        }
+    }
+}
+
+fn head(delivery: &Description) -> String {
+    let Description { name, topic, owner, status, .. } = delivery;
+    let mut lines = vec![
+        format!("delivery {name} is {}", status.name()),
+        format!("from topic {topic} to {}, with the rights of {owner}", shown::destination(delivery)),
+        shown::totals(delivery),
+    ];
+    lines.extend(delivery.advanced_ms.map(|time_ms| format!("it last advanced {} ago", shown::age(time_ms))));
+    lines.extend(delivery.obstacles.iter().map(shown::obstacle));
+    if *status == Status::Paused {
+        lines.push(format!("`weir delivery resume {name}` lets it go on"));
+    }
+    if !delivery.silent_nodes.is_empty() {
+        lines.push(format!("nodes that have not answered: {}", output::joined(&delivery.silent_nodes)));
+    }
+    lines.join("\n")
+}
+
+fn partitions(delivery: &Description) -> String {
+    let rows = delivery.partitions.iter();
+    let rows = rows.map(|it| [it.partition.to_string(), or_dash(it.node), it.offset.to_string(), or_dash(it.lag)]);
+    output::table(["PARTITION", "NODE", "OFFSET", "LAG"].map(numbers), rows)
+}
+
+/// Lays out the options that were given, and the defaults of the others.
+fn options(options: &Options) -> String {
+    let kind = options.kind();
+    let mut rows = Vec::new();
+    for flag in settings::flags().filter(|flag| kind.as_ref().is_ok_and(|kind| flag.kinds.contains(kind))) {
+        let values = match options.0.get(flag.name) {
+            Some(_) if flag.takes == Takes::File => vec!["(given)".to_owned()],
+            Some(values) => values.clone(),
+            None => flag.default.iter().map(|default| format!("{default} (default)")).collect(),
+        };
+        rows.extend(values.into_iter().map(|value| [format!("--{}", flag.name), value]));
+    }
+    output::table([words("OPTION"), words("VALUE")], rows)
+}

@@ -1,0 +1,80 @@
+//! A delivery and its changes as text and as JSON.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use weir_admin::text::quantity::rough_duration;
+use weir_admin::text::timestamp;
+use weir_delivery::api::{Changed, Description, Obstacle};
+use weir_delivery::settings::Kind;
+
+use crate::error::CommandError;
+use crate::output::{self, Format};
+
+/// A delivery in JSON.
+#[derive(Serialize)]
+pub(super) struct Shown<'a> {
+    #[serde(flatten)]
+    description: &'a Description,
+    /// Null for a target that only a later release knows.
+    target: Option<Kind>,
+}
+
+impl<'a> From<&'a Description> for Shown<'a> {
+    fn from(description: &'a Description) -> Self {
+        Self { description, target: description.options.kind().ok() }
+    }
+}
+
+/// Prints the outcome of a change. `done` stands before "delivery NAME", and `needless` after it.
+pub(super) fn print_change(change: &Changed, done: &str, needless: &str, format: Format) -> Result<(), CommandError> {
+    let Changed { name, is_changed, notes } = change;
+    match format {
+        Format::Json => output::print_json(&serde_json::json!({ "name": name, "changed": is_changed }))?,
+        Format::Table if *is_changed => output::print(&format!("{done} delivery {name}"))?,
+        Format::Table => output::print(&format!("delivery {name} {needless}"))?,
+    }
+    notes.iter().for_each(|note| output::remark(note));
+    Ok(())
+}
+
+/// Returns the cause, and below it the way out.
+pub(super) fn obstacle(Obstacle { halt, partitions, since_ms }: &Obstacle) -> String {
+    let state = if halt.is_final { "stopped" } else { "waiting" };
+    let place = match partitions.as_slice() {
+        [] => String::new(),
+        [only] => format!(" in partition {only}"),
+        several => format!(" in {} partitions", several.len()),
+    };
+    format!("{state}{place} for {}: {}\n  {}", age(*since_ms), halt.cause, halt.next)
+}
+
+pub(super) fn age(time_ms: i64) -> String {
+    rough_duration(Duration::from_millis(timestamp::now_ms().saturating_sub(time_ms).try_into().unwrap_or(0)))
+}
+
+/// Returns the records that were delivered, and those that were not, by cause.
+pub(super) fn totals(delivery: &Description) -> String {
+    let counts = delivery.counts;
+    let others = [
+        (delivery.lag.unwrap_or(0), "to go".to_owned()),
+        (counts.filtered, "filtered out".to_owned()),
+        (counts.dead_letters, format!("set aside in topic {}", delivery.dead_letter_topic)),
+        (counts.skipped, "deleted before their delivery".to_owned()),
+    ];
+    let others = others.iter().filter(|(count, _)| *count > 0).map(|(count, fate)| format!(", {count} {fate}"));
+    format!("records: {} delivered{}", counts.records, others.collect::<String>())
+}
+
+/// Returns the target in words that follow "to".
+pub(super) fn destination(Description { options, place, .. }: &Description) -> String {
+    let Ok(kind) = options.kind() else { return "a target of a later release".to_owned() };
+    let place = place.as_deref().or(options.get(kind.name()));
+    match (kind, place) {
+        (Kind::Table, Some(place)) => format!("a table in {place}"),
+        (Kind::Table, None) => "a table".to_owned(),
+        (Kind::Files, Some(place)) => format!("files in {place}"),
+        (Kind::Lambda, Some(function)) => format!("function {function}"),
+        (_, place) => place.unwrap_or(kind.name()).to_owned(),
+    }
+}

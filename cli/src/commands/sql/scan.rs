@@ -1,0 +1,125 @@
+//! The query that reads one table, and the access to its files.
+//!
+//! Listed files are read as plain Parquet, which needs no extension. Any other table goes to `iceberg_scan`.
+
+use std::fs::File;
+use std::io;
+
+use weir_delivery::api::TableVersion;
+use weir_table::types::Field;
+
+use super::syntax::{self, joined, text, type_of};
+use crate::admin::deliveries::identifier;
+
+const KEY_ID: &str = "AWS_ACCESS_KEY_ID";
+const SECRET_KEY: &str = "AWS_SECRET_ACCESS_KEY";
+
+/// The way to a table's rows.
+pub(super) struct Scan {
+    pub(super) query: String,
+    /// The parameters of DuckDB's secret, for a table in S3. They name the variables with the keys, not the keys.
+    pub(super) secret: Option<String>,
+}
+
+impl Scan {
+    /// The error says why this user cannot read the table from this machine.
+    pub(super) fn of(table: &TableVersion, s3_endpoint: Option<&str>) -> Result<Self, String> {
+        let iceberg = |metadata| format!("FROM iceberg_scan({})", text(metadata));
+        let (query, secret) = match &table.files {
+            Some(files) if files.is_empty() => (no_rows(&table.schema.fields), None),
+            Some(files) => (parquet(files, &table.schema.fields)?, None),
+            None if table.metadata_url.starts_with("s3") => {
+                (iceberg(&table.metadata_url), Some(secret(table, s3_endpoint)?))
+            }
+            None => (iceberg(readable(&table.metadata_url)?), None),
+        };
+        // DuckDB's shell reads lines before it reads SQL, and a line can be a command.
+        if secret.iter().chain([&query]).any(|sql| sql.contains(char::is_control)) {
+            return Err("the name of a column or a file has a control character: rename it".to_owned());
+        }
+        Ok(Self { query, secret })
+    }
+}
+
+fn no_rows(columns: &[Field]) -> String {
+    let columns = columns.iter().map(|column| format!("NULL::{} AS {}", type_of(column), identifier(&column.name)));
+    format!("SELECT {} LIMIT 0", joined(columns))
+}
+
+/// With `schema`, DuckDB finds each column by its field id, widens it, and fills in nulls for what an old file lacks.
+fn parquet(files: &[String], columns: &[Field]) -> Result<String, String> {
+    let paths = files.iter().map(|url| readable(url).map(syntax::path)).collect::<Result<Vec<_>, _>>()?.join(", ");
+    let schema = joined(columns.iter().map(|column| {
+        format!(
+            "{}: {{name: {}, type: {}, default_value: NULL}}",
+            column.id,
+            text(&column.name),
+            text(&type_of(column))
+        )
+    }));
+    Ok(format!("FROM read_parquet([{paths}], schema = MAP {{{schema}}}, hive_partitioning = false)"))
+}
+
+/// Returns the path of a node's file, if this process can open it too.
+fn readable(url: &str) -> Result<&str, String> {
+    let path = url.strip_prefix("file://").or(url.strip_prefix("file:")).unwrap_or(url);
+    match File::open(path) {
+        Ok(_) => Ok(path),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(format!(
+            "there is no file {path} here; if the node runs on another machine or in a container, run `weir sql` \
+             there, mount its folder under the same path, or deliver to a bucket"
+        )),
+        Err(error) => {
+            Err(format!("cannot open {path}: {error}; run `weir sql` as a user who may read the node's folder"))
+        }
+    }
+}
+
+/// DuckDB's `credential_chain` is not used, because it ends at the metadata service.
+fn secret(table: &TableVersion, s3_endpoint: Option<&str>) -> Result<String, String> {
+    let url = &table.metadata_url;
+    if [KEY_ID, SECRET_KEY].iter().any(|name| std::env::var_os(name).is_none_or(|value| value.is_empty())) {
+        return Err(format!(
+            "it is in S3: set {KEY_ID} and {SECRET_KEY} to your own keys, which \
+             `aws configure export-credentials --format env` prints"
+        ));
+    }
+    // The longest scope wins, so two stores may have buckets of the same name.
+    let bucket: String = url.split_inclusive('/').take(3).collect();
+    let folder = url.rfind("/metadata/").map_or(&*bucket, |end| &url[..=end]);
+    let mut parameters = vec![
+        format!("TYPE s3, SCOPE [{}, {}]", text(&bucket), text(folder)),
+        format!("KEY_ID getenv('{KEY_ID}'), SECRET getenv('{SECRET_KEY}'), SESSION_TOKEN getenv('AWS_SESSION_TOKEN')"),
+    ];
+    parameters.extend(table.region.iter().map(|region| format!("REGION {}", text(region))));
+    if let Some(endpoint) = s3_endpoint.or(table.endpoint.as_deref()) {
+        let (scheme, host) = endpoint.trim_end_matches('/').split_once("://").unwrap_or(("https", endpoint));
+        parameters.push(format!("ENDPOINT {}, URL_STYLE 'path', USE_SSL {}", text(host), scheme != "http"));
+    }
+    Ok(parameters.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use weir_table::types::{Primitive, Schema, Type};
+
+    use super::*;
+
+    fn query(column: &str, files: Option<Vec<String>>) -> Result<String, String> {
+        let fields = vec![Field::optional(1, column, Type::Primitive(Primitive::Long))];
+        let (metadata_url, schema) = ("file:///dev/null".to_owned(), Schema { fields, ..Schema::default() });
+        Scan::of(&TableVersion { metadata_url, schema, files, endpoint: None, region: None }, None).map(|it| it.query)
+    }
+
+    #[test]
+    fn a_name_that_another_engine_has_given_stays_a_name() {
+        assert_eq!(query("a\"'", Some(Vec::new())).unwrap(), r#"SELECT NULL::BIGINT AS "a""'" LIMIT 0"#);
+        assert!(query("a\"'", Some(vec!["/dev/null".to_owned()])).unwrap().contains(r#"name: 'a"''',"#));
+        assert!(query("a\n.print", Some(Vec::new())).is_err());
+    }
+
+    #[test]
+    fn a_table_without_a_list_of_files_is_read_as_iceberg() {
+        assert_eq!(query("a", None).unwrap(), "FROM iceberg_scan('/dev/null')");
+    }
+}
