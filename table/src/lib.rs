@@ -5,6 +5,7 @@
 //! | room | owns |
 //! |---|---|
 //! | `types` | the types of columns, and how a table's columns may change |
+//! | `json` | JSON that is walked in place |
 //! | `mask` | the fields that are left out or hashed |
 //! | `entry` | a record with its schemas |
 //! | `columns` | values in memory, with Parquet's levels |
@@ -12,3 +13,11 @@
 //! | `parquet` | data files: writing and merging |
 //! | `iceberg` | metadata, manifests and snapshots of format 2; the choice of files to merge and to remove |
 
+pub mod columns;
+pub mod entry;
+pub mod iceberg;
+pub mod json;
+pub mod mask;
+pub mod parquet;
+pub mod rows;
+pub mod types;

@@ -1,0 +1,58 @@
+//! A data file as manifests describe it.
+
+use super::avro::Datum;
+use super::merging::Size;
+use super::schemas::FILE_DETAILS;
+use crate::parquet::{ColumnStats, Written};
+
+/// The columns that get statistics, as in Java. They are the oldest, and so include time and offset.
+const MAX_COLUMNS_WITH_STATS: usize = 100;
+
+/// A file of rows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DataFile {
+    /// Its URL.
+    pub url: String,
+    pub(super) format: String,
+    /// Its partition spec.
+    pub spec_id: i32,
+    /// Its period, if that spec is by time.
+    pub partition: Option<i32>,
+    /// Its rows and bytes.
+    pub size: Size,
+    /// Encoded as [`FILE_DETAILS`].
+    pub(super) details: Vec<u8>,
+}
+
+impl DataFile {
+    /// Describes a file that Weir has written.
+    pub fn new(url: String, spec_id: i32, partition: Option<i32>, written: &Written) -> Self {
+        let map = |key_id: i32, value: fn(&ColumnStats) -> Option<Datum<'_>>| {
+            let pairs = written.columns.iter().take(MAX_COLUMNS_WITH_STATS).filter_map(|(&column, stats)| {
+                Some(Datum::Record(vec![(key_id, Datum::Number(column.into())), (key_id + 1, value(stats)?)]))
+            });
+            Datum::Array(pairs.collect())
+        };
+        let details = Datum::Record(vec![
+            (108, map(117, |stats| Some(count(stats.size_bytes)))),
+            (109, map(119, |stats| Some(count(stats.values)))),
+            (110, map(121, |stats| Some(count(stats.nulls)))),
+            (137, map(138, |stats| stats.nans.map(count))),
+            (125, map(126, |stats| stats.lower.as_deref().map(Datum::Bytes))),
+            (128, map(129, |stats| stats.upper.as_deref().map(Datum::Bytes))),
+            (132, Datum::Array(written.split_offsets.iter().copied().map(count).collect())),
+        ]);
+        Self {
+            url,
+            format: "PARQUET".to_owned(),
+            spec_id,
+            partition,
+            size: Size { rows: written.rows, bytes: written.bytes.len() as u64 },
+            details: details.encode(&FILE_DETAILS).expect("the fields are those of the schema"),
+        }
+    }
+}
+
+fn count(number: u64) -> Datum<'static> {
+    Datum::Number(number as i64)
+}

@@ -1,0 +1,117 @@
+//! A manifest: files of one partition spec, each with the commit that has added it.
+
+use super::avro::{self, Datum, Unreadable, Writer, put_bytes, put_long, put_optional};
+use super::data_file::DataFile;
+use super::manifest_list::Manifest;
+use super::merging::Size;
+use super::metadata::PartitionSpec;
+use super::schemas;
+use crate::types::Schema;
+
+const MAX_ENTRIES: usize = 500_000;
+/// The `content` of a file with rows.
+const DATA: i64 = 0;
+
+/// A file's state in the snapshot that has written the manifest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Status {
+    Existing = 0,
+    Added = 1,
+    Deleted = 2,
+}
+
+/// A file in a manifest.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ManifestEntry {
+    pub(super) status: Status,
+    /// The snapshot that has added or deleted it.
+    pub(super) snapshot_id: i64,
+    /// The age of its rows. Only deletes with this sequence number or a higher one apply to them.
+    pub sequence: i64,
+    /// The sequence number of the commit that has added it. Early writers of format 2 left it out.
+    pub(super) file_sequence: Option<i64>,
+    /// The file.
+    pub file: DataFile,
+}
+
+impl ManifestEntry {
+    /// Whether the file is part of the snapshots that list the manifest.
+    pub fn is_live(&self) -> bool {
+        self.status != Status::Deleted
+    }
+}
+
+/// Reads a manifest of any writer. Added files inherit their numbers from `listed`.
+pub fn read(file: &[u8], listed: &Manifest) -> Result<Vec<ManifestEntry>, Unreadable> {
+    let mut entries = Vec::new();
+    avro::read(file, &mut |it| {
+        let statuses = [Status::Existing, Status::Added, Status::Deleted];
+        let status = *statuses.get(it.number::<usize>(0)?).ok_or(Unreadable::Field(0))?;
+        entries.push(ManifestEntry {
+            status,
+            snapshot_id: it.optional(1)?.unwrap_or(listed.snapshot_id),
+            sequence: it.optional(3)?.unwrap_or(listed.sequence),
+            file_sequence: it.optional(4)?.or((status == Status::Added).then_some(listed.sequence)),
+            file: read_file(it.field(2), listed.spec_id)?,
+        });
+        if entries.len() > MAX_ENTRIES { Err(Unreadable::TooLarge) } else { Ok(()) }
+    })?;
+    // A file that is cut between two blocks is valid Avro, and its lost entries would count as garbage.
+    let is_whole = entries.iter().filter(|entry| entry.is_live()).count() >= listed.live_files();
+    if is_whole { Ok(entries) } else { Err(Unreadable::Malformed("end")) }
+}
+
+fn read_file(file: &Datum<'_>, spec_id: i32) -> Result<DataFile, Unreadable> {
+    let Datum::Record(partition) = file.field(102) else { return Err(Unreadable::Field(102)) };
+    Ok(DataFile {
+        url: file.text(100)?.to_owned(),
+        format: file.text(101)?.to_owned(),
+        spec_id,
+        partition: if let [(_, Datum::Number(value))] = partition[..] { value.try_into().ok() } else { None },
+        size: Size { rows: file.number(103)?, bytes: file.number(104)? },
+        details: file.encode(&schemas::FILE_DETAILS)?,
+    })
+}
+
+/// Writes data files of a writable spec. Added files get no sequence numbers, so the result serves each attempt to commit.
+pub(super) fn write(schema: &Schema, spec: &PartitionSpec, entries: &[ManifestEntry]) -> Vec<u8> {
+    let metadata = [
+        ("format-version", "2"),
+        ("content", "data"),
+        ("schema", &serde_json::to_string(schema).expect("all keys are strings")),
+        ("schema-id", &schema.schema_id.to_string()),
+        ("partition-spec", &serde_json::to_string(&spec.fields).expect("all keys are strings")),
+        ("partition-spec-id", &spec.spec_id.to_string()),
+    ];
+    let mut writer = Writer::new(&schemas::manifest(spec), &metadata);
+    for ManifestEntry { status, snapshot_id, sequence, file_sequence, file } in entries {
+        let out = writer.record();
+        put_long(out, *status as i64);
+        put_optional(out, Some(*snapshot_id));
+        put_optional(out, (*status != Status::Added).then_some(*sequence));
+        put_optional(out, *file_sequence);
+        put_long(out, DATA);
+        put_bytes(out, file.url.as_bytes());
+        put_bytes(out, file.format.as_bytes());
+        if !spec.fields.is_empty() {
+            put_optional(out, file.partition.map(i64::from));
+        }
+        put_long(out, file.size.rows as i64);
+        put_long(out, file.size.bytes as i64);
+        out.extend(&file.details);
+    }
+    writer.finish()
+}
+
+/// Encodes the range of the partitions of `entries` for the list. Readers skip manifests by it.
+pub(super) fn details(spec: &PartitionSpec, entries: &[ManifestEntry]) -> Vec<u8> {
+    let partitions = || entries.iter().map(|entry| entry.file.partition);
+    let has_null = [u8::from(partitions().any(|partition| partition.is_none()))];
+    let bounds = [partitions().flatten().min(), partitions().flatten().max()].map(|it| it.map(i32::to_le_bytes));
+    let bound = |index: usize| bounds[index].as_ref().map_or(Datum::Null, |bytes| Datum::Bytes(bytes));
+    let summary = |_| {
+        Datum::Record(vec![(509, Datum::Bytes(&has_null)), (518, Datum::Bytes(&[0])), (510, bound(0)), (511, bound(1))])
+    };
+    let details = Datum::Record(vec![(507, Datum::Array(spec.fields.iter().map(summary).collect()))]);
+    details.encode(&schemas::MANIFEST_DETAILS).expect("the fields are those of the schema")
+}
