@@ -1,0 +1,150 @@
+//! A user's catalog, by Iceberg's REST protocol. It may neither send the node to another address nor hand it credentials.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use serde_json::value::RawValue;
+use tokio::sync::OnceCell;
+use weir_client::http::{Method, Response, StatusCode, Url};
+use weir_table::iceberg::metadata::{FORMAT_VERSION, Metadata, NewTable};
+use weir_table::iceberg::update::Commit;
+
+use super::session::{Session, is_missing};
+use super::{Committed, Loaded};
+use crate::halt::Halt;
+use crate::job::Node;
+use crate::settings::{CatalogSettings, TableSettings};
+
+pub(super) struct Rest {
+    session: Session,
+    warehouse: Option<String>,
+    namespace: String,
+    name: String,
+    location: Option<String>,
+    /// The path of the warehouse's namespaces, once the catalog has told it.
+    namespaces: OnceCell<String>,
+}
+
+#[derive(Deserialize)]
+struct Config {
+    defaults: Option<Prefix>,
+    overrides: Option<Prefix>,
+}
+
+#[derive(Deserialize)]
+struct Prefix {
+    prefix: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct TableAnswer<'a> {
+    metadata_location: String,
+    #[serde(borrow)]
+    metadata: &'a RawValue,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "kebab-case")]
+struct Creation<'a> {
+    name: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    location: Option<&'a str>,
+    stage_create: bool,
+    #[serde(flatten)]
+    table: NewTable,
+}
+
+impl Rest {
+    pub(super) fn open(
+        node: &Node,
+        table: &TableSettings,
+        catalog: &CatalogSettings,
+        ca_pem: Option<&str>,
+    ) -> Result<Self, Halt> {
+        Ok(Self {
+            session: Session::open(node, catalog, &table.aws, ca_pem)?,
+            warehouse: catalog.warehouse.clone(),
+            namespace: table.namespace.clone(),
+            name: table.name.clone(),
+            location: table.to.clone(),
+            namespaces: OnceCell::new(),
+        })
+    }
+
+    pub(super) async fn load(&self) -> Result<Option<Loaded>, Halt> {
+        let answer = self.session.send(Method::GET, self.table_url().await?, None).await?;
+        if is_missing(&answer) { Ok(None) } else { self.loaded("load the table", &answer).map(Some) }
+    }
+
+    pub(super) async fn create(&self, mut table: NewTable) -> Result<(), Halt> {
+        // The user may have the right to make tables and not namespaces.
+        let namespace = self.session.send(Method::GET, self.url(&[&self.namespace]).await?, None).await?;
+        if namespace.status == StatusCode::NOT_FOUND {
+            let body = json!({"namespace": [self.namespace], "properties": {}});
+            self.make("make the namespace", &[], to_json(&body)).await?;
+        }
+        table.properties.insert("format-version".to_owned(), FORMAT_VERSION.to_string());
+        // The catalog writes the metadata files, and would keep them all.
+        table.properties.insert("write.metadata.delete-after-commit.enabled".to_owned(), "true".to_owned());
+        let creation = Creation { name: &self.name, location: self.location.as_deref(), stage_create: false, table };
+        self.make("make the table", &[&self.namespace, "tables"], to_json(&creation)).await
+    }
+
+    pub(super) async fn commit(&self, commit: &Commit) -> Result<Committed, Halt> {
+        let answer = self.session.send(Method::POST, self.table_url().await?, Some(to_json(commit))).await?;
+        if answer.status == StatusCode::CONFLICT || is_missing(&answer) {
+            return Ok(Committed::Conflict);
+        }
+        self.loaded("commit", &answer).map(Committed::Yes)
+    }
+
+    pub(super) async fn remove(&self) -> Result<(), Halt> {
+        let mut url = self.table_url().await?;
+        url.set_query(Some("purgeRequested=true"));
+        let answer = self.session.send(Method::DELETE, url, None).await?;
+        if is_missing(&answer) { Ok(()) } else { self.session.check("drop the table", &answer) }
+    }
+
+    /// Makes something, unless it exists.
+    async fn make(&self, task: &str, path: &[&str], body: Vec<u8>) -> Result<(), Halt> {
+        let answer = self.session.send(Method::POST, self.url(path).await?, Some(body)).await?;
+        if answer.status == StatusCode::CONFLICT { Ok(()) } else { self.session.check(task, &answer) }
+    }
+
+    fn loaded(&self, task: &str, answer: &Response) -> Result<Loaded, Halt> {
+        let table: TableAnswer<'_> = self.session.read(task, answer)?;
+        let metadata = Metadata::parse(table.metadata.get().as_bytes()).map_err(|cause| {
+            let cause = format!("Weir cannot write {}.{}: {}", self.namespace, self.name, self.session.quote(&cause));
+            Halt::wait(cause, "create a delivery with another --table-name")
+        })?;
+        Ok(Loaded { url: table.metadata_location, metadata: Arc::new(metadata) })
+    }
+
+    async fn table_url(&self) -> Result<Url, Halt> {
+        self.url(&[&self.namespace, "tables", &self.name]).await
+    }
+
+    /// The address of `path` below the namespaces. The settings allow only names that need no escape.
+    async fn url(&self, path: &[&str]) -> Result<Url, Halt> {
+        let namespaces = self.namespaces.get_or_try_init(|| self.find_namespaces()).await?;
+        Ok(self.session.url(&[&[namespaces.as_str()], path].concat().join("/")))
+    }
+
+    async fn find_namespaces(&self) -> Result<String, Halt> {
+        let mut url = self.session.url("config");
+        if let Some(warehouse) = &self.warehouse {
+            url.query_pairs_mut().append_pair("warehouse", warehouse);
+        }
+        let answer = self.session.send(Method::GET, url, None).await?;
+        let Config { defaults, overrides } = self.session.read("give its settings", &answer)?;
+        // It comes escaped, and may have several segments.
+        let prefix = overrides.into_iter().chain(defaults).find_map(|it| it.prefix).unwrap_or_default();
+        Ok(prefix.split('/').filter(|it| !it.is_empty()).chain(["namespaces"]).collect::<Vec<_>>().join("/"))
+    }
+}
+
+fn to_json(body: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(body).expect("all keys are strings")
+}

@@ -1,0 +1,136 @@
+//! Decides whether a delivery may feed its table, makes the table, and enters the delivery's round in the ledger.
+
+use std::sync::Arc;
+
+use weir_table::iceberg::metadata::{Metadata, NewTable, PartitionSpec};
+use weir_table::iceberg::snapshot::Change;
+use weir_table::types::{Period, Schema};
+
+use super::buffer::new_rows;
+use super::ledger::Ledger;
+use super::register::{Identity, OTHER_NAME, OTHER_TOPIC, Registered, catalog_of, key_of, refusal, table_of, taken};
+use super::table::{Outcome, Table, dropped};
+use crate::halt::Halt;
+use crate::job::{DEFINITIONS, Definition, Job, Node};
+use crate::place::{self, Access};
+use crate::settings::{PartitionBy, Settings, TableSettings, Target};
+
+/// Finds the reasons why [`claim`] would fail, and changes nothing.
+pub(super) async fn check(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<(), Halt> {
+    let (table, living) = (table_of(settings), Definition::all(&node.state)?);
+    let key = key_of(table);
+    // A delivery that has not run yet is not in the register.
+    for other in living.iter().filter(|other| other.id != definition.id) {
+        if let Ok(Settings { target: Target::Table(theirs), .. }) = other.settings(&*node.host) {
+            if key_of(&theirs) == key {
+                return Err(taken(table, other));
+            }
+            if table.to.is_some() && (&theirs.to, &theirs.aws.endpoint) == (&table.to, &table.aws.endpoint) {
+                return Err(refusal(
+                    table,
+                    &format!("would share its folder with that of {}", other.name),
+                    "give another --to",
+                ));
+            }
+        }
+    }
+    let entry = Registered::after(node.state.get(&key)?, definition, table, &living)?;
+    let catalog = catalog_of(node, settings)?;
+    if catalog.is_own() || table.to.is_some() {
+        let access = Access { aws: &table.aws, ca_pem: settings.ca_pem.as_deref() };
+        place::try_out(&place::open(node, table.to.as_deref(), access, weir_bucket::TABLES_FOLDER)?).await?;
+    }
+    let loaded = catalog.load().await?;
+    let Some(ledger) = admit(&entry, table, loaded.as_ref().map(|it| &*it.metadata), &living)? else { return Ok(()) };
+
+    // The service refuses this too, but by positions that lag behind the table's after a kill.
+    let restarts =
+        living.iter().any(|old| old.id == definition.id && old.round != definition.round && old.stop.is_none());
+    let goes_back = definition.start.iter().any(|(&partition, start)| start.offset < ledger.position(partition).offset);
+    if restarts && goes_back && ledger.topic_id == definition.topic_id {
+        return Err(refusal(table, "has records after --from, and would get them twice", "give a later start"));
+    }
+    Ok(())
+}
+
+/// Opens the job's table. `None` if another node has changed the ledger meanwhile.
+pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
+    let (definition, catalog) = (&job.definition, catalog_of(&job.node, &job.settings)?);
+    let (entry, mut loaded) = (register(job, None).await?, catalog.load().await?);
+    if loaded.is_none() && entry.identity.is_none() {
+        loaded = Some(catalog.create(new_table(job)).await?);
+        job.step("table-created");
+    }
+    // The definition is confirmed after the ledger was read. So a frozen node cannot take the table from its successor.
+    job.node.state.catch_up().await?;
+    let (metadata, living) = (loaded.as_ref().map(|it| &*it.metadata), Definition::all(&job.node.state)?);
+    let Some((seen, loaded)) = admit(&entry, table_of(&job.settings), metadata, &living)?.zip(loaded) else {
+        return Ok(None);
+    };
+    register(job, Some(Identity::of(&loaded))).await?;
+    catalog.repair().await?;
+
+    let table = Table::new(job, catalog, loaded)?;
+    let take_over = |ledger: &mut Ledger| {
+        let is_as_seen = (ledger.delivery, ledger.round) == (seen.delivery, seen.round);
+        ledger.hand_to(definition);
+        is_as_seen
+    };
+    let is_ours = seen.is_of(definition)
+        || table.commit_unclaimed(&table.last_seen(), Change::default(), &take_over).await? == Outcome::Landed;
+    Ok(is_ours.then_some(table))
+}
+
+/// Returns the ledger of the table that the catalog has, if the delivery of `entry` may continue it.
+fn admit(
+    entry: &Registered,
+    table: &TableSettings,
+    found: Option<&Metadata>,
+    living: &[Definition],
+) -> Result<Option<Ledger>, Halt> {
+    if entry.identity.as_ref().is_some_and(|known| found.is_none_or(|found| found.table_uuid != known.uuid)) {
+        return Err(dropped(table));
+    }
+    let Some(found) = found else { return Ok(None) };
+    let ledger = Ledger::of(found).map_err(|cause| refusal(table, &cause.to_string(), OTHER_NAME))?;
+    if ledger.delivery != entry.definition.id {
+        if let Some(other) = living.iter().find(|other| other.id == ledger.delivery) {
+            return Err(taken(table, other));
+        }
+        if ledger.topic_id != entry.definition.topic_id {
+            return Err(refusal(table, OTHER_TOPIC, OTHER_NAME));
+        }
+    }
+    Ok(Some(ledger))
+}
+
+/// Enters the job's delivery in the register, if it is still in its round.
+async fn register(job: &Job, identity: Option<Identity>) -> Result<Registered, Halt> {
+    let table = table_of(&job.settings);
+    let update = job.node.state.update(|state| {
+        job.confirm(state)?;
+        let living: Vec<Definition> = state.scan(DEFINITIONS)?.into_iter().map(|(_, definition)| definition).collect();
+        // The job's own copy may have secrets that were replaced since.
+        let definition = living.iter().find(|it| it.id == job.definition.id).unwrap_or(&job.definition);
+        let earlier = state.get::<Registered>(&key_of(table))?;
+        let mut entry = Registered::after(earlier.clone(), definition, table, &living)?;
+        entry.identity = identity.clone().or(entry.identity);
+        if earlier.as_ref() != Some(&entry) {
+            state.put(&entry.key, &entry);
+        }
+        Ok(entry)
+    });
+    update.await
+}
+
+fn new_table(job: &Job) -> NewTable {
+    let schema = new_rows(&Schema::default(), &job.settings).schema();
+    let period = match table_of(&job.settings).partition_by {
+        PartitionBy::Hour => Period::Hour,
+        PartitionBy::Day => Period::Day,
+        PartitionBy::Month => Period::Month,
+    };
+    let mut properties = Ledger::new(&job.definition).to_properties();
+    properties.insert("weir.topic".to_owned(), job.definition.topic.clone());
+    NewTable { partition_spec: PartitionSpec::by_time(&schema, period), schema, properties }
+}

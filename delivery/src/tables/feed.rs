@@ -1,0 +1,107 @@
+//! Reads the job's partitions into one buffer while the buffer before it is flushed.
+
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
+use tokio::time::{Instant, sleep_until, timeout};
+use weir_client::timestamp::now_ms;
+
+use super::buffer::Buffer;
+use super::flush::flush;
+use super::pace::Pace;
+use super::table::{Outcome, Table};
+use crate::halt::Halt;
+use crate::job::Counts;
+use crate::letters::Letters;
+use crate::position::Positions;
+use crate::source::Source;
+
+/// The job's memory goes in equal parts to the source, to two buffers, and to the files of a flush.
+const MEMORY_PARTS: usize = 4;
+/// The longest time until an idle job notices that its table was dropped or rolled back.
+const MAX_IDLE: Duration = Duration::from_secs(120);
+
+/// A buffer, with the right to be the one that is flushed.
+type Turn<'a> = (Buffer, SemaphorePermit<'a>);
+
+/// Returns when the job ends, or when the table's offsets are no longer those that it reads from.
+pub(super) async fn feed(table: &Table) -> Result<(), Halt> {
+    let (job, ledger) = (&table.job, table.head().await?.ledger);
+    let positions: Positions =
+        job.partitions.iter().map(|&partition| (partition, ledger.position(partition))).collect();
+    job.advance(&positions, Counts::default());
+
+    let (source, turns) = (Source::open(job, positions.clone()), Semaphore::new(1));
+    let (to_writer, from_reader) = mpsc::channel(1);
+    let mut writing = std::pin::pin!(write(table, positions, from_reader));
+    tokio::select! {
+        read = read(table, source, &turns, to_writer) => {
+            let written = writing.await;
+            read.and(written)
+        }
+        written = &mut writing => written,
+    }
+}
+
+/// Hands over its last buffer also after a halt, since the records before a halt are sound.
+async fn read<'a>(
+    table: &Table,
+    mut source: Source,
+    turns: &'a Semaphore,
+    writer: mpsc::Sender<Turn<'a>>,
+) -> Result<(), Halt> {
+    let job = &table.job;
+    let mut pace = Pace::new(Instant::now(), table.settings().interval);
+    let (mut buffer, mut rest, mut end) = (None::<Buffer>, None, None);
+    loop {
+        if let Some(end) = end.take_if(|_| buffer.is_none()) {
+            return end;
+        }
+        let (limit_bytes, is_at_end) = (job.memory.bytes() / MEMORY_PARTS, rest.is_none() && source.is_at_end());
+        let is_closed = end.is_some() || buffer.as_ref().is_some_and(|it| it.is_full(limit_bytes));
+        let deadline = pace.deadline(is_at_end).filter(|_| !is_closed);
+        let turn = async {
+            if let Some(deadline) = deadline.filter(|deadline| *deadline > Instant::now()) {
+                sleep_until(deadline).await;
+            }
+            turns.acquire().await.expect("the semaphore is never closed")
+        };
+        let next = async { if let Some(rest) = rest.take() { Ok(rest) } else { source.next().await } };
+        tokio::select! {
+            biased;
+            turn = turn, if buffer.is_some() => {
+                pace.on_flush(Instant::now(), is_at_end);
+                let sent = buffer.take().is_some_and(|buffer| writer.try_send((buffer, turn)).is_ok());
+                assert!(sent, "the writer is idle, and outlives the reader");
+            }
+            () = job.ending(), if end.is_none() => end = Some(Ok(())),
+            chunk = next, if !is_closed => match chunk {
+                Err(halt) => end = Some(Err(halt)),
+                Ok(chunk) if chunk.from == chunk.next.offset => {}
+                Ok(chunk) => {
+                    pace.on_records(Instant::now());
+                    let mut filling = buffer.unwrap_or_else(|| Buffer::new(&table.last_seen(), &job.settings));
+                    let add = move || (filling.add(chunk, limit_bytes, now_ms()), Some(filling));
+                    (rest, buffer) = job.node.compute(add).await;
+                }
+            },
+        }
+    }
+}
+
+async fn write(table: &Table, mut positions: Positions, mut reader: mpsc::Receiver<Turn<'_>>) -> Result<(), Halt> {
+    let letters = Letters::new(&table.job);
+    loop {
+        let goes_on = match timeout(MAX_IDLE.min(2 * table.settings().interval), reader.recv()).await {
+            Ok(Some((buffer, _turn))) => {
+                positions.extend(&buffer.next);
+                flush(table, &letters, buffer).await? == Outcome::Landed
+            }
+            Ok(None) => false,
+            Err(_idle) => table.head().await?.ledger.ends_at(&positions),
+        };
+        if !goes_on {
+            return Ok(());
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! From a buffer to a snapshot: new columns, then letters, then files, then the commit that moves the offsets.
+
+use std::sync::Arc;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use weir_table::columns::Batch;
+use weir_table::iceberg::DataFile;
+use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
+use weir_table::iceberg::snapshot::Change;
+use weir_table::iceberg::update::Commit;
+use weir_table::parquet::{self, Codec};
+
+use super::buffer::Buffer;
+use super::ledger::Ledger;
+use super::store::MAX_REQUESTS;
+use super::table::{Attempts, Head, Outcome, Table};
+use crate::halt::Halt;
+use crate::letters::Letters;
+
+pub(super) async fn flush(table: &Table, letters: &Letters, buffer: Buffer) -> Result<Outcome, Halt> {
+    let job = &table.job;
+    let Some(base) = make_room(table, &buffer).await? else { return Ok(Outcome::Overtaken) };
+    job.step("table-columns-added");
+    letters.send(&buffer.letters).await?;
+    job.step("table-letters-sent");
+
+    let Buffer { rows, spec, from, next, counts, .. } = buffer;
+    let writes: Vec<_> = rows.finish().into_iter().map(|batch| write(table, &base, spec.as_ref(), batch)).collect();
+    let added = stream::iter(writes).buffer_unordered(MAX_REQUESTS).try_collect().await?;
+    job.step("table-files-written");
+
+    let advance = |ledger: &mut Ledger| {
+        let continues = ledger.ends_at(&from);
+        ledger.positions.extend(&next);
+        continues
+    };
+    let outcome = table.commit(&base, Change { added, ..Change::default() }, &advance).await?;
+    if outcome == Outcome::Landed {
+        job.step("table-committed");
+        job.advance(&next, counts);
+    }
+    Ok(outcome)
+}
+
+/// Gives the table the columns and the spec that `buffer` needs, and returns a version with the catalog's ids for them.
+/// `None` if the buffer is overtaken.
+async fn make_room(table: &Table, buffer: &Buffer) -> Result<Option<Arc<Metadata>>, Halt> {
+    let (needed, mut attempts) = (buffer.rows.schema(), Attempts::default());
+    loop {
+        let Head { metadata, ledger, .. } = table.head().await?;
+        if !ledger.ends_at(&buffer.from) {
+            return Ok(None);
+        }
+        let commit = match metadata.schema().union(&needed, metadata.last_column_id) {
+            // Another flush was first to give a column its type. A second reading sets the unfit records aside.
+            Err(_) if metadata.current_schema_id != buffer.schema_id => return Ok(None),
+            Err(conflict) => return Err(Halt::wait(conflict, "rename or drop that column")),
+            Ok(united) if united != *metadata.schema() => Commit::of_schema(&metadata, united),
+            Ok(_) if buffer.rows.has_period(None) && metadata.spec_without_fields().is_none() => {
+                Commit::of_spec_without_fields(&metadata)
+            }
+            Ok(_) => return Ok(Some(metadata)),
+        };
+        attempts.make(&table.catalog, &commit).await?;
+    }
+}
+
+async fn write(
+    table: &Table,
+    base: &Arc<Metadata>,
+    by_time: Option<&PartitionSpec>,
+    batch: Batch,
+) -> Result<DataFile, Halt> {
+    let (partition, metadata) = (batch.period(), base.clone());
+    let spec = partition.and(by_time).or(base.spec_without_fields()).expect("`make_room` has added it");
+    let written = table.job.node.compute(move || parquet::write(metadata.schema(), &batch, Codec::Zstd)).await;
+    let written = written.map_err(|cause| {
+        Halt::wait(format_args!("a file cannot be written ({cause})"), "undo the last change of the table's columns")
+    })?;
+    let file = DataFile::new(table.store.new_data_url(base.last_sequence_number), spec.spec_id, partition, &written);
+    table.store.put(&file.url, written.bytes).await?;
+    Ok(file)
+}

@@ -1,0 +1,183 @@
+//! The record, inside a table, of the delivery that feeds it and of the offsets that it holds. Pure.
+//!
+//! Each of our snapshots carries the ledger twice. The table property survives other engines' compaction and expiry. The
+//! copy in the summary follows a rollback, which leaves properties as they are.
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use uuid::Uuid;
+use weir_protocol::ids::TopicId;
+use weir_table::iceberg::history::ancestors;
+use weir_table::iceberg::metadata::{Metadata, Properties};
+
+use crate::job::Definition;
+use crate::position::{Position, Positions};
+
+const KEY: &str = "weir.ledger";
+const VERSION: u32 = 1;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Ledger {
+    version: u32,
+    pub(super) delivery: Uuid,
+    pub(super) round: u32,
+    pub(super) topic_id: TopicId,
+    /// The sequence number of the snapshot that has written it; 0 in a new table.
+    pub(super) sequence: i64,
+    /// Files that were born before this sequence number may be swept, and must not be committed any more.
+    pub(super) fence: i64,
+    #[serde(serialize_with = "to_triples", deserialize_with = "from_triples")]
+    pub(super) positions: Positions,
+    /// Whether a rollback has made the property wrong. The next snapshot mends it.
+    #[serde(skip)]
+    pub(super) is_rewound: bool,
+}
+
+/// The reason why a table's offsets are not known. It continues "the table NAME".
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(super) enum NoLedger {
+    #[error("was not made by a delivery, or has lost its property {KEY}")]
+    Absent,
+    #[error("has a property {KEY} that is damaged or from a newer release")]
+    Unreadable,
+    #[error("was replaced, or rolled back to a snapshot whose offsets are not known")]
+    Detached,
+}
+
+impl Ledger {
+    /// The ledger of an empty table.
+    pub(super) fn new(definition: &Definition) -> Self {
+        let Definition { id: delivery, round, topic_id, .. } = *definition;
+        let positions = definition.start.clone();
+        Self { version: VERSION, delivery, round, topic_id, sequence: 0, fence: 0, positions, is_rewound: false }
+    }
+
+    /// The ledger whose positions are those of the rows in the current snapshot.
+    pub(super) fn of(table: &Metadata) -> Result<Self, NoLedger> {
+        let latest = Self::parse(&table.properties)?;
+        let mut oldest = None;
+        for snapshot in ancestors(table, table.current_snapshot_id()) {
+            match Self::parse(&snapshot.summary) {
+                Err(NoLedger::Absent) => oldest = Some(snapshot),
+                Ok(Self { topic_id, sequence, positions, .. }) if topic_id == latest.topic_id => {
+                    return Ok(Self { positions, is_rewound: sequence != latest.sequence, ..latest });
+                }
+                _ => return Err(NoLedger::Detached),
+            }
+        }
+        // Only other engines' snapshots are left. Ours lay before them, unless they begin a history of their own beside it.
+        let is_named = |id| table.refs.values().any(|reference| reference.snapshot_id == id);
+        let has_ours =
+            table.snapshots.iter().any(|it| it.sequence_number == latest.sequence && !is_named(it.snapshot_id));
+        let descends = oldest
+            .is_some_and(|it| it.sequence_number > latest.sequence && (it.parent_snapshot_id.is_some() || !has_ours));
+        if descends || latest.sequence == 0 { Ok(latest) } else { Err(NoLedger::Detached) }
+    }
+
+    fn parse(properties: &Properties) -> Result<Self, NoLedger> {
+        let ledger = serde_json::from_str::<Self>(properties.get(KEY).ok_or(NoLedger::Absent)?);
+        ledger.ok().filter(|ledger| ledger.version == VERSION).ok_or(NoLedger::Unreadable)
+    }
+
+    pub(super) fn to_properties(&self) -> Properties {
+        [(KEY.to_owned(), serde_json::to_string(self).expect("it has no map"))].into()
+    }
+
+    pub(super) fn is_of(&self, definition: &Definition) -> bool {
+        (self.delivery, self.round) == (definition.id, definition.round)
+    }
+
+    /// A new round begins at its start. Another delivery continues where the table ends, unless it starts later.
+    pub(super) fn hand_to(&mut self, definition: &Definition) {
+        let mut next = Self { fence: self.fence, ..Self::new(definition) };
+        if self.delivery != definition.id {
+            next.positions
+                .extend(self.positions.iter().filter(|(at, it)| it.offset >= definition.start_of(**at).offset));
+        }
+        *self = next;
+    }
+
+    pub(super) fn position(&self, partition: i32) -> Position {
+        self.positions.get(&partition).copied().unwrap_or_default()
+    }
+
+    /// Whether the table's rows end exactly at `positions`.
+    pub(super) fn ends_at(&self, positions: &Positions) -> bool {
+        positions.iter().all(|(&partition, position)| self.position(partition).offset == position.offset)
+    }
+}
+
+/// Writes `[partition, offset, epoch]`, which is a third as long as an object.
+fn to_triples<S: Serializer>(positions: &Positions, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_seq(positions.iter().map(|(partition, position)| (partition, position.offset, position.epoch)))
+}
+
+fn from_triples<'de, D: Deserializer<'de>>(from: D) -> Result<Positions, D::Error> {
+    let triples = Vec::<(i32, i64, Option<i32>)>::deserialize(from)?;
+    Ok(triples.into_iter().map(|(partition, offset, epoch)| (partition, Position { offset, epoch })).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use weir_table::iceberg::metadata::{NewTable, PartitionSpec, Snapshot};
+    use weir_table::iceberg::update::Commit;
+
+    use super::*;
+
+    /// The stored form. Our snapshot N ends at offset N.
+    fn stored(n: i64) -> Properties {
+        let ids = format!(r#""delivery":"{0}","round":0,"topic_id":"{0}""#, Uuid::nil());
+        [(KEY.to_owned(), format!(r#"{{"version":1,{ids},"sequence":{n},"fence":0,"positions":[[0,{n},7]]}}"#))].into()
+    }
+
+    /// Plays a history: `w` is our commit, `f` a foreign one, `x` an expiry, `r` a REPLACE TABLE, and a digit a rollback.
+    fn offset_after(history: &str) -> Result<(i64, bool), NoLedger> {
+        let partition_spec = PartitionSpec { spec_id: 0, fields: Vec::new() };
+        let new = NewTable { schema: Default::default(), partition_spec, properties: stored(0) };
+        let mut table = Metadata::new(new, Uuid::nil(), String::new(), 0);
+        for event in history.chars() {
+            let (head, n) = (table.current_snapshot_id(), table.last_sequence_number + 1);
+            if let Some(id) = event.to_digit(10) {
+                table.refs.values_mut().for_each(|main| main.snapshot_id = id.into());
+            } else if event == 'x' {
+                table.snapshots.remove(0);
+            } else {
+                let summary = if event == 'w' { stored(n) } else { Properties::new() };
+                let snapshot = Snapshot {
+                    snapshot_id: n,
+                    parent_snapshot_id: head.filter(|_| event != 'r'),
+                    sequence_number: n,
+                    timestamp_ms: 0,
+                    manifest_list: String::new(),
+                    summary: summary.clone(),
+                    schema_id: None,
+                };
+                table = Commit::of_snapshot(&table, snapshot, summary).apply(&table, "", 0).unwrap();
+            }
+        }
+        Ledger::of(&table).map(|ledger| (ledger.position(0).offset, ledger.is_rewound))
+    }
+
+    #[test]
+    fn offsets_survive_compaction_and_expiry() {
+        assert_eq!(["", "f", "wwf", "wwfxx"].map(offset_after), [0, 0, 2, 2].map(|offset| Ok((offset, false))));
+    }
+
+    #[test]
+    fn offsets_follow_a_rollback() {
+        assert_eq!(["www2", "www1f", "wfw2"].map(offset_after), [2, 1, 1].map(|offset| Ok((offset, true))));
+    }
+
+    #[test]
+    fn unknown_offsets_are_never_guessed() {
+        for history in ["wr", "wrf", "wfwx2", "wfwx2f"] {
+            assert_eq!(offset_after(history), Err(NoLedger::Detached), "{history}");
+        }
+    }
+
+    #[test]
+    fn the_stored_form_is_fixed_and_has_a_version() {
+        assert_eq!(Ledger::parse(&stored(3)).unwrap().to_properties(), stored(3));
+        let newer = [(KEY.to_owned(), stored(3)[KEY].replace(r#""version":1"#, r#""version":2"#))].into();
+        assert_eq!(Ledger::parse(&newer), Err(NoLedger::Unreadable));
+    }
+}

@@ -1,0 +1,70 @@
+//! The tables for `weir sql`. A table that cannot be read does not hide the others.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use weir_table::iceberg::metadata::Metadata;
+
+use super::register::{Identity, MayRead, Registered, table_of};
+use super::store::{MAX_REQUESTS, Store};
+use crate::api::{TableListing, TableVersion};
+use crate::halt::Halt;
+use crate::job::Node;
+use crate::place;
+
+/// The time for one table's catalog and store.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The most files that are named for one table.
+const MAX_FILES: usize = 50_000;
+
+/// Lists the tables whose topics may be read. Those in `with_files`, or else all, come with their files.
+pub(crate) async fn listing(
+    node: &Arc<Node>,
+    may_read: MayRead<'_>,
+    with_files: Option<&[String]>,
+) -> Result<Vec<TableListing>, Halt> {
+    node.state.catch_up().await?;
+    let readable = Registered::all(&node.state)?.into_iter().filter(|entry| may_read(&entry.definition.topic));
+    let lookups: Vec<_> = readable.map(|entry| list(node, entry, with_files)).collect();
+    let found: Vec<_> = stream::iter(lookups).buffered(MAX_REQUESTS).collect().await;
+    Ok(found.into_iter().flatten().collect())
+}
+
+/// `None` if the table was dropped.
+async fn list(node: &Arc<Node>, entry: Registered, with_files: Option<&[String]>) -> Option<TableListing> {
+    let needs_files = with_files.is_none_or(|names| names.contains(&entry.name));
+    let version = match tokio::time::timeout(TIMEOUT, version(node, &entry, needs_files)).await {
+        Ok(version) => version.transpose()?.map_err(|halt| halt.to_string()),
+        Err(_) => Err("its catalog or its store does not answer: try again later".to_owned()),
+    };
+    Some(TableListing { namespace: entry.namespace, name: entry.name, topic: entry.definition.topic, version })
+}
+
+async fn version(node: &Arc<Node>, entry: &Registered, needs_files: bool) -> Result<Option<TableVersion>, Halt> {
+    let Some(loaded) = entry.load(node).await? else { return Ok(None) };
+    let settings = entry.definition.settings(&*node.host)?;
+    let store = Identity::of(&loaded).store(node, &settings)?;
+    let is_in_s3 = store.folder.url().starts_with("s3:");
+    let (endpoint, region) = is_in_s3.then(|| place::s3_address(node, &table_of(&settings).aws)).unzip();
+    let files = if needs_files && !is_in_s3 { plain_files(&store, &loaded.metadata).await? } else { None };
+    Ok(Some(TableVersion {
+        metadata_url: loaded.url,
+        schema: loaded.metadata.schema().clone(),
+        files,
+        endpoint,
+        region,
+    }))
+}
+
+/// The live files, if a reader of Parquet gets the table's rows from them.
+async fn plain_files(store: &Store, table: &Metadata) -> Result<Option<Vec<String>>, Halt> {
+    let mut urls = Vec::new();
+    for manifest in store.manifests(table.current_snapshot()).await? {
+        if manifest.holds_deletes && manifest.live_files() > 0 || urls.len() + manifest.live_files() > MAX_FILES {
+            return Ok(None);
+        }
+        urls.extend(store.entries(&manifest).await?.into_iter().filter(|it| it.is_live()).map(|it| it.file.url));
+    }
+    Ok(urls.iter().all(|url| store.is_ours(url)).then_some(urls))
+}

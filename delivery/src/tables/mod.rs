@@ -1,0 +1,48 @@
+//! Iceberg tables, exactly once. Every node commits its own files, together with the offsets at which they end. A commit
+//! counts only if it begins where the table ends.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `catalog`, `store` | the present version of a table; its files and their names |
+//! | `register`, `ledger` | the cluster's record of its tables; a table's record of its delivery and its offsets |
+//! | `table` | the commit, with its conflicts and unknown outcomes |
+//! | `buffer`, `pace`, `flush`, `feed` | the rows of a commit, its time, its steps, and the loop around them |
+//! | `claim` | a delivery's right to a table, and the table's creation |
+//! | `upkeep` | merges, expiry and the deletion of files |
+//! | `purge`, `listing`, `served` | `delete --purge`; the tables for `weir sql`, and for the web listener's catalog |
+
+mod buffer;
+mod catalog;
+mod claim;
+mod feed;
+mod flush;
+mod ledger;
+mod listing;
+mod pace;
+mod purge;
+mod register;
+pub mod served;
+mod store;
+mod table;
+mod upkeep;
+
+use std::sync::Arc;
+
+pub(crate) use self::listing::listing;
+pub(crate) use self::purge::purge;
+use crate::halt::Halt;
+use crate::job::{Definition, Job, Node};
+use crate::settings::Settings;
+
+pub(crate) async fn run(job: &Arc<Job>) -> Result<(), Halt> {
+    let Some(table) = claim::claim(job).await? else { return Ok(()) };
+    tokio::select! {
+        fed = Box::pin(feed::feed(&table)) => fed,
+        halt = Box::pin(upkeep::run(&table)) => Err(halt),
+    }
+}
+
+/// Refuses a definition that cannot feed its table.
+pub(crate) async fn check(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<(), String> {
+    claim::check(node, definition, settings).await.map_err(|halt| halt.to_string())
+}

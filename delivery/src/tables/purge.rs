@@ -1,0 +1,70 @@
+//! Removes the tables of a deleted delivery. The entry in the register goes last, so a purge that fails can be repeated.
+
+use std::sync::Arc;
+
+use super::catalog::HINT;
+use super::ledger::Ledger;
+use super::register::{Identity, MayRead, Registered, catalog_of};
+use super::store::metadata_number;
+use crate::halt::Halt;
+use crate::job::{Definition, Node};
+
+/// Removes the newest table that a deleted delivery of this name was the last to feed, and returns whether there was one.
+/// `id` names the delivery that was deleted just now, whose namesakes keep their tables.
+pub(crate) async fn purge(
+    node: &Arc<Node>,
+    name: &str,
+    id: Option<uuid::Uuid>,
+    may_read: MayRead<'_>,
+) -> Result<bool, Halt> {
+    node.state.catch_up().await?;
+    let living = node.state.get::<Definition>(&Definition::key_of(name))?.map(|living| living.id);
+    let is_meant = |it: &Definition| it.name == name && Some(it.id) != living && id.is_none_or(|id| id == it.id);
+    let entries = Registered::entries(&node.state)?.into_iter().filter(|it| is_meant(&it.definition));
+    let Some(entry) = entries.max_by_key(|it| it.definition.created_ms).filter(|it| may_read(&it.definition.topic))
+    else {
+        return Ok(false);
+    };
+    let settings = entry.definition.settings(&*node.host)?;
+    let catalog = catalog_of(node, &settings)?;
+
+    let mut marked = Registered { is_purging: true, ..entry.clone() };
+    // A table of Weir's catalog can be removed even if its files are lost.
+    if !entry.is_own || entry.identity.is_none() {
+        let loaded = catalog.load().await?.filter(|table| match &entry.identity {
+            Some(known) => known.uuid == table.metadata.table_uuid,
+            None => entry.is_own || Ledger::of(&table.metadata).is_ok_and(|it| it.delivery == entry.definition.id),
+        });
+        marked.identity = loaded.as_ref().map(Identity::of);
+    }
+    replace(node, &entry, Some(&marked)).await?;
+    if let Some(identity) = &marked.identity {
+        catalog.remove().await?;
+        if entry.is_own {
+            // The folder may hold a user's files too.
+            let store = identity.store(node, &settings)?;
+            for folder in ["data", "metadata"] {
+                let names = store.folder.list(folder).await?.into_iter().map(|file| file.name);
+                let ours =
+                    names.filter(|name| store.birth(name).is_some() || metadata_number(name).is_some() || name == HINT);
+                store.folder.delete(&ours.collect::<Vec<_>>()).await?;
+            }
+        }
+    }
+    replace(node, &marked, None).await?;
+    Ok(true)
+}
+
+async fn replace(node: &Node, old: &Registered, new: Option<&Registered>) -> Result<(), Halt> {
+    let update = node.state.update(|state| {
+        if state.get::<Registered>(&old.key)?.as_ref() != Some(old) {
+            return Err(Halt::wait("another command has changed the table meanwhile", "see `weir delivery list`"));
+        }
+        match new {
+            Some(new) => state.put(&old.key, new),
+            None => state.delete(&old.key),
+        }
+        Ok(())
+    });
+    update.await
+}

@@ -1,0 +1,88 @@
+//! The files of one table. Nothing outside its folder is read, written or deleted.
+//!
+//! Our files are named `weir-TABLE-BIRTH-RANDOM`. TABLE is the start of the table's UUID, since a table may get the folder
+//! of an earlier one. BIRTH is the table's last sequence number before the file was written.
+
+use bytes::Bytes;
+use uuid::Uuid;
+use weir_bucket::Folder;
+use weir_table::iceberg::Unreadable;
+use weir_table::iceberg::manifest::{self, ManifestEntry};
+use weir_table::iceberg::manifest_list::{self, Manifest};
+use weir_table::iceberg::metadata::Snapshot;
+
+use crate::halt::Halt;
+
+/// The most requests that one task has open at the store.
+pub(super) const MAX_REQUESTS: usize = 8;
+/// The largest manifest or manifest list.
+const MAX_AVRO_BYTES: u64 = 32 << 20;
+
+#[derive(Clone)]
+pub(super) struct Store {
+    pub(super) folder: Folder,
+    /// `weir-TABLE-`.
+    mark: String,
+}
+
+impl Store {
+    pub(super) fn new(folder: Folder, table: Uuid) -> Self {
+        Self { folder, mark: format!("weir-{:08x}-", table.as_fields().0) }
+    }
+
+    pub(super) fn new_data_url(&self, birth: i64) -> String {
+        self.new_url("data", birth, "parquet")
+    }
+
+    pub(super) fn new_avro_url(&self, birth: i64) -> String {
+        self.new_url("metadata", birth, "avro")
+    }
+
+    fn new_url(&self, folder: &str, birth: i64, extension: &str) -> String {
+        self.folder.url_of(&format!("{folder}/{}{birth}-{}.{extension}", self.mark, Uuid::new_v4().simple()))
+    }
+
+    /// The birth of the file with this name, if it is ours.
+    pub(super) fn birth(&self, name: &str) -> Option<i64> {
+        let file = name.strip_prefix("data/").or_else(|| name.strip_prefix("metadata/"))?;
+        file.strip_prefix(&self.mark)?.split_once('-')?.0.parse().ok()
+    }
+
+    pub(super) fn is_ours(&self, url: &str) -> bool {
+        self.folder.name_of(url).and_then(|name| self.birth(name)).is_some()
+    }
+
+    pub(super) async fn put(&self, url: &str, content: Bytes) -> Result<(), Halt> {
+        Ok(self.folder.put(self.name(url)?, content).await?)
+    }
+
+    pub(super) async fn get(&self, url: &str, max_bytes: u64) -> Result<Bytes, Halt> {
+        Ok(self.folder.get(self.name(url)?, max_bytes).await?)
+    }
+
+    pub(super) async fn manifests(&self, snapshot: Option<&Snapshot>) -> Result<Vec<Manifest>, Halt> {
+        let Some(Snapshot { manifest_list: url, .. }) = snapshot else { return Ok(Vec::new()) };
+        manifest_list::read(&self.get(url, MAX_AVRO_BYTES).await?).map_err(|flaw| unreadable(url, flaw))
+    }
+
+    pub(super) async fn entries(&self, manifest: &Manifest) -> Result<Vec<ManifestEntry>, Halt> {
+        let url = &manifest.url;
+        manifest::read(&self.get(url, MAX_AVRO_BYTES).await?, manifest).map_err(|flaw| unreadable(url, flaw))
+    }
+
+    fn name<'a>(&self, url: &'a str) -> Result<&'a str, Halt> {
+        self.folder.name_of(url).ok_or_else(|| {
+            let cause = format!("{url:.300} lies outside the table's location {}", self.folder.url());
+            Halt::wait(cause, "let other writers keep the table's metadata below that location")
+        })
+    }
+}
+
+/// The number of a metadata file of Weir's catalog.
+pub(super) fn metadata_number(name: &str) -> Option<u64> {
+    name.strip_prefix("metadata/")?.strip_suffix(".metadata.json")?.split_once('-')?.0.parse().ok()
+}
+
+fn unreadable(url: &str, flaw: Unreadable) -> Halt {
+    Halt::wait(format_args!("{url:.300} cannot be read, since {flaw}"), "put the file back from a copy")
+}

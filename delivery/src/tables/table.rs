@@ -1,0 +1,194 @@
+//! A job's table, and the one way in which a snapshot gets into it.
+//!
+//! Each attempt reads the head and its ledger, lets the caller judge them, and commits on the condition that the head has
+//! not moved. So of all attempts from one head at most one lands, however late, and no file is deleted after a failure.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use parking_lot::Mutex;
+use uuid::Uuid;
+use weir_client::timestamp::now_ms;
+use weir_table::iceberg::history::ancestors;
+use weir_table::iceberg::metadata::Metadata;
+use weir_table::iceberg::snapshot::{Change, Draft};
+use weir_table::iceberg::update::Commit;
+
+use super::catalog::{Catalog, Committed, Loaded};
+use super::ledger::Ledger;
+use super::register::{Identity, refusal, table_of};
+use super::store::{MAX_REQUESTS, Store};
+use crate::halt::Halt;
+use crate::job::Job;
+use crate::settings::TableSettings;
+
+const MAX_ATTEMPTS: u32 = 30;
+/// The attempts without a known outcome after which the delivery shows that it waits.
+const MAX_UNKNOWN_OUTCOMES: u32 = 3;
+/// Each failed attempt adds this to the longest random pause.
+const PAUSE_STEP: Duration = Duration::from_millis(30);
+
+pub(super) struct Table {
+    pub(super) job: Arc<Job>,
+    pub(super) catalog: Catalog,
+    pub(super) store: Store,
+    uuid: Uuid,
+    last_seen: Mutex<Arc<Metadata>>,
+}
+
+/// One version of the table.
+pub(super) struct Head {
+    /// The URL of its metadata file.
+    pub(super) url: String,
+    pub(super) metadata: Arc<Metadata>,
+    pub(super) ledger: Ledger,
+}
+
+/// The known end of a change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Landed,
+    /// The table has changed so that the work must be done anew.
+    Overtaken,
+}
+
+/// Judges and changes the ledger for one attempt. False means that the change is overtaken.
+pub(super) type Amend<'a> = &'a (dyn Fn(&mut Ledger) -> bool + Sync);
+
+impl Table {
+    pub(super) fn new(job: &Arc<Job>, catalog: Catalog, loaded: Loaded) -> Result<Self, Halt> {
+        let store = Identity::of(&loaded).store(&job.node, &job.settings)?;
+        Ok(Self {
+            job: job.clone(),
+            catalog,
+            store,
+            uuid: loaded.metadata.table_uuid,
+            last_seen: loaded.metadata.into(),
+        })
+    }
+
+    pub(super) fn settings(&self) -> &TableSettings {
+        table_of(&self.job.settings)
+    }
+
+    /// A recent version, without a request.
+    pub(super) fn last_seen(&self) -> Arc<Metadata> {
+        self.last_seen.lock().clone()
+    }
+
+    /// The present version, if the job may still write it.
+    pub(super) async fn head(&self) -> Result<Head, Halt> {
+        let head = self.load().await?;
+        if !head.ledger.is_of(&self.job.definition) {
+            return Err(Halt::wait(
+                "another delivery or a new start has taken over the table",
+                "see `weir delivery list`",
+            ));
+        }
+        Ok(head)
+    }
+
+    /// The present version, whichever delivery its ledger names.
+    pub(super) async fn load(&self) -> Result<Head, Halt> {
+        let loaded = self.catalog.load().await?.filter(|loaded| loaded.metadata.table_uuid == self.uuid);
+        let Loaded { url, metadata } = loaded.ok_or_else(|| dropped(self.settings()))?;
+        let ledger = Ledger::of(&metadata).map_err(|cause| {
+            let next = "undo that and resume, or create the delivery again with another --table-name";
+            refusal(self.settings(), &cause.to_string(), next)
+        })?;
+        *self.last_seen.lock() = metadata.clone();
+        Ok(Head { url, metadata, ledger })
+    }
+
+    /// Commits a change of the job's own table. Its files were born at `base` or later.
+    pub(super) async fn commit(&self, base: &Metadata, change: Change, amend: Amend<'_>) -> Result<Outcome, Halt> {
+        self.commit_unclaimed(base, change, &|ledger| ledger.is_of(&self.job.definition) && amend(ledger)).await
+    }
+
+    /// The same, but `amend` alone decides whether the job may write.
+    pub(super) async fn commit_unclaimed(
+        &self,
+        base: &Metadata,
+        change: Change,
+        amend: Amend<'_>,
+    ) -> Result<Outcome, Halt> {
+        let Some(draft) = self.draft(base, change).await? else { return Ok(Outcome::Overtaken) };
+        let mut attempts = Attempts::default();
+        loop {
+            let Head { metadata, mut ledger, .. } = self.load().await?;
+            if metadata.snapshot(draft.snapshot_id).is_some() {
+                // An earlier attempt has landed. A rollback may have undone it since.
+                let holds =
+                    ancestors(&metadata, metadata.current_snapshot_id()).any(|it| it.snapshot_id == draft.snapshot_id);
+                return Ok(if holds { Outcome::Landed } else { Outcome::Overtaken });
+            }
+            let manifests = self.store.manifests(metadata.current_snapshot()).await?;
+            if base.last_sequence_number < ledger.fence || !draft.fits(&manifests) || !amend(&mut ledger) {
+                return Ok(Outcome::Overtaken);
+            }
+            let list_url = self.store.new_avro_url(metadata.last_sequence_number);
+            let (mut snapshot, list) = draft.on(&metadata, &manifests, list_url, now_ms());
+            self.store.put(&snapshot.manifest_list, list.into()).await?;
+            self.job.step("table-list-written");
+
+            ledger.sequence = snapshot.sequence_number;
+            let properties = ledger.to_properties();
+            snapshot.summary.extend(properties.clone());
+            if attempts.make(&self.catalog, &Commit::of_snapshot(&metadata, snapshot, properties)).await? {
+                return Ok(Outcome::Landed);
+            }
+        }
+    }
+
+    /// Writes and stores the manifests.
+    async fn draft(&self, base: &Metadata, change: Change) -> Result<Option<Draft>, Halt> {
+        let (high, low) = Uuid::new_v4().as_u64_pair();
+        let (snapshot_id, new_url) =
+            (((high ^ low) >> 1) as i64, || self.store.new_avro_url(base.last_sequence_number));
+        let Some((draft, mut uploads)) = change.draft(base, snapshot_id, &new_url) else { return Ok(None) };
+        for some in uploads.chunks_mut(MAX_REQUESTS) {
+            try_join_all(some.iter_mut().map(|it| self.store.put(&it.url, std::mem::take(&mut it.content).into())))
+                .await?;
+        }
+        Ok(Some(draft))
+    }
+}
+
+/// Bounds and spaces the attempts at one change.
+#[derive(Default)]
+pub(super) struct Attempts {
+    made: u32,
+    unknown: u32,
+}
+
+impl Attempts {
+    /// Returns whether `commit` is known to have landed. If not, the caller loads the table and judges anew.
+    pub(super) async fn make(&mut self, catalog: &Catalog, commit: &Commit) -> Result<bool, Halt> {
+        self.made += 1;
+        if self.made > MAX_ATTEMPTS {
+            let cause = format!("the catalog has not taken {MAX_ATTEMPTS} commits in a row");
+            return Err(Halt::wait(cause, "raise --interval, or let other writers commit less often"));
+        }
+        match catalog.commit(commit).await {
+            Ok(Committed::Yes) => return Ok(true),
+            Ok(Committed::Conflict) => {}
+            Err(halt) => {
+                self.unknown += 1;
+                if halt.is_final || self.unknown == MAX_UNKNOWN_OUTCOMES {
+                    return Err(halt);
+                }
+            }
+        }
+        tokio::time::sleep((PAUSE_STEP * self.made).mul_f64(fastrand::f64())).await;
+        Ok(false)
+    }
+}
+
+pub(super) fn dropped(table: &TableSettings) -> Halt {
+    refusal(
+        table,
+        "was dropped, renamed or replaced",
+        "bring it back and resume, or delete the delivery and create it again",
+    )
+}

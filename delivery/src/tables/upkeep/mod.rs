@@ -1,0 +1,97 @@
+//! The upkeep of a table, by the job that has partition 0. It holds no lock, so appends never wait for it, and it is safe
+//! beside the upkeep of a former owner.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `survey` | the small files of the current snapshot, and the groups that are merged next |
+//! | `merge` | the `replace` of small files and small manifests |
+//! | `expire` | the removal of old snapshots |
+//! | `sweep` | the deletion of files that no snapshot needs |
+
+mod expire;
+mod merge;
+mod survey;
+mod sweep;
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use self::survey::Survey;
+use self::sweep::Sweeper;
+use super::table::Table;
+use crate::halt::Halt;
+
+/// The partition whose job does the upkeep.
+const PARTITION: i32 = 0;
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+const MAX_MERGE_PAUSE: Duration = Duration::from_secs(60);
+const MAX_EXPIRY_PAUSE: Duration = Duration::from_secs(300);
+/// An expiry is a commit too, so it waits for the snapshots of several intervals.
+const INTERVALS_PER_EXPIRY: u32 = 10;
+/// A single failure is often a race with another engine's upkeep.
+const MAX_SILENT_FAILURES: u32 = 2;
+
+/// Ends only with a final halt.
+pub(super) async fn run(table: &Table) -> Halt {
+    if !table.job.partitions.contains(&PARTITION) {
+        return std::future::pending().await;
+    }
+    let Err(halt) = tokio::try_join!(keep_merging(table), keep_cleaning(table));
+    halt
+}
+
+async fn keep_merging(table: &Table) -> Result<Infallible, Halt> {
+    let (mut survey, mut failures) = (Survey::default(), Failures(0));
+    loop {
+        sleep(failures.stretch(table.settings().interval.min(MAX_MERGE_PAUSE))).await;
+        while failures.note(table, "small files are not merged", merge::once(table, &mut survey).await)? == Some(true) {
+        }
+    }
+}
+
+async fn keep_cleaning(table: &Table) -> Result<Infallible, Halt> {
+    let settings = table.settings();
+    let pause =
+        (settings.interval * INTERVALS_PER_EXPIRY).min(settings.keep_snapshots).clamp(MIN_PAUSE, MAX_EXPIRY_PAUSE);
+    let (mut sweeper, mut failures) = (Sweeper::new(settings.keep_snapshots), Failures(0));
+    loop {
+        sleep(failures.stretch(pause)).await;
+        let cleaning = async {
+            sweeper.release(table, expire::once(table).await?);
+            sweeper.sweep_if_due(table).await
+        };
+        failures.note(table, "old snapshots and files are not removed", cleaning.await)?;
+    }
+}
+
+/// The failures of one task in a row.
+struct Failures(u32);
+
+impl Failures {
+    fn stretch(&self, pause: Duration) -> Duration {
+        pause.saturating_mul(2u32.saturating_pow(self.0)).min(MAX_EXPIRY_PAUSE)
+    }
+
+    /// Shows lasting failures, and passes on only a final one.
+    fn note<T>(&mut self, table: &Table, effect: &str, result: Result<T, Halt>) -> Result<Option<T>, Halt> {
+        match result {
+            Ok(done) => {
+                if std::mem::take(&mut self.0) > MAX_SILENT_FAILURES {
+                    table.job.trouble(PARTITION, None);
+                }
+                Ok(Some(done))
+            }
+            Err(halt) if halt.is_final => Err(halt),
+            Err(Halt { cause, next, .. }) => {
+                tracing::debug!(delivery = table.job.definition.name, cause, "{effect}");
+                self.0 += 1;
+                if self.0 > MAX_SILENT_FAILURES {
+                    table.job.trouble(PARTITION, Some(Halt::wait(format_args!("{effect} ({cause})"), next)));
+                }
+                Ok(None)
+            }
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! The small files of the current snapshot. Manifests never change, so each is read once.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use futures_util::future::try_join_all;
+use weir_table::iceberg::manifest_list::Manifest;
+use weir_table::iceberg::merging::{self, Size};
+use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
+use weir_table::iceberg::snapshot::last_delete;
+
+use crate::halt::Halt;
+use crate::tables::store::{MAX_REQUESTS, Store};
+
+/// The time without a new file after which a partition of the past has settled.
+const SETTLING_MS: i64 = 5 * 60_000;
+/// Further manifests are read once merges have made room.
+const MAX_KNOWN_FILES: usize = 50_000;
+/// The most merged files in a commit.
+const MAX_GROUPS: usize = 16;
+
+#[derive(Default)]
+pub(super) struct Survey {
+    /// Our small live files, by the URL of their manifest.
+    known: HashMap<String, Vec<Small>>,
+    /// The URLs of files that a merge has refused.
+    refused: HashSet<String>,
+}
+
+#[derive(Clone)]
+pub(super) struct Small {
+    pub(super) url: String,
+    pub(super) size: Size,
+    partition: Option<i32>,
+    sequence: i64,
+}
+
+/// The inputs of one merged file.
+pub(super) struct Group<'a> {
+    pub(super) spec_id: i32,
+    pub(super) partition: Option<i32>,
+    /// Oldest first, each with its manifest.
+    pub(super) files: Vec<(Small, &'a Manifest)>,
+}
+
+impl Survey {
+    /// Forgets all manifests but these, and reads the new ones.
+    pub(super) async fn update(
+        &mut self,
+        store: &Store,
+        manifests: &[&Manifest],
+        target_bytes: u64,
+    ) -> Result<(), Halt> {
+        self.known = manifests.iter().filter_map(|manifest| self.known.remove_entry(&manifest.url)).collect();
+        let new: Vec<_> = manifests.iter().filter(|manifest| !self.known.contains_key(&manifest.url)).collect();
+        for some in new.chunks(MAX_REQUESTS) {
+            if self.known.values().map(Vec::len).sum::<usize>() >= MAX_KNOWN_FILES {
+                break;
+            }
+            let files = try_join_all(some.iter().map(|manifest| small_files(store, manifest, target_bytes))).await?;
+            self.known.extend(some.iter().map(|manifest| manifest.url.clone()).zip(files));
+        }
+        Ok(())
+    }
+
+    /// Leaves a file out of later merges.
+    pub(super) fn refuse(&mut self, url: String) {
+        self.refused.insert(url);
+    }
+
+    /// The next merges, newest partition first. `manifests` are all those of the current snapshot.
+    pub(super) fn groups<'a>(
+        &self,
+        table: &Metadata,
+        manifests: &'a [Manifest],
+        target_bytes: u64,
+        now_ms: i64,
+    ) -> Vec<Group<'a>> {
+        let (mut partitions, last_delete) = (BTreeMap::<_, Vec<_>>::new(), last_delete(manifests));
+        for manifest in manifests {
+            let files = self.known.get(&manifest.url).into_iter().flatten();
+            for file in files.filter(|file| file.sequence > last_delete && !self.refused.contains(&file.url)) {
+                partitions.entry((manifest.spec_id, file.partition)).or_default().push((file, manifest));
+            }
+        }
+        let recent = table.snapshots.iter().filter(|snapshot| snapshot.timestamp_ms > now_ms - SETTLING_MS);
+        let first_recent = recent.map(|snapshot| snapshot.sequence_number).min().unwrap_or(i64::MAX);
+
+        let groups = partitions.into_iter().rev().map(|((spec_id, partition), mut files)| {
+            files.sort_by_key(|(file, _)| file.sequence);
+            let present =
+                table.spec_by_id(spec_id).and_then(PartitionSpec::period).map(|period| period.of(now_ms * 1000));
+            let has_settled = partition < present && files.iter().all(|(file, _)| file.sequence < first_recent);
+            let sizes: Vec<_> = files.iter().map(|(file, _)| file.size).collect();
+            let chosen = merging::choose(&sizes, target_bytes, has_settled).into_iter().map(|index| files[index]);
+            Group { spec_id, partition, files: chosen.map(|(file, manifest)| (file.clone(), manifest)).collect() }
+        });
+        groups.filter(|group| !group.files.is_empty()).take(MAX_GROUPS).collect()
+    }
+}
+
+async fn small_files(store: &Store, manifest: &Manifest, target_bytes: u64) -> Result<Vec<Small>, Halt> {
+    let entries = store.entries(manifest).await?.into_iter();
+    let small = entries.filter(|it| it.is_live() && it.file.size.is_small(target_bytes) && store.is_ours(&it.file.url));
+    Ok(small
+        .map(|it| Small { url: it.file.url, size: it.file.size, partition: it.file.partition, sequence: it.sequence })
+        .collect())
+}

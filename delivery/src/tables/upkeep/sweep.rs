@@ -1,0 +1,126 @@
+//! Deletes files that no snapshot needs.
+//!
+//! - Only two kinds of files are considered: those of snapshots that Weir has expired, and old orphans with our names. So a
+//!   file that another engine is about to commit is never touched.
+//! - A file goes after two sweeps in a row have found it unused. Readers have the time between them to finish.
+//! - Before an orphan goes, a commit raises the ledger's fence above its birth. So its writer cannot commit it afterwards,
+//!   however long that node was frozen and whatever the clocks say.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use tokio::time::Instant;
+use weir_table::iceberg::metadata::Metadata;
+use weir_table::iceberg::snapshot::Change;
+
+use super::expire::may_clean;
+use crate::halt::Halt;
+use crate::tables::ledger::Ledger;
+use crate::tables::store::{MAX_REQUESTS, Store, metadata_number};
+use crate::tables::table::{Head, Table};
+
+/// The time between sweeps is `--keep-snapshots`, within these bounds.
+const MIN_GRACE: Duration = Duration::from_secs(3);
+const MAX_GRACE: Duration = Duration::from_secs(15 * 60);
+/// The age from which an unused file counts as an orphan. A flush or a merge that takes longer is done again.
+const ORPHAN_AGE: Duration = Duration::from_secs(3600);
+/// The most names that are kept between sweeps. Our other files are found as orphans.
+const MAX_NAMES: usize = 50_000;
+
+/// The names of files, with the birth of those that a writer may still try to commit.
+type Files = HashMap<String, Option<i64>>;
+
+pub(super) struct Sweeper {
+    grace: Duration,
+    last_sweep: Option<Instant>,
+    /// The files of the snapshots that have expired since the last sweep.
+    released: Files,
+    /// The files that the last sweep has found unused.
+    unused: Files,
+}
+
+impl Sweeper {
+    pub(super) fn new(keep_snapshots: Duration) -> Self {
+        Self {
+            grace: keep_snapshots.clamp(MIN_GRACE, MAX_GRACE),
+            last_sweep: None,
+            released: Files::new(),
+            unused: Files::new(),
+        }
+    }
+
+    pub(super) fn release(&mut self, table: &Table, urls: HashSet<String>) {
+        let names = urls.iter().filter_map(|url| table.store.folder.name_of(url)).take(MAX_NAMES - self.released.len());
+        self.released.extend(names.map(|name| (name.to_owned(), None)));
+    }
+
+    pub(super) async fn sweep_if_due(&mut self, table: &Table) -> Result<(), Halt> {
+        let pause = if self.released.is_empty() && self.unused.is_empty() { ORPHAN_AGE } else { self.grace };
+        if self.last_sweep.is_some_and(|last| last.elapsed() < pause) || !may_clean(&table.last_seen()) {
+            return Ok(());
+        }
+        self.raise_fence(table).await?;
+        let head = table.head().await?;
+        let mut files = old_files(table, &head).await?;
+        files.extend(self.unused.clone());
+        files.extend(self.released.clone());
+        remove_used(&table.store, &head.metadata, &mut files).await?;
+
+        let is_doomed = |name: &String, birth: &mut Option<i64>| {
+            self.unused.contains_key(name) && birth.is_none_or(|birth| birth < head.ledger.fence)
+        };
+        let doomed: Vec<_> = files.extract_if(is_doomed).map(|(name, _)| name).collect();
+        table.store.folder.delete(&doomed).await?;
+        (self.released, self.unused) = (Files::new(), files.into_iter().take(MAX_NAMES).collect());
+        self.last_sweep = Some(Instant::now());
+        Ok(())
+    }
+
+    async fn raise_fence(&self, table: &Table) -> Result<(), Halt> {
+        let Some(&youngest) = self.unused.values().flatten().max() else { return Ok(()) };
+        let raise = |ledger: &mut Ledger| std::mem::replace(&mut ledger.fence, youngest + 1) <= youngest;
+        table.commit(&table.head().await?.metadata, Change::default(), &raise).await.map(drop)
+    }
+}
+
+/// Lists our files that are old enough to be orphans.
+async fn old_files(table: &Table, head: &Head) -> Result<Files, Halt> {
+    let (store, mut files) = (&table.store, Files::new());
+    // A metadata file with a lower number than the present one can never become the present one.
+    let present = store.folder.name_of(&head.url).and_then(metadata_number).filter(|_| table.catalog.is_own());
+    for folder in ["data", "metadata"] {
+        for file in store.folder.list(folder).await?.into_iter().filter(|file| file.age >= ORPHAN_AGE) {
+            let birth = store.birth(&file.name).filter(|birth| *birth <= head.metadata.last_sequence_number);
+            if birth.is_some() || metadata_number(&file.name).is_some_and(|number| Some(number) < present) {
+                files.insert(file.name, birth);
+            }
+        }
+    }
+    Ok(files)
+}
+
+/// Takes all that `table` needs out of `files`. It fails unless every manifest can be read.
+async fn remove_used(store: &Store, table: &Metadata, files: &mut Files) -> Result<(), Halt> {
+    if files.is_empty() {
+        return Ok(());
+    }
+    let mut keep = |url: &str| {
+        if let Some(name) = store.folder.name_of(url) {
+            files.remove(name);
+        }
+    };
+    table.metadata_log.iter().for_each(|earlier| keep(&earlier.metadata_file));
+    table.snapshots.iter().for_each(|snapshot| keep(&snapshot.manifest_list));
+    let mut seen = HashSet::new();
+    for some in table.snapshots.chunks(MAX_REQUESTS) {
+        let lists = try_join_all(some.iter().map(|snapshot| store.manifests(Some(snapshot)))).await?;
+        for manifest in lists.concat() {
+            if seen.insert(manifest.url.clone()) {
+                keep(&manifest.url);
+                store.entries(&manifest).await?.iter().filter(|it| it.is_live()).for_each(|it| keep(&it.file.url));
+            }
+        }
+    }
+    Ok(())
+}
