@@ -28,7 +28,8 @@ pub fn write(out: &mut impl Write, partition: &TopicPartition, record: &Record) 
     out.write_all(b"\r\n")
 }
 
-fn cell(out: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
+/// Writes one cell that is not null.
+pub fn cell(out: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
     let text = str::from_utf8(bytes).map_or_else(|_| format!("base64:{}", base64::encode(bytes)).into(), Cow::from);
     write!(out, "\"{}{}\"", if is_formula(&text) { "'" } else { "" }, text.replace('"', "\"\""))
 }

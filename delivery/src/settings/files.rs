@@ -7,6 +7,13 @@ use weir_admin::text::quantity;
 use super::values::Values;
 use super::{Aws, Flag, Kind, Section, Takes, Template, access};
 
+/// The most bytes that a field takes in the name of a folder. A hash has as many.
+pub const MAX_FOLDER_VALUE_BYTES: usize = 64;
+/// The limit of file systems for one name.
+const MAX_FOLDER_BYTES: usize = 255;
+/// Half of S3's limit for the name of an object.
+const MAX_PREFIX_BYTES: usize = 512;
+
 const FILES: &[Kind] = &[Kind::Files];
 
 pub(super) const SECTION: Section = Section {
@@ -26,8 +33,13 @@ pub(super) const SECTION: Section = Section {
             "The folders, of the time and of fields such as {value.country}",
         )
         .or("{yyyy}/{MM}/{dd}/{HH}"),
-        Flag::new("file-size", Takes::One("SIZE"), FILES, "Write before the interval ends once this much has come")
-            .or("32MiB"),
+        Flag::new(
+            "file-size",
+            Takes::One("SIZE"),
+            FILES,
+            "Write before the interval ends once a file has this size, uncompressed",
+        )
+        .or("32MiB"),
         Flag::new("fields", Takes::One("A,B"), FILES, "The fields of the value that become the columns of CSV"),
     ],
 };
@@ -82,7 +94,6 @@ impl FilesSettings {
         let compression = match (values.text("compression"), format) {
             (None, FileFormat::Parquet) => Compression::Zstd,
             (None, _) => Compression::None,
-            (Some("gzip"), FileFormat::Parquet) => return Err("--compression: say zstd or none for Parquet".to_owned()),
             _ => values.choice("compression", &[Compression::None, Compression::Gzip, Compression::Zstd])?,
         };
         let fields = values.optional("fields", fields)?.unwrap_or_default();
@@ -104,9 +115,19 @@ impl FilesSettings {
 
 fn prefix(text: &str) -> Result<Template, String> {
     let template = Template::parse(text.strip_suffix('/').unwrap_or(text))?;
-    let sample = template.sample();
-    if sample.split('/').any(|folder| matches!(folder, "" | "." | "..")) || sample.contains('\\') {
+    let longest = template.render(0, &mut |_, name| name.push_str(&"x".repeat(MAX_FOLDER_VALUE_BYTES)));
+    let any_folder = |is_wrong: fn(&str) -> bool| text != "/" && longest.split('/').any(is_wrong);
+    if any_folder(|folder| matches!(folder, "" | "." | "..") || folder.contains('\\')) {
         return Err("write names of folders with one / between them, and without \\, . or ..".to_owned());
+    }
+    if any_folder(|folder| folder.starts_with(['.', '_'])) {
+        return Err("begin no folder with . or _, for query engines skip those".to_owned());
+    }
+    if any_folder(|folder| folder.len() > MAX_FOLDER_BYTES) || longest.len() > MAX_PREFIX_BYTES {
+        return Err(format!(
+            "keep each folder within {MAX_FOLDER_BYTES} bytes and all within {MAX_PREFIX_BYTES}; a field counts as \
+             {MAX_FOLDER_VALUE_BYTES}"
+        ));
     }
     Ok(template)
 }

@@ -1,0 +1,78 @@
+//! Files of JSON lines, CSV or Parquet: exactly once, in a store without conditional writes.
+//!
+//! | step | does | after a failure, the next run |
+//! |---|---|---|
+//! | stage | stores all files of a commit as one hidden object, the bundle | deletes it, and reads the records again |
+//! | commit | stores the positions and an intent, in one update of the state | publishes the bundle's files |
+//! | publish | stores each file under its name | stores the same bytes under the same names |
+//! | settle | removes the intent, and then the bundle | deletes the bundle |
+//!
+//! A repetition needs neither the topic nor the options, so compaction, retention and `alter` cannot change a file. The
+//! price is that each byte is uploaded twice.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `prefix`, `csv` | the folder of a record; its row of CSV |
+//! | `open_files`, `pending` | the files of the next commit; all else that it covers |
+//! | `bundle`, `ledger` | the staged object; the runs that may commit, and their intents |
+//! | `columns` | the columns of Parquet, on which all nodes agree |
+//! | `stage` | the steps in the store, and their repetition |
+//! | `writer` | one run of a job |
+
+mod bundle;
+mod columns;
+mod csv;
+mod ledger;
+mod open_files;
+mod pending;
+mod prefix;
+mod stage;
+mod writer;
+
+use std::sync::Arc;
+
+use weir_bucket::{FILES_FOLDER, Folder};
+
+use self::stage::Stage;
+use self::writer::Writer;
+use crate::halt::Halt;
+use crate::job::{Definition, Job, Node};
+use crate::place::{self, Access};
+use crate::settings::{FilesSettings, Settings, Target};
+
+pub(crate) async fn run(job: &Arc<Job>) -> Result<(), Halt> {
+    let stage = Stage::new(&job.node, &job.definition, open(&job.node, &job.definition, &job.settings)?)?;
+    Writer::new(job, own(&job.settings), stage).run().await
+}
+
+/// Tries the place of a delivery that is created or altered.
+pub(crate) async fn check(node: &Node, definition: &Definition, settings: &Settings) -> Result<(), String> {
+    async { place::try_out(&open(node, definition, settings)?).await }.await.map_err(|halt| halt.to_string())
+}
+
+/// Publishes the committed files of a delivery that is about to be deleted, and leaves nothing staged.
+pub(crate) async fn forget(node: &Node, definition: &Definition, settings: &Settings) -> Result<(), Halt> {
+    let stage = Stage::new(node, definition, open(node, definition, settings)?)?;
+    let depose = stage.update(|ledger, _| {
+        ledger.depose_all();
+        Ok(())
+    });
+    depose.await?;
+    stage.tidy().await
+}
+
+/// The URL of the files.
+pub(crate) fn place(node: &Node, definition: &Definition, settings: &Settings) -> Option<String> {
+    Some(open(node, definition, settings).ok()?.url().to_owned())
+}
+
+fn open(node: &Node, definition: &Definition, settings: &Settings) -> Result<Folder, Halt> {
+    let FilesSettings { to, aws, .. } = own(settings);
+    let access = Access { aws, ca_pem: settings.ca_pem.as_deref() };
+    place::open(node, to.as_deref(), access, &format!("{FILES_FOLDER}/{}", definition.name))
+}
+
+fn own(settings: &Settings) -> &FilesSettings {
+    let Target::Files(files) = &settings.target else { unreachable!("the caller has chosen the target by its kind") };
+    files
+}

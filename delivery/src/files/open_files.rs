@@ -1,0 +1,148 @@
+//! The files of the next commit while records are added: one for each folder, over all partitions of the job. Pure.
+
+use std::collections::HashMap;
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use flate2::write::GzEncoder;
+use weir_protocol::ids::TopicPartition;
+use weir_table::entry::{BadRecord, Entry};
+use weir_table::mask::Mask;
+use weir_table::parquet::{self, Codec};
+use weir_table::rows::{Mode, Rows};
+use weir_table::types::Schema;
+
+use super::bundle::File;
+use super::{csv, prefix};
+use crate::settings::{Compression, FileFormat, FilesSettings};
+
+/// The most files of one commit, as many as Firehose keeps open.
+const MAX_OPEN_FILES: usize = 500;
+const ZSTD_LEVEL: i32 = 1;
+
+pub(super) struct OpenFiles {
+    settings: Arc<FilesSettings>,
+    mask: Mask,
+    /// The index in `files` for each folder.
+    folders: HashMap<String, usize>,
+    files: Vec<OpenFile>,
+    /// The rows of Parquet. The index of a file stands for their period, so all files share their columns.
+    rows: Option<Rows>,
+    /// The line of the newest record.
+    line: Vec<u8>,
+    size_bytes: usize,
+    largest_bytes: usize,
+}
+
+struct OpenFile {
+    folder: String,
+    /// It is compressed only at the end, since a compressor for each open file would take more memory than it saves.
+    text: Vec<u8>,
+    size_bytes: usize,
+}
+
+impl OpenFiles {
+    /// `columns` are those of the earlier files of Parquet.
+    pub(super) fn new(settings: Arc<FilesSettings>, mask: &Mask, columns: &Schema) -> Self {
+        let rows = (settings.format == FileFormat::Parquet).then(|| Rows::new(columns, mask, Mode::Auto, None));
+        let (folders, files, line) = Default::default();
+        Self { settings, mask: mask.clone(), folders, files, rows, line, size_bytes: 0, largest_bytes: 0 }
+    }
+
+    /// Adds a record. A bad one leaves no trace.
+    pub(super) fn push(&mut self, from: &TopicPartition, entry: &Entry) -> Result<(), BadRecord> {
+        let folder = prefix::folder(&self.settings.prefix, &from.topic, from.partition.get(), entry, &self.mask)?;
+        let index = self.folders.get(&folder).copied().unwrap_or(self.files.len());
+        let added_bytes = self.encode(index, from, entry)?;
+        if index == self.files.len() {
+            let is_csv = self.settings.format == FileFormat::Csv;
+            let text = if is_csv { csv::heading(&self.settings.fields) } else { Vec::new() };
+            self.size_bytes += text.len();
+            self.folders.insert(folder.clone(), index);
+            self.files.push(OpenFile { folder, text, size_bytes: 0 });
+        }
+        let file = &mut self.files[index];
+        file.text.append(&mut self.line);
+        file.size_bytes += added_bytes;
+        self.size_bytes += added_bytes;
+        self.largest_bytes = self.largest_bytes.max(file.size_bytes);
+        Ok(())
+    }
+
+    /// Makes a row or the line of a record, and returns its size.
+    fn encode(&mut self, index: usize, from: &TopicPartition, entry: &Entry) -> Result<usize, BadRecord> {
+        if let Some(rows) = &mut self.rows {
+            let before = rows.size_bytes();
+            rows.push_in(Some(index as i32), from.partition.get(), entry)?;
+            return Ok(rows.size_bytes().saturating_sub(before));
+        }
+        match (self.settings.format, &self.settings.fields[..]) {
+            (FileFormat::Csv, []) => csv::write_record(from, entry, &self.mask, &mut self.line)?,
+            (FileFormat::Csv, fields) => {
+                csv::write_fields(fields, from.partition.get(), entry, &self.mask, &mut self.line)?
+            }
+            _ => {
+                entry.write_record(&from.topic, from.partition.get(), &self.mask, &mut self.line)?;
+                self.line.push(b'\n');
+            }
+        }
+        Ok(self.line.len())
+    }
+
+    pub(super) fn size_bytes(&self) -> usize {
+        self.size_bytes
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.largest_bytes as u64 >= self.settings.file_size_bytes || self.files.len() >= MAX_OPEN_FILES
+    }
+
+    /// The columns that the rows need, if there are rows of Parquet.
+    pub(super) fn columns(&self) -> Option<Schema> {
+        self.rows.as_ref().filter(|rows| !rows.is_empty()).map(Rows::schema)
+    }
+
+    /// Encodes the files, whose names begin with `stem`. `columns` must hold [`Self::columns`].
+    pub(super) fn close(self, stem: &str, columns: &Schema) -> io::Result<Vec<File>> {
+        let (codec, compressed) = match self.settings.compression {
+            Compression::None => (Codec::None, ""),
+            Compression::Gzip => (Codec::Gzip, ".gz"),
+            Compression::Zstd => (Codec::Zstd, ".zst"),
+        };
+        let extension = match self.settings.format {
+            FileFormat::Jsonl => format!("jsonl{compressed}"),
+            FileFormat::Csv => format!("csv{compressed}"),
+            FileFormat::Parquet => "parquet".to_owned(),
+        };
+        let mut batches: HashMap<_, _> =
+            self.rows.into_iter().flat_map(Rows::finish).map(|it| (it.period(), it)).collect();
+        let close = |(index, OpenFile { folder, text, .. })| {
+            let content = match batches.remove(&Some(index)) {
+                Some(batch) => parquet::write(columns, &batch, codec).map_err(io::Error::other)?.bytes,
+                None => compress(text, self.settings.compression)?,
+            };
+            let name = format!("{folder}/{stem}-{index}.{extension}");
+            Ok(File { name: name.trim_start_matches('/').to_owned(), content })
+        };
+        (0..).zip(self.files).map(close).collect()
+    }
+}
+
+fn compress(text: Vec<u8>, compression: Compression) -> io::Result<Bytes> {
+    Ok(Bytes::from(match compression {
+        Compression::None => text,
+        Compression::Gzip => {
+            let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::default());
+            encoder.write_all(&text)?;
+            encoder.finish()?
+        }
+        Compression::Zstd => {
+            let mut encoder = zstd::Encoder::new(Vec::new(), ZSTD_LEVEL)?;
+            encoder.include_checksum(true)?;
+            encoder.set_pledged_src_size(Some(text.len() as u64))?;
+            encoder.write_all(&text)?;
+            encoder.finish()?
+        }
+    }))
+}

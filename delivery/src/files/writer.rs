@@ -1,0 +1,174 @@
+//! One run of a job: it gathers records and commits them, until it ends or is deposed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+use uuid::Uuid;
+use weir_admin::text::timestamp;
+use weir_client::timestamp::now_ms;
+use weir_table::types::Schema;
+
+use super::bundle::Bundle;
+use super::columns;
+use super::ledger::{Intent, bundle_name};
+use super::open_files::OpenFiles;
+use super::pending::Pending;
+use super::stage::Stage;
+use crate::halt::Halt;
+use crate::job::{Definition, Job, Progress};
+use crate::letters::Letters;
+use crate::settings::FilesSettings;
+use crate::source::{Chunk, Source};
+
+/// The most bytes of one commit, however much memory there is. One request carries them.
+const MAX_PENDING_BYTES: usize = 1 << 30;
+/// The upload of a deposed run may arrive after its successor has tidied up, so that is repeated.
+const TIDY_INTERVAL: Duration = Duration::from_secs(3600);
+
+pub(super) struct Writer<'a> {
+    job: &'a Arc<Job>,
+    settings: Arc<FilesSettings>,
+    stage: Stage<'a>,
+    letters: Letters,
+    run: Uuid,
+    /// The part of a chunk that did not fit into the last commit.
+    rest: Option<Chunk>,
+    /// The earliest time for a commit of files that are not full.
+    due: Instant,
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn new(job: &'a Arc<Job>, settings: &FilesSettings, stage: Stage<'a>) -> Self {
+        let (settings, letters) = (Arc::new(settings.clone()), Letters::new(job));
+        Self { job, settings, stage, letters, run: Uuid::new_v4(), rest: None, due: Instant::now() }
+    }
+
+    pub(super) async fn run(mut self) -> Result<(), Halt> {
+        let job = self.job;
+        if !self.claim().await? {
+            job.ending().await;
+            return Ok(());
+        }
+        self.stage.tidy().await?;
+        let mut tidied = Instant::now();
+        // An earlier run may have committed between the start of the job and the claim.
+        let progress = Progress::load(&job.node.state, &job.definition)?;
+        let mut source = Source::open(job, job.partitions.iter().map(|&it| (it, progress.position(it))).collect());
+        while !job.is_ending() {
+            let (pending, outcome) = self.gather(&mut source).await?;
+            if !pending.positions.is_empty() && !self.flush(pending).await? {
+                return self.stage.tidy().await;
+            }
+            outcome?;
+            if tidied.elapsed() > TIDY_INTERVAL {
+                self.stage.tidy().await?;
+                tidied = Instant::now();
+            }
+        }
+        Ok(())
+    }
+
+    /// Deposes the earlier runs, unless the job's definition is outdated.
+    async fn claim(&self) -> Result<bool, Halt> {
+        let Job { definition, partitions, .. } = &**self.job;
+        let claim = self.stage.update(|ledger, transaction| {
+            let is_current = transaction.get(&Definition::key_of(&definition.name))?.as_ref() == Some(definition);
+            if is_current {
+                ledger.claim(self.run, partitions);
+            }
+            Ok(is_current)
+        });
+        claim.await
+    }
+
+    /// Reads until it is time to commit. The source's halt comes with the records before it, which need not wait for it.
+    async fn gather(&mut self, source: &mut Source) -> Result<(Pending, Result<(), Halt>), Halt> {
+        let job = self.job;
+        let mut pending = Pending::new(OpenFiles::new(self.settings.clone(), &job.settings.mask, &columns::load(job)?));
+        let mut deadline = None;
+        loop {
+            // The first records after a quiet time, and the end of a backlog, do not wait for a whole interval.
+            let due = deadline.filter(|_| !source.is_at_end()).unwrap_or(self.due);
+            let chunk = match self.rest.take() {
+                Some(rest) => rest,
+                None => tokio::select! {
+                    biased;
+                    () = job.ending() => break,
+                    () = sleep_until(due), if deadline.is_some() => break,
+                    chunk = source.next() => match chunk {
+                        Ok(chunk) => chunk,
+                        Err(halt) => return Ok((pending, Err(halt))),
+                    },
+                },
+            };
+            // The rest of the share is for the source, for spare capacity and for the encoded files.
+            let (topic, max_bytes) = (job.definition.topic.clone(), MAX_PENDING_BYTES.min(job.memory.bytes() / 3));
+            (self.rest, pending) = job.node.compute(move || (pending.add(&topic, chunk, max_bytes), pending)).await;
+            if pending.is_full(max_bytes) {
+                // A steady stream that fills files within the interval needs no small ones between them.
+                if source.is_at_end() && self.due > Instant::now() {
+                    break;
+                }
+                return Ok((pending, Ok(())));
+            }
+            if !pending.positions.is_empty() {
+                deadline.get_or_insert_with(|| Instant::now() + self.settings.interval);
+            }
+        }
+        self.due = Instant::now() + self.settings.interval;
+        Ok((pending, Ok(())))
+    }
+
+    /// Returns whether the records are delivered. If not, the job must begin again from the stored positions.
+    async fn flush(&self, Pending { files, letters, positions, counts, .. }: Pending) -> Result<bool, Halt> {
+        let Self { job, stage, .. } = self;
+        let time = timestamp::format(now_ms()).replace(['-', ':', '.'], "");
+        let stem = format!("{time}-{}", Uuid::new_v4().simple());
+        let name = bundle_name(self.run, &stem);
+        let Some(bundle) = self.pack(files, stem).await? else { return Ok(false) };
+        let intent = Intent { fingerprint: bundle.fingerprint, records: counts.records, lost_in: None };
+        let intent = Some(&intent).filter(|_| !bundle.files.is_empty());
+        if intent.is_some() {
+            stage.put(&name, &bundle).await?;
+            job.step("files-staged");
+        }
+        self.letters.send(&letters).await?;
+
+        let progress = Progress { round: job.definition.round, positions, ..Progress::default() };
+        let commit = stage.update(|ledger, transaction| {
+            let may_commit = job.definition.is_current(transaction)? && ledger.commit(&name, intent);
+            if may_commit {
+                progress.store(transaction, &job.definition)?;
+            }
+            Ok(may_commit)
+        });
+        if !commit.await? {
+            return Ok(false);
+        }
+        job.step("files-committed");
+
+        let published = stage.publish(&bundle.files).await;
+        job.advance(&progress.positions, counts);
+        published?;
+        if intent.is_some() {
+            job.step("files-published");
+            stage.settle(&name).await?;
+            job.step("files-settled");
+            stage.remove(&name).await?;
+        }
+        Ok(true)
+    }
+
+    /// `None` if the rows no longer fit the delivery's columns.
+    async fn pack(&self, files: OpenFiles, stem: String) -> Result<Option<Bundle>, Halt> {
+        let columns = match files.columns() {
+            Some(needed) => columns::extend(self.job, &needed).await?,
+            None => Some(Schema::default()),
+        };
+        let Some(columns) = columns else { return Ok(None) };
+        let bundle = self.job.node.compute(move || files.close(&stem, &columns).map(Bundle::pack)).await;
+        let next = "choose another --file-format or --compression";
+        bundle.map(Some).map_err(|cause| Halt::wait(format!("a file cannot be encoded ({cause})"), next))
+    }
+}

@@ -1,0 +1,46 @@
+//! The parts that all jobs of a node share.
+
+use std::panic::resume_unwind;
+use std::sync::{Arc, OnceLock};
+
+use tokio::runtime::Handle;
+use weir_bucket::{BucketConfig, Folder};
+use weir_client::host::DeliveryHost;
+
+use super::Schemas;
+use crate::memory::Memory;
+use crate::state::State;
+
+/// A node on which deliveries are in use.
+pub struct Node {
+    pub(crate) host: Arc<dyn DeliveryHost>,
+    pub(crate) state: State,
+    pub(crate) memory: Memory,
+    pub(crate) bucket: Option<BucketConfig>,
+    /// The bucket once it is open. It keeps its credentials, and notices a directory that is no longer mounted.
+    pub(crate) open_bucket: OnceLock<Folder>,
+    pub(crate) schemas: Arc<dyn Schemas>,
+    /// The runtime whose blocking threads have a low priority.
+    pub(crate) computer: Handle,
+}
+
+impl Node {
+    /// Kills a debug build whose variable `WEIR_KILL_AT` is `name`, for the tests of exactly once.
+    pub(crate) fn step(&self, name: &str) {
+        if cfg!(debug_assertions) && std::env::var("WEIR_KILL_AT").is_ok_and(|step| step == name) {
+            let _ = rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::KILL);
+        }
+    }
+
+    /// Runs `work` on one of a few threads of low priority, after earlier work. A panic is passed on to the caller.
+    ///
+    /// Brief work that must not wait belongs on the caller's thread, whose stack is as large.
+    pub(crate) async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        match self.computer.spawn_blocking(work).await.map_err(|error| error.try_into_panic()) {
+            Ok(done) => done,
+            Err(Ok(panic)) => resume_unwind(panic),
+            // The threads are stopping, and drop the caller too.
+            Err(Err(_)) => std::future::pending().await,
+        }
+    }
+}
