@@ -93,22 +93,24 @@ class User:
 
 
 class Node:
-    """One process. `settings` replace those of its file, and may be changed between starts."""
+    """One process. `settings` replace those of its file. They and its `variables` may be changed between starts."""
 
     def __init__(self, cluster, node_id, address, url, settings):
         self.cluster, self.id, self.address, self.url, self.settings = cluster, node_id, address, url, settings
         self.folder = cluster.folder / "nodes" / f"node-{node_id}"
         self.folder.mkdir(parents=True, exist_ok=True)
-        self.process = None
+        self.process, self.variables = None, {}
 
-    def launch(self):
-        command = [self.cluster.binary, "serve"]
+    def launch(self, *flags):
+        command = [self.cluster.binary, "serve", *flags]
         if self.cluster.admin:
             command += ["--config", self.folder / "server.properties"]
         for key, value in self.settings.items():
             command += ["-o", f"{key}={value}"]
         with open(self.folder / "weir.log", "ab") as log:
-            self.process = subprocess.Popen(command, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(
+                command, cwd=self.folder, env=os.environ | self.variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
 
     def is_ready(self):
         if self.process.poll() is not None:
@@ -153,6 +155,8 @@ class Cluster:
             node.settings |= {"http.listener": self._free_address(), **zone, **SETTINGS, **(settings or {})}
         self.bootstrap = ",".join(node.address for node in self.nodes.values())
         self.url = self.nodes[1].url
+        # The port is claimed, so nothing answers there.
+        self.closed_url = f"http://{self._free_address()}"
         if not secured:
             self._environment |= {"WEIR_BOOTSTRAP": self.bootstrap, "WEIR_REGISTRY": self.url}
 

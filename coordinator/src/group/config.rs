@@ -34,6 +34,25 @@ pub struct GroupConfig {
     pub offers_streams: bool,
 }
 
+/// The beginning of the ids of the groups in which nodes divide deliveries. The settings for applications do not bind them.
+const DELIVERY_GROUP_PREFIX: &str = "__weir_delivery.";
+/// The initial delay of such a group. All nodes hear of a delivery at the same moment.
+const DELIVERY_DELAY_MS: i32 = 50;
+
+impl GroupConfig {
+    /// The time for which an empty classic group waits for more members.
+    pub(crate) fn initial_delay_ms(&self, group: &str) -> i64 {
+        let is_delivery = group.starts_with(DELIVERY_GROUP_PREFIX);
+        i64::from(if is_delivery { DELIVERY_DELAY_MS } else { self.initial_rebalance_delay_ms.max(0) })
+    }
+
+    /// The session timeouts that a member of a classic group may ask for.
+    pub(crate) fn session_timeouts_ms(&self, group: &str) -> std::ops::RangeInclusive<i32> {
+        let is_delivery = group.starts_with(DELIVERY_GROUP_PREFIX);
+        if is_delivery { 1..=i32::MAX } else { self.min_session_timeout_ms..=self.max_session_timeout_ms }
+    }
+}
+
 /// The settings of all groups of the consumer protocol.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ConsumerConfig {

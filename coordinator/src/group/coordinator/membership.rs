@@ -25,7 +25,7 @@ impl GroupCoordinator {
     /// JoinGroup v0–v9.
     pub fn join_group(&self, context: &RequestContext<'_>, request: JoinGroupRequest) -> Reply<JoinGroupResponse> {
         let fit = fit_join(context.api_version);
-        let timeouts = self.config.min_session_timeout_ms..=self.config.max_session_timeout_ms;
+        let timeouts = self.config.session_timeouts_ms(&request.group_id);
         let member_id = crate::group::ids::detach(&request.member_id);
         if let Some(code) = check_join(context, &request, timeouts) {
             return Reply::Ready(fit(join_error(member_id, code)));

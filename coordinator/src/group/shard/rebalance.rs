@@ -55,7 +55,7 @@ pub(super) fn prepare_rebalance(
     operation.note(group, cause);
     group.rebalance_cause = Some(cause.clone());
     if is_initial {
-        let delay_ms = i64::from(operation.config.initial_rebalance_delay_ms.max(0));
+        let delay_ms = operation.config.initial_delay_ms(group.id());
         let remaining_ms = (group.rebalance_timeout_ms() - delay_ms).max(0);
         group.initial_delay = Some(InitialDelay { delay_ms, remaining_ms });
         group.new_member_added = false;
@@ -76,7 +76,7 @@ pub(super) fn on_join_timeout(group: &mut ClassicGroup, operation: &mut Operatio
     match group.initial_delay {
         Some(InitialDelay { delay_ms, remaining_ms }) if group.new_member_added && remaining_ms > 0 => {
             group.new_member_added = false;
-            let next_delay_ms = i64::from(operation.config.initial_rebalance_delay_ms.max(0)).min(remaining_ms);
+            let next_delay_ms = operation.config.initial_delay_ms(group.id()).min(remaining_ms);
             let next_remaining_ms = (remaining_ms - delay_ms).max(0);
             group.initial_delay = Some(InitialDelay { delay_ms: next_delay_ms, remaining_ms: next_remaining_ms });
             operation.timers.schedule(Timer::Join(group.id().clone()), operation.now.monotonic_ms + next_delay_ms);

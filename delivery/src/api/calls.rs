@@ -1,0 +1,87 @@
+//! Sends each command once, to the first broker that shows a sign of life.
+
+use std::time::Duration;
+
+use futures_util::future::select_ok;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use weir_admin::brokers::{self, Unanswered};
+use weir_admin::failure::reason;
+use weir_client::{Client, ClientConfig, ClientError};
+use weir_insight::Refused;
+
+use super::{Alter, Asked, Changed, Command, Create, Description, TableListing};
+
+/// The least time for a command. The broker may try the target, and waits for the other nodes.
+const MIN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The reason why a command has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ApiError {
+    /// The broker has refused it. An unknown delivery has the code RESOURCE_NOT_FOUND, and bad options INVALID_CONFIG.
+    #[error(transparent)]
+    Refused(Refused),
+    /// No broker was reached.
+    #[error("{}", reason(.0))]
+    Unreached(#[from] ClientError),
+    /// The broker has not answered. It may have made the change.
+    #[error("the broker has not answered: {0}")]
+    Unanswered(Unanswered),
+}
+
+/// Creates a delivery. Repeating the command changes nothing.
+pub async fn create(client: &Client, create: Create) -> Result<Changed, ApiError> {
+    call(client, Command::Create(create)).await
+}
+
+/// Changes options, and makes the caller the owner.
+pub async fn alter(client: &Client, alter: Alter) -> Result<Changed, ApiError> {
+    call(client, Command::Alter(alter)).await
+}
+
+/// Pauses a delivery, and waits until the nodes have stopped.
+pub async fn pause(client: &Client, name: &str) -> Result<Changed, ApiError> {
+    call(client, Command::Pause { name: name.to_owned() }).await
+}
+
+/// Lets a delivery go on that is paused or has stopped.
+pub async fn resume(client: &Client, name: &str) -> Result<Changed, ApiError> {
+    call(client, Command::Resume { name: name.to_owned() }).await
+}
+
+/// Deletes a delivery, and waits until the nodes have stopped. With `purge` its table goes too.
+pub async fn delete(client: &Client, name: &str, purge: bool) -> Result<Changed, ApiError> {
+    call(client, Command::Delete { name: name.to_owned(), purge }).await
+}
+
+/// Describes the deliveries whose topics the caller may describe, by name.
+pub async fn list(client: &Client) -> Result<Vec<Description>, ApiError> {
+    call(client, Command::List).await
+}
+
+/// Describes one delivery.
+pub async fn describe(client: &Client, name: &str) -> Result<Description, ApiError> {
+    call(client, Command::Describe { name: name.to_owned() }).await
+}
+
+/// Lists the tables whose topics the caller may read. Only those named in `with_files` come with their files; `None`
+/// names all.
+pub async fn tables(client: &Client, with_files: Option<Vec<String>>) -> Result<Vec<TableListing>, ApiError> {
+    call(client, Command::Tables { with_files }).await
+}
+
+async fn call<A: Serialize + DeserializeOwned + Send>(client: &Client, command: Command) -> Result<A, ApiError> {
+    // A slow command would hold up the other requests of a shared connection.
+    let request_timeout = client.config().request_timeout.max(MIN_TIMEOUT);
+    let client = &Client::connect(ClientConfig { request_timeout, ..client.config().clone() }).await?;
+    let dial = |&broker| Box::pin(async move { client.connection(broker).await.map(|_| broker) });
+    let dials: Vec<_> = client.metadata().brokers.keys().map(dial).collect();
+    if dials.is_empty() {
+        return Err(ApiError::Unanswered(Unanswered::Down));
+    }
+    let broker = select_ok(dials).await?.0;
+    brokers::ask(client, broker, &Asked::from(command)).await.map_err(|cause| match cause {
+        Unanswered::Refused(refused) => ApiError::Refused(refused),
+        cause => ApiError::Unanswered(cause),
+    })
+}

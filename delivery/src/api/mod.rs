@@ -1,0 +1,19 @@
+//! The commands for deliveries and their answers. Any broker takes any command.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `command` | the body of a request |
+//! | `description` | a delivery as users see it |
+//! | `tables` | the tables as `weir sql` needs them |
+//! | `calls` | the client's side, for `weir delivery` and the console |
+
+mod calls;
+mod command;
+mod description;
+mod tables;
+
+pub use calls::{ApiError, alter, create, delete, describe, list, pause, resume, tables};
+pub use command::{Alter, Changed, Create};
+pub(crate) use command::{Asked, Command};
+pub use description::{Counts, Description, Obstacle, PartitionProgress, Status};
+pub use tables::{TableListing, TableVersion};

@@ -1,0 +1,148 @@
+//! A delivery as it is stored, under `delivery/NAME`. All else that belongs to it lies below `job/ID/`.
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+use weir_client::host::{DELIVERY_GROUP_PREFIX, DeliveryHost, Owner};
+use weir_protocol::ids::TopicId;
+
+use crate::api::Obstacle;
+use crate::halt::Halt;
+use crate::position::{Position, Positions};
+use crate::settings::{Options, Settings};
+use crate::state::{State, Transaction};
+
+/// The prefix of the keys of all definitions.
+pub(crate) const DEFINITIONS: &str = "delivery/";
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Definition {
+    pub(crate) name: String,
+    /// Tells it from earlier deliveries of the same name.
+    pub(crate) id: Uuid,
+    /// Rises with each change.
+    pub(crate) revision: u64,
+    pub(crate) created_ms: i64,
+    pub(crate) owner: Owner,
+    pub(crate) topic: String,
+    pub(crate) topic_id: TopicId,
+    pub(crate) dead_letters: String,
+    /// Rises with each new start. Positions of an earlier round do not count.
+    pub(crate) round: u32,
+    /// The time at which offsets last got a new meaning: by a round, or by a restore. It only rises.
+    pub(crate) round_ms: i64,
+    /// The start of this round in each partition that the topic had then.
+    pub(crate) start: Positions,
+    /// The options with their secrets hidden.
+    pub(crate) options: Options,
+    /// The sealed values of the options that hold a secret.
+    pub(crate) sealed: Options,
+    pub(crate) is_paused: bool,
+    /// The final halt that a node has met.
+    pub(crate) stop: Option<Obstacle>,
+    /// The number of the cluster's restores that a user has accepted.
+    pub(crate) restores: u64,
+}
+
+impl Definition {
+    /// A delivery that still lacks its start and its options.
+    pub(crate) fn new(name: String, topic: String, owner: Owner, created_ms: i64) -> Self {
+        Self {
+            name,
+            id: Uuid::new_v4(),
+            revision: 0,
+            created_ms,
+            owner,
+            topic,
+            topic_id: TopicId::nil(),
+            dead_letters: String::new(),
+            round: 0,
+            round_ms: created_ms,
+            start: Positions::new(),
+            options: Options::default(),
+            sealed: Options::default(),
+            is_paused: false,
+            stop: None,
+            restores: 0,
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn sample(topic: &str, dead_letters: &str) -> Self {
+        let owner = Owner { name: "ann".to_owned(), address: ([127, 0, 0, 1], 1).into(), has_account: true };
+        Self { dead_letters: dead_letters.to_owned(), ..Self::new(topic.to_owned(), topic.to_owned(), owner, 0) }
+    }
+
+    pub(crate) fn key_of(name: &str) -> String {
+        format!("{DEFINITIONS}{name}")
+    }
+
+    /// All definitions that this node knows, by name.
+    pub(crate) fn all(state: &State) -> Result<Vec<Self>, Halt> {
+        Ok(state.scan(DEFINITIONS)?.into_iter().map(|(_, definition)| definition).collect())
+    }
+
+    /// A key that is deleted with the delivery.
+    pub(crate) fn key(&self, rest: &str) -> String {
+        format!("job/{}/{rest}", self.id)
+    }
+
+    /// Raises `round_ms`, also if the clock has gone back.
+    pub(crate) fn date_round(&mut self, now_ms: i64) {
+        self.round_ms = now_ms.max(self.round_ms + 1);
+    }
+
+    pub(crate) fn group(&self) -> String {
+        format!("{DELIVERY_GROUP_PREFIX}{}", self.name)
+    }
+
+    /// The start of this round. A partition that was added later starts at 0.
+    pub(crate) fn start_of(&self, partition: i32) -> Position {
+        self.start.get(&partition).copied().unwrap_or_default()
+    }
+
+    /// Whether the delivery exists, and is still in this round.
+    pub(crate) fn is_current(&self, transaction: &Transaction<'_>) -> Result<bool, Halt> {
+        let stored = transaction.get::<Self>(&Self::key_of(&self.name))?;
+        Ok(stored.is_some_and(|stored| (stored.id, stored.round) == (self.id, self.round)))
+    }
+
+    /// Takes `options`, and seals their secrets.
+    pub(crate) fn seal(&mut self, host: &dyn DeliveryHost, options: &Options) -> Result<(), String> {
+        let mut sealed = options.secrets();
+        for (option, values) in &mut sealed.0 {
+            for value in values {
+                *value = host.seal(value.as_bytes(), &self.label(option))?;
+            }
+        }
+        (self.options, self.sealed) = (options.shown(), sealed);
+        Ok(())
+    }
+
+    /// The options with their secrets in the clear.
+    pub(crate) fn open(&self, host: &dyn DeliveryHost) -> Result<Options, Halt> {
+        let mut options = self.options.clone();
+        for (option, values) in &self.sealed.0 {
+            let open = |sealed: &String| {
+                String::from_utf8(host.open(sealed, &self.label(option))?).map_err(|_| "it is no text".to_owned())
+            };
+            let opened = values.iter().map(open).collect::<Result<_, String>>().map_err(|cause| {
+                let next = format!("give it again with `weir delivery alter {} --{option}`", self.name);
+                Halt::wait(format_args!("the secret of --{option} cannot be opened ({cause})"), next)
+            })?;
+            options.0.insert(option.clone(), opened);
+        }
+        Ok(options)
+    }
+
+    pub(crate) fn settings(&self, host: &dyn DeliveryHost) -> Result<Settings, Halt> {
+        Settings::parse(&self.name, &self.topic, &self.open(host)?).map_err(|cause| {
+            let next = "upgrade this node, or change them with `weir delivery alter`";
+            Halt::wait(format_args!("this node refuses the options ({cause})"), next)
+        })
+    }
+
+    /// Binds a secret to its place, so that a copy in another delivery or option does not open.
+    fn label(&self, option: &str) -> String {
+        format!("delivery {} --{option}", self.id)
+    }
+}

@@ -1,0 +1,120 @@
+//! Runs one node's share of a delivery again and again, until it is told to end or meets a final halt.
+
+use std::collections::BTreeSet;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use weir_client::timestamp::now_ms;
+
+use super::board::Slot;
+use super::targets;
+use crate::api::Obstacle;
+use crate::halt::Halt;
+use crate::job::{Definition, Job, Node};
+
+/// The pause after a halt. It doubles up to [`MAX_PAUSE`].
+const MIN_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(10);
+/// Time after which a run with nothing to deliver has overcome the last halt.
+const IDLE_PROOF: Duration = Duration::from_secs(5);
+/// The same for a run that still collects records.
+const BUSY_PROOF: Duration = Duration::from_secs(120);
+
+pub(super) struct Attempts<'a> {
+    pub(super) node: &'a Arc<Node>,
+    pub(super) slot: &'a Slot,
+    pub(super) definition: &'a Definition,
+    pub(super) partitions: BTreeSet<i32>,
+    pub(super) is_ending: watch::Receiver<bool>,
+}
+
+impl Attempts<'_> {
+    pub(super) async fn run(mut self) {
+        let mut pause = MIN_PAUSE;
+        while !self.partitions.is_empty() && !*self.is_ending.borrow() {
+            let outcome = tokio::select! {
+                outcome = contain(self.attempt()) => outcome,
+                () = self.watch_recovery() => continue,
+            };
+            let Err(halt) = outcome else { continue };
+            if halt.is_final {
+                return store_stop(self.node, self.definition, halt).await;
+            }
+            let is_repeated = !self.slot.tally.lock().obstacles().is_empty();
+            pause = if is_repeated { MAX_PAUSE.min(2 * pause) } else { MIN_PAUSE };
+            self.slot.fail(self.explain(halt));
+            let _ = timeout(pause.mul_f64(0.5 + fastrand::f64() / 2.0), self.is_ending.changed()).await;
+        }
+    }
+
+    async fn attempt(&self) -> Result<(), Halt> {
+        let (node, tally, mut is_ending) = (self.node.clone(), self.slot.tally.clone(), self.is_ending.clone());
+        let open = Job::open(node, self.definition.clone(), self.partitions.clone(), tally, is_ending.clone());
+        let job = tokio::select! {
+            job = open => Arc::new(job?),
+            _ = is_ending.changed() => return Ok(()),
+        };
+        targets::run(&job).await
+    }
+
+    /// Takes the last halt back if the run lasts. An advance does so at once. Never resolves.
+    async fn watch_recovery(&self) {
+        let began = Instant::now();
+        while began.elapsed() < BUSY_PROOF {
+            sleep(IDLE_PROOF).await;
+            if self.slot.lag(&self.slot.view.lock().ends) == 0 {
+                break;
+            }
+        }
+        self.slot.tally.lock().recover(None);
+        std::future::pending().await
+    }
+
+    /// The connections of a deleted user just fail, and do not tell why.
+    fn explain(&self, halt: Halt) -> Halt {
+        let Definition { name, owner, .. } = self.definition;
+        if self.node.host.act_for(owner).is_logged_in() {
+            return halt;
+        }
+        let next = format!("take it over with `weir delivery alter {name}`");
+        Halt::wait(format_args!("its owner {} was deleted", owner.name), next)
+    }
+}
+
+async fn contain(run: impl Future<Output = Result<(), Halt>>) -> Result<(), Halt> {
+    let failed = |_| Err(Halt::wait("its task has failed", "report the panic in the node's log as a bug"));
+    AssertUnwindSafe(run).catch_unwind().await.unwrap_or_else(failed)
+}
+
+/// Stops the delivery on all nodes, unless a user has changed it meanwhile.
+pub(super) async fn store_stop(node: &Node, definition: &Definition, halt: Halt) {
+    tracing::error!(delivery = definition.name, "a delivery stops: {halt}");
+    let stop = Some(Obstacle { halt, partitions: Vec::new(), since_ms: now_ms() });
+    let (key, stopped) = (Definition::key_of(&definition.name), Definition { stop, ..definition.clone() });
+    loop {
+        let stored = node.state.update(|transaction| {
+            if transaction.get::<Definition>(&key)?.as_ref() == Some(definition) {
+                transaction.put(&key, &stopped);
+            }
+            Ok(())
+        });
+        if stored.await.is_ok() {
+            return;
+        }
+        sleep(MAX_PAUSE).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_panic_is_a_reason_to_try_again() {
+        assert!(!contain(async { panic!("in a target") }).await.unwrap_err().is_final);
+    }
+}

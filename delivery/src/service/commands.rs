@@ -1,0 +1,204 @@
+//! The commands and their rights. A change needs Alter on the cluster and Read on the topic. A delivery whose topic the
+//! caller may not describe is treated as absent.
+
+use std::fmt::Display;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Serialize;
+use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_client::host::{Caller, Resource};
+use weir_insight::{MAX_QUESTION_BYTES, Question, Refused};
+use weir_protocol::acl::Operation;
+use weir_protocol::error_code::ErrorCode;
+
+use super::board::{Board, Report};
+use super::{rules, survey};
+use crate::api::{Asked, Changed, Command, Description};
+use crate::halt::Halt;
+use crate::job::{DEFINITIONS, Definition, Node};
+use crate::state::Transaction;
+
+/// Reads a command, and checks the right on the cluster.
+pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Command, Refused> {
+    let is_readable = version == Asked::<()>::VERSION && body.len() <= MAX_QUESTION_BYTES;
+    // The parser's message could quote a secret.
+    let Some(Ok(command)) = is_readable.then(|| serde_json::from_slice(body)) else {
+        let message = "this broker does not know the command: use the `weir` of its release";
+        return Err(refused(ErrorCode::InvalidRequest, message));
+    };
+    let is_question =
+        matches!(command, Command::List | Command::Describe { .. } | Command::Tables { .. } | Command::Report);
+    if !is_question && !caller.authorise(Operation::Alter, Resource::Cluster) {
+        let message = format!("{} needs Alter on the cluster to change deliveries", caller.name());
+        return Err(refused(ErrorCode::ClusterAuthorizationFailed, message));
+    }
+    Ok(command)
+}
+
+/// The outcome in a cluster that has never had a delivery: an empty list or a refusal. `None` if the command needs threads.
+pub(super) fn without_state(command: &Command) -> Option<Result<Vec<()>, Refused>> {
+    match command {
+        Command::Create(_) => None,
+        Command::List | Command::Tables { .. } | Command::Report => Some(Ok(Vec::new())),
+        Command::Alter(alter) => Some(Err(unknown(&alter.name, &[]))),
+        Command::Pause { name }
+        | Command::Resume { name }
+        | Command::Delete { name, .. }
+        | Command::Describe { name } => Some(Err(unknown(name, &[]))),
+    }
+}
+
+/// The work on one command.
+pub(super) struct Session {
+    pub(super) node: Arc<Node>,
+    pub(super) caller: Arc<dyn Caller>,
+    board: Arc<Board>,
+}
+
+impl Session {
+    pub(super) fn new(node: Arc<Node>, board: Arc<Board>, caller: Arc<dyn Caller>) -> Self {
+        Self { node, caller, board }
+    }
+
+    pub(super) async fn answer(self, command: Command) -> Option<Bytes> {
+        match command {
+            Command::Create(create) => encode(self.create(&create).await),
+            Command::Alter(alter) => encode(self.alter(&alter).await),
+            Command::Pause { name } => encode(self.set_paused(&name, true).await),
+            Command::Resume { name } => encode(self.set_paused(&name, false).await),
+            Command::Delete { name, purge } => encode(self.delete(&name, purge).await),
+            Command::List => encode(self.list().await),
+            Command::Describe { name } => encode(self.describe(&name).await),
+            Command::Tables { with_files } => {
+                let may_read = |topic: &str| self.caller.may(Operation::Read, Resource::Topic(topic));
+                encode(
+                    crate::tables::listing(&self.node, &may_read, with_files.as_deref()).await.map_err(Refused::from),
+                )
+            }
+            Command::Report => {
+                let mut reports = self.board.reports();
+                reports.retain(|report| self.sees(&report.topic));
+                encode(Ok(reports))
+            }
+        }
+    }
+
+    async fn list(&self) -> Result<Vec<Description>, Refused> {
+        Ok(survey::describe(&self.node, self.visible().await?).await?)
+    }
+
+    async fn describe(&self, name: &str) -> Result<Description, Refused> {
+        Ok(survey::describe(&self.node, vec![self.find(name).await?]).await?.remove(0))
+    }
+
+    /// Resuming also ends a stop, and makes a delivery that waits try at once.
+    pub(super) async fn set_paused(&self, name: &str, is_paused: bool) -> Result<Changed, Refused> {
+        let old = self.find(name).await?;
+        self.need(Operation::Read, &old.topic)?;
+        let mut new = Definition { is_paused, ..old.clone() };
+        if !is_paused {
+            (new.stop, new.restores) = (None, self.node.host.restores());
+        }
+        if new.restores != old.restores {
+            new.date_round(weir_client::timestamp::now_ms());
+        }
+        let is_changed = new != old;
+        new.revision += 1;
+        let line = format!("{} delivery {name}", if is_paused { "paused" } else { "resumed" });
+        self.change(&line, &|transaction| replace(transaction, Some(&old), &new)).await?;
+        Ok(self.settle(&new, is_changed).await)
+    }
+
+    /// Makes an update, and tells the audit log unless it has surely failed.
+    pub(super) async fn change(&self, line: &str, decide: &Decision<'_>) -> Result<(), Refused> {
+        let outcome = self.node.state.update(|transaction| Ok(decide(transaction))).await;
+        outcome.map_err(|halt| {
+            self.caller.note_change(&format!("{line} (not confirmed)"));
+            refused(ErrorCode::RequestTimedOut, format!("the change is not confirmed, and may still be made: {halt}"))
+        })??;
+        self.caller.note_change(line);
+        Ok(())
+    }
+
+    /// Waits until no node runs an earlier revision than that of `definition`.
+    pub(super) async fn settle(&self, definition: &Definition, is_changed: bool) -> Changed {
+        let is_current = |report: &Report| report.id == definition.id && report.revision >= definition.revision;
+        let notes = survey::settle(&self.node, &|reports| reports.iter().any(is_current)).await;
+        Changed { name: definition.name.clone(), is_changed, notes }
+    }
+
+    pub(super) async fn find(&self, name: &str) -> Result<Definition, Refused> {
+        let visible = self.visible().await?;
+        visible.iter().find(|definition| definition.name == name).cloned().ok_or_else(|| unknown(name, &visible))
+    }
+
+    pub(super) fn need(&self, operation: Operation, topic: &str) -> Result<(), Refused> {
+        if self.caller.authorise(operation, Resource::Topic(topic)) {
+            return Ok(());
+        }
+        let message = format!("{} needs {operation:?} on the topic {topic}", self.caller.name());
+        Err(refused(ErrorCode::TopicAuthorizationFailed, message))
+    }
+
+    async fn visible(&self) -> Result<Vec<Definition>, Halt> {
+        self.node.state.catch_up().await?;
+        Ok(Definition::all(&self.node.state)?.into_iter().filter(|definition| self.sees(&definition.topic)).collect())
+    }
+
+    fn sees(&self, topic: &str) -> bool {
+        self.caller.may(Operation::Describe, Resource::Topic(topic))
+    }
+}
+
+/// The reads and writes of a command. It writes nothing before it refuses.
+pub(super) type Decision<'a> = dyn Fn(&mut Transaction<'_>) -> Result<(), Refused> + Sync + 'a;
+
+/// Stores `new`, unless another command has changed the delivery since `old`.
+pub(super) fn replace(
+    transaction: &mut Transaction<'_>,
+    old: Option<&Definition>,
+    new: &Definition,
+) -> Result<(), Refused> {
+    let all = transaction.scan::<Definition>(DEFINITIONS)?.into_iter().map(|(_, definition)| definition);
+    let (stored, others): (Vec<_>, Vec<_>) = all.partition(|definition| definition.name == new.name);
+    let version = |definition: &Definition| (definition.id, definition.revision);
+    if stored.first().map(version) != old.map(version) {
+        return Err(overtaken());
+    }
+    rules::check_among(new, &others).map_err(invalid)?;
+    transaction.put(Definition::key_of(&new.name), new);
+    Ok(())
+}
+
+pub(super) fn encode<T: Serialize>(outcome: Result<T, Refused>) -> Option<Bytes> {
+    serde_json::to_vec(&outcome).ok().map(Bytes::from)
+}
+
+impl From<Halt> for Refused {
+    fn from(halt: Halt) -> Self {
+        refused(ErrorCode::BrokerNotAvailable, halt)
+    }
+}
+
+pub(super) fn refused(code: ErrorCode, message: impl Display) -> Refused {
+    Refused { code, message: message.to_string() }
+}
+
+pub(super) fn invalid(message: String) -> Refused {
+    refused(ErrorCode::InvalidConfig, message)
+}
+
+pub(super) fn failed(cause: impl Display) -> Refused {
+    refused(ErrorCode::UnknownServerError, format_args!("the broker cannot carry out the command: {cause}"))
+}
+
+pub(super) fn overtaken() -> Refused {
+    refused(ErrorCode::InvalidUpdateVersion, "another command has changed the deliveries meanwhile: try again")
+}
+
+fn unknown(name: &str, known: &[Definition]) -> Refused {
+    let name = format!("{name:.250}");
+    let near = did_you_mean(&nearest(&name, known.iter().map(|definition| definition.name.as_str())));
+    refused(ErrorCode::ResourceNotFound, format_args!("there is no delivery {name:?}{near}"))
+}

@@ -1,0 +1,167 @@
+//! `create` and `alter`: they check a definition with the caller's rights, and fix its start as offsets.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use uuid::Uuid;
+use weir_admin::failure::reason;
+use weir_admin::log_position::{LogPosition, resolve};
+use weir_client::host::Resource;
+use weir_client::timestamp::now_ms;
+use weir_client::{Client, ClientConfig, Isolation};
+use weir_insight::Refused;
+use weir_protocol::acl::Operation;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::TopicPartition;
+
+use super::commands::{Session, failed, invalid, overtaken, refused, replace};
+use super::rules::{self, MAX_PARTITIONS};
+use super::{targets, topic};
+use crate::api::{Alter, Changed, Create};
+use crate::job::{DEFINITIONS, Definition, Progress};
+use crate::position::Position;
+use crate::settings::{Kind, Options, Settings, Start};
+
+/// The most times that a creation begins again because another one has come between.
+const MAX_RACES: usize = 20;
+/// Looks for the topic within about a second. One that was just created may not have reached this node.
+const TOPIC_ATTEMPTS: u32 = 5;
+/// Time for the leaders to tell the start offsets.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
+
+impl Session {
+    pub(super) async fn create(&self, create: &Create) -> Result<Changed, Refused> {
+        for _ in 0..MAX_RACES {
+            match self.try_create(create).await {
+                Err(refused) if refused == overtaken() => {}
+                outcome => return outcome,
+            }
+        }
+        Err(overtaken())
+    }
+
+    async fn try_create(&self, create: &Create) -> Result<Changed, Refused> {
+        let (host, state, options) = (&*self.node.host, &self.node.state, &create.options);
+        let (topic, kind) = (create.topic.as_ref().unwrap_or(&create.name), options.kind().map_err(invalid)?);
+        state.catch_up().await?;
+        let known = state.scan::<Definition>(DEFINITIONS)?;
+        let named = |name: &str| known.iter().map(|(_, it)| it).find(|it| it.name == name);
+        let gets_suffix = create.topic.is_none() && named(&create.name).is_some_and(|it| it.options.kind() != Ok(kind));
+        let name = if gets_suffix { format!("{}-{}", create.name, kind.name()) } else { create.name.clone() };
+        let settings = Settings::parse(&name, topic, options).map_err(invalid)?;
+        self.need(Operation::Read, topic)?;
+        if let Some(old) = named(&name) {
+            if old.topic == *topic && old.open(host).as_ref() == Ok(options) {
+                return Ok(self.settle(old, false).await);
+            }
+            let next = format!("change it with `weir delivery alter {name}`, or give another name and --topic {topic}");
+            return Err(refused(
+                ErrorCode::DuplicateResource,
+                format!("delivery {name} exists with other options: {next}"),
+            ));
+        }
+        let mut new = Definition::new(name, topic.clone(), host.owner(&*self.caller), now_ms());
+        self.fix_start(&mut new, settings.from).await?;
+        self.complete(&mut new, options, &settings).await?;
+        host.create_state_topic().await.map_err(failed)?;
+        let line = format!("created delivery {} of topic {topic} with {options:?}", new.name);
+        let checked = writers(&known);
+        self.change(&line, &|transaction| {
+            // The target's check has made sure that none of these has the same place.
+            if writes_once(&new) && !writers(&transaction.scan(DEFINITIONS)?).is_subset(&checked) {
+                return Err(overtaken());
+            }
+            replace(transaction, None, &new)
+        })
+        .await?;
+        Ok(self.settle(&new, true).await)
+    }
+
+    pub(super) async fn alter(&self, Alter { name, set, unset }: &Alter) -> Result<Changed, Refused> {
+        let (host, old) = (&*self.node.host, self.find(name).await?);
+        self.need(Operation::Read, &old.topic)?;
+        let owner = host.owner(&*self.caller);
+        let mut new = Definition { owner, revision: old.revision + 1, stop: None, ..old.clone() };
+        let before = old.open(host).or_else(|_| {
+            // After the loss of a key, the secrets can still be replaced.
+            new.sealed.0.retain(|option, _| !set.has(option) && !unset.contains(option));
+            new.open(host)
+        })?;
+        let options = before.altered(set, unset).map_err(invalid)?;
+        let settings = Settings::parse(name, &old.topic, &options).map_err(invalid)?;
+        let mut warning = None;
+        if set.has("from") {
+            new.round += 1;
+            new.date_round(now_ms());
+            self.fix_start(&mut new, settings.from).await?;
+            if writes_once(&old) {
+                warning =
+                    rules::check_restart(&old, &Progress::load(&self.node.state, &old)?, &new).map_err(invalid)?;
+            }
+        }
+        self.complete(&mut new, &options, &settings).await?;
+        let line = format!("altered delivery {name}: set {set:?}, unset {unset:?}");
+        self.change(&line, &|transaction| replace(transaction, Some(&old), &new)).await?;
+        let mut changed = self.settle(&new, true).await;
+        changed.notes.extend(warning);
+        Ok(changed)
+    }
+
+    async fn fix_start(&self, definition: &mut Definition, from: Start) -> Result<(), Refused> {
+        let config =
+            ClientConfig { max_attempts: TOPIC_ATTEMPTS, retry_for: Some(LEADER_TIMEOUT), ..self.caller.client() };
+        let (client, name) = (Client::new(config), definition.topic.as_str());
+        let _ = client.retry(|_| client.metadata_of(name)).await;
+        let topic = topic::find(&client, name).await.map_err(|error| failed(reason(&error)))?;
+        let topic = topic.filter(|topic| !topic.partitions.is_empty()).ok_or_else(|| {
+            let message = format!("there is no topic {name:?}: create it, or name another with --topic");
+            refused(ErrorCode::UnknownTopicOrPartition, message)
+        })?;
+        if topic.partitions.len() > MAX_PARTITIONS {
+            return Err(invalid(format!("a delivery reads at most {MAX_PARTITIONS} partitions, and {name} has more")));
+        }
+        let position = match from {
+            Start::Beginning => LogPosition::Earliest,
+            Start::End => LogPosition::Latest,
+            Start::At(time_ms) => LogPosition::At(time_ms),
+        };
+        let partitions: Vec<_> = topic.partitions.keys().map(|&index| TopicPartition::new(name, index)).collect();
+        let offsets = resolve(&client, &partitions, position, Isolation::ReadCommitted).await.map_err(failed)?;
+        let start = offsets.into_iter().map(|(it, offset)| (it.partition.get(), Position { offset, epoch: None }));
+        definition.start = start.collect();
+        definition.topic_id = topic.id.unwrap_or_default();
+        definition.restores = self.node.host.restores();
+        Ok(())
+    }
+
+    /// Puts the options into `definition`, and checks the dead-letter topic and the target.
+    async fn complete(
+        &self,
+        definition: &mut Definition,
+        options: &Options,
+        settings: &Settings,
+    ) -> Result<(), Refused> {
+        let letters = &settings.dead_letters;
+        let explain =
+            |it: Refused| refused(it.code, format_args!("{it}, for dead letters: grant it, or see --dead-letters"));
+        self.need(Operation::Write, letters).map_err(explain)?;
+        if !self.caller.may(Operation::Create, Resource::Cluster) {
+            let found = topic::find(&topic::quick_client(&*self.node.host), letters).await;
+            if found.map_err(|error| failed(reason(&error)))?.is_none() {
+                self.need(Operation::Create, letters).map_err(explain)?;
+            }
+        }
+        definition.dead_letters.clone_from(letters);
+        definition.seal(&*self.node.host, options).map_err(invalid)?;
+        targets::check(&self.node, definition, settings).await.map_err(invalid)
+    }
+}
+
+fn writes_once(definition: &Definition) -> bool {
+    matches!(definition.options.kind(), Ok(Kind::Table | Kind::Files))
+}
+
+/// The ids of the deliveries to tables and files.
+fn writers(definitions: &[(String, Definition)]) -> BTreeSet<Uuid> {
+    definitions.iter().filter(|(_, it)| writes_once(it)).map(|(_, it)| it.id).collect()
+}

@@ -1,0 +1,78 @@
+//! `delete`. The table, the files and the dead letters stay, unless the table is purged.
+
+use serde::de::IgnoredAny;
+use weir_client::Admin;
+use weir_client::host::Resource;
+use weir_insight::Refused;
+use weir_protocol::acl::Operation;
+use weir_protocol::error_code::ErrorCode;
+
+use super::commands::{Session, invalid, overtaken, refused};
+use super::{survey, topic};
+use crate::api::Changed;
+use crate::job::Definition;
+use crate::settings::Kind;
+use crate::{files, tables};
+
+impl Session {
+    pub(super) async fn delete(&self, name: &str, purge: bool) -> Result<Changed, Refused> {
+        let found = self.find(name).await;
+        let mut notes = Vec::new();
+        match &found {
+            Ok(definition) if purge && definition.options.kind() != Ok(Kind::Table) => {
+                return Err(invalid(format!("--purge removes a table, and delivery {name} has none: leave it out")));
+            }
+            Ok(definition) => notes = self.remove(definition).await?,
+            Err(refused) if refused.code == ErrorCode::ResourceNotFound => {}
+            Err(refused) => return Err(refused.clone()),
+        }
+        // A table can be purged long after its delivery has gone.
+        if !(purge && self.purge(name, found.as_ref().ok()).await?) {
+            found?;
+        }
+        Ok(Changed { name: name.to_owned(), is_changed: true, notes })
+    }
+
+    /// Returns warnings.
+    async fn remove(&self, definition: &Definition) -> Result<Vec<String>, Refused> {
+        self.need(Operation::Read, &definition.topic)?;
+        let mut notes = Vec::new();
+        if definition.options.kind() == Ok(Kind::Files) {
+            // Only the delivery's keys know the files that are committed and not yet in their place.
+            self.set_paused(&definition.name, true).await?;
+            let published =
+                async { files::forget(&self.node, definition, &definition.settings(&*self.node.host)?).await };
+            notes.extend(published.await.err().map(|halt| format!("Its last files may be missing: {}.", halt.cause)));
+        }
+        let key = Definition::key_of(&definition.name);
+        self.change(&format!("deleted delivery {}", definition.name), &|transaction| {
+            if transaction.get::<Definition>(&key)?.is_none_or(|stored| stored.id != definition.id) {
+                return Err(overtaken());
+            }
+            for (key, IgnoredAny) in transaction.scan(&definition.key(""))? {
+                transaction.delete(key);
+            }
+            transaction.delete(&key);
+            Ok(())
+        })
+        .await?;
+        notes.extend(survey::settle(&self.node, &|reports| reports.iter().all(|it| it.id != definition.id)).await);
+        // A group that stays, because a dead node is still its member, expires as any other.
+        let _ = Admin::new(topic::quick_client(&*self.node.host)).delete_groups(&[&definition.group()]).await;
+        Ok(notes)
+    }
+
+    /// Returns whether there was a table.
+    async fn purge(&self, name: &str, deleted: Option<&Definition>) -> Result<bool, Refused> {
+        let may_read = |topic: &str| self.caller.authorise(Operation::Read, Resource::Topic(topic));
+        let outcome = tables::purge(&self.node, name, deleted.map(|it| it.id), &may_read).await;
+        if outcome != Ok(false) {
+            let doubt = if outcome.is_ok() { "" } else { " (not confirmed)" };
+            self.caller.note_change(&format!("purged the table of delivery {name}{doubt}"));
+        }
+        outcome.map_err(|halt| {
+            let message = format!("the delivery is deleted, but not its table: {halt}; then repeat the command");
+            refused(ErrorCode::BrokerNotAvailable, message)
+        })
+    }
+}

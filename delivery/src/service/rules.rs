@@ -1,0 +1,72 @@
+//! The definitions and the new starts that are refused. Pure.
+
+use std::collections::BTreeSet;
+
+use crate::job::{Definition, Progress};
+use crate::position::Position;
+
+/// The most deliveries of a cluster. Each has a group, connections and a share of memory on every node.
+const MAX_DELIVERIES: usize = 200;
+/// The most partitions of a delivery's topic, so that their positions fit into one record.
+pub(super) const MAX_PARTITIONS: usize = 10_000;
+
+/// Checks `new` against all other deliveries.
+pub(super) fn check_among(new: &Definition, others: &[Definition]) -> Result<(), String> {
+    if others.len() >= MAX_DELIVERIES {
+        return Err(format!("the cluster has {MAX_DELIVERIES} deliveries, which is the limit: delete one"));
+    }
+    let (mut reached, mut open) = (BTreeSet::new(), vec![&new.dead_letters]);
+    while let Some(topic) = open.pop() {
+        if *topic == new.topic {
+            return Err(format!(
+                "dead letters would run in a circle, from {} back to {topic}: name another topic with --dead-letters",
+                new.dead_letters
+            ));
+        }
+        if reached.insert(topic) {
+            open.extend(others.iter().filter(|other| other.topic == *topic).map(|other| &other.dead_letters));
+        }
+    }
+    Ok(())
+}
+
+/// Checks the new start of a table or of files, which must not get a record twice. Returns a warning if they may.
+pub(super) fn check_restart(old: &Definition, progress: &Progress, new: &Definition) -> Result<Option<String>, String> {
+    if old.topic_id != new.topic_id {
+        return Ok(None);
+    }
+    if !old.is_paused && old.stop.is_none() {
+        return Err(format!(
+            "a running delivery could pass the new start: run `weir delivery pause {}` first",
+            old.name
+        ));
+    }
+    let goes_back = |(partition, start): &(&i32, &Position)| start.offset < progress.position(**partition).offset;
+    let Some((&partition, start)) = new.start.iter().find(goes_back) else { return Ok(None) };
+    let overlap =
+        format!("offsets {} to {} of partition {partition}", start.offset, progress.position(partition).offset - 1);
+    if old.stop.is_none() {
+        return Err(format!("--from goes back over {overlap}, and could write them twice: create another delivery"));
+    }
+    // In a log that was cut, these offsets may hold other records. Only the user can tell.
+    Ok(Some(format!("The delivery goes back over {overlap}. Records that it has written before will be there twice.")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dead_letters_may_form_a_chain_but_no_circle() {
+        let others = [Definition::sample("a", "b"), Definition::sample("b", "x"), Definition::sample("b", "c")];
+        assert_eq!(check_among(&Definition::sample("c", "x"), &others), Ok(()));
+        assert!(check_among(&Definition::sample("c", "a"), &others).unwrap_err().contains("circle"));
+    }
+
+    #[test]
+    fn the_number_of_deliveries_is_limited() {
+        let all = vec![Definition::sample("a", "b"); MAX_DELIVERIES];
+        assert_eq!(check_among(&all[0], &all[1..]), Ok(()));
+        assert!(check_among(&all[0], &all).unwrap_err().contains("limit"));
+    }
+}

@@ -1,0 +1,205 @@
+//! One delivery on this node. A job ends, and its positions are stored, before its partitions go to another node.
+//!
+//! ```text
+//! definition ─► join ─► job ─► end of the job ─► checkpoint ─► leave ─► next definition
+//!                ▲                                  │
+//!                └─────────── rebalance ────────────┘
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{FutureExt, maybe_done};
+use tokio::sync::{Mutex, watch};
+use tokio::time::{sleep, timeout};
+use weir_client::Client;
+use weir_client::timestamp::now_ms;
+
+use super::attempts::{Attempts, store_stop};
+use super::board::{Slot, View};
+use super::member::Member;
+use super::topic;
+use crate::halt::Halt;
+use crate::job::{Definition, Node, Progress};
+
+/// Time in which a job may finish up.
+const GRACE: Duration = Duration::from_secs(4);
+const CHECKPOINT_INTERVAL_MS: i64 = 1000;
+/// Time for the checkpoint after a job.
+const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Interval at which the topic's partitions and their ends are looked up.
+const TOPIC_INTERVAL: Duration = Duration::from_secs(2);
+
+pub(super) struct Runner {
+    node: Arc<Node>,
+    slot: Arc<Slot>,
+    client: Client,
+    /// Makes the checkpoint after a job wait for a regular one that is under way.
+    checkpoint_turn: Mutex<()>,
+}
+
+impl Runner {
+    pub(super) fn new(node: Arc<Node>, slot: Arc<Slot>, client: Client) -> Self {
+        Self { node, slot, client, checkpoint_turn: Mutex::default() }
+    }
+
+    /// Runs until the sender of `orders` is dropped.
+    pub(super) async fn run(self, orders: watch::Receiver<Definition>) {
+        tokio::select! {
+            () = self.follow(orders) => {}
+            () = self.keep_books() => {}
+        }
+    }
+
+    async fn follow(&self, mut orders: watch::Receiver<Definition>) {
+        while orders.has_changed().is_ok() {
+            let definition = orders.borrow_and_update().clone();
+            self.show(&definition, &BTreeSet::new());
+            let next_order = orders.changed().map(drop);
+            let is_restored = definition.restores != self.node.host.restores();
+            if definition.is_paused || definition.stop.is_some() || is_restored {
+                tokio::select! {
+                    () = next_order => {}
+                    () = self.rest(&definition, is_restored) => {}
+                }
+            } else {
+                self.serve(&definition, next_order).await;
+            }
+        }
+    }
+
+    /// Never resolves. One node goes on measuring the lag, so that an alert on it still works.
+    async fn rest(&self, definition: &Definition, is_restored: bool) {
+        if is_restored && definition.stop.is_none() {
+            let cause = "the cluster was restored from a backup, and the target may be ahead of it";
+            let name = &definition.name;
+            let next = format!("make sure that no other cluster delivers there, and run `weir delivery resume {name}`");
+            store_stop(&self.node, definition, Halt::stop(cause, next)).await;
+        }
+        loop {
+            let found = topic::find(&self.client, &definition.topic).await.ok().flatten();
+            let found = found.filter(|_| topic::is_first_broker(&self.client, &*self.node.host));
+            let partitions = Vec::from_iter(0..found.map_or(0, |topic| topic.partitions.len() as i32));
+            let ends = topic::ends(&self.client, &definition.topic, &partitions).await;
+            self.load_positions(definition, &partitions.into_iter().collect());
+            self.slot.view.lock().ends = ends;
+            sleep(TOPIC_INTERVAL).await;
+        }
+    }
+
+    /// Takes part in the group until the next order, or until the topic gets more partitions.
+    async fn serve(&self, definition: &Definition, next_order: impl Future<Output = ()>) {
+        let count = self.count_partitions(definition).await;
+        let mut over = pin!(async {
+            tokio::select! {
+                () = next_order => {}
+                () = self.until_resized(definition, count) => {}
+            }
+        });
+        let (mut member, mut is_over) = (Member::new(&*self.node.host, definition, &self.slot), false);
+        while !is_over {
+            self.show(definition, &BTreeSet::new());
+            let partitions = tokio::select! {
+                partitions = member.assignment() => partitions,
+                () = &mut over => break,
+            };
+            self.show(definition, &partitions);
+            let (end, is_ending) = watch::channel(false);
+            let attempts = Attempts { node: &self.node, slot: &self.slot, definition, partitions, is_ending };
+            let mut work = Box::pin(maybe_done(attempts.run()));
+            tokio::select! {
+                () = member.hold() => {}
+                () = &mut over => is_over = true,
+                _ = async { tokio::join!(&mut work, self.measure_lag(definition)) } => {}
+            }
+            end.send_replace(true);
+            let finish = async {
+                let _ = timeout(GRACE, work).await;
+                let _ = timeout(CHECKPOINT_TIMEOUT, self.checkpoint()).await;
+            };
+            tokio::select! {
+                () = finish => {}
+                () = member.linger() => {}
+            }
+        }
+        member.leave().await;
+    }
+
+    fn show(&self, definition: &Definition, partitions: &BTreeSet<i32>) {
+        self.load_positions(definition, partitions);
+        self.slot.tally.lock().recover_all();
+        let partitions = partitions.iter().copied().collect();
+        *self.slot.view.lock() = View { partitions, ..View::idle(definition.clone()) };
+    }
+
+    /// A progress that cannot be read halts the job, which says so.
+    fn load_positions(&self, definition: &Definition, partitions: &BTreeSet<i32>) {
+        if let Ok(stored) = Progress::load(&self.node.state, definition) {
+            self.slot.tally.lock().take_over(&stored, partitions);
+        }
+    }
+
+    async fn count_partitions(&self, definition: &Definition) -> Option<usize> {
+        Some(topic::find(&self.client, &definition.topic).await.ok()?.map_or(0, |topic| topic.partitions.len()))
+    }
+
+    async fn until_resized(&self, definition: &Definition, known: Option<usize>) {
+        loop {
+            sleep(TOPIC_INTERVAL).await;
+            match self.count_partitions(definition).await {
+                Some(count) if Some(count) != known => return,
+                // Without partitions no job runs that could tell.
+                Some(0) => self.slot.fail(Halt::wait(
+                    format_args!("the topic {} was deleted", definition.topic),
+                    format!("run `weir delivery delete {}`", definition.name),
+                )),
+                _ => {}
+            }
+        }
+    }
+
+    /// Never resolves. The age of the lag is the time since a set of ends was seen that the job has not reached yet.
+    async fn measure_lag(&self, definition: &Definition) {
+        let (partitions, mut goal) = (self.slot.view.lock().partitions.clone(), BTreeMap::new());
+        loop {
+            let ends = topic::ends(&self.client, &definition.topic, &partitions).await;
+            if self.slot.lag(&goal) == 0 {
+                goal.clone_from(&ends);
+                let behind_since_ms = (self.slot.lag(&goal) > 0).then(now_ms);
+                self.slot.view.lock().behind_since_ms = behind_since_ms;
+            }
+            self.slot.view.lock().ends.extend(ends);
+            sleep(TOPIC_INTERVAL).await;
+        }
+    }
+
+    /// Makes the regular checkpoints, and logs the beginning and the end of each wait. Never resolves.
+    async fn keep_books(&self) {
+        let (delivery, mut was_waiting) = (self.slot.view.lock().definition.name.clone(), false);
+        // The runners of a node wake together and share a batch. Nodes take turns.
+        let phase_ms = i64::from(self.node.host.node_id().0) * CHECKPOINT_INTERVAL_MS * 3 / 10;
+        loop {
+            let passed_ms = (now_ms() + phase_ms).rem_euclid(CHECKPOINT_INTERVAL_MS);
+            sleep(Duration::from_millis(CHECKPOINT_INTERVAL_MS.abs_diff(passed_ms))).await;
+            self.checkpoint().await;
+            let obstacle = self.slot.tally.lock().obstacles().pop();
+            match &obstacle {
+                Some(obstacle) if !was_waiting => tracing::warn!(delivery, "a delivery waits: {}", obstacle.halt),
+                None if was_waiting => tracing::info!(delivery, "a delivery no longer waits"),
+                _ => {}
+            }
+            was_waiting = obstacle.is_some();
+        }
+    }
+
+    async fn checkpoint(&self) {
+        let _turn = self.checkpoint_turn.lock().await;
+        let Some(news) = self.slot.tally.lock().take_news() else { return };
+        let definition = self.slot.view.lock().definition.clone();
+        if self.node.state.update(|transaction| news.store(transaction, &definition)).await.is_err() {
+            self.slot.tally.lock().keep_news(&news);
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! The calls that differ by target. They are boxed, since a target's future is large.
+
+use std::sync::Arc;
+
+use futures_util::future::{BoxFuture, FutureExt};
+
+use crate::halt::Halt;
+use crate::job::{Definition, Job, Node};
+use crate::settings::{Settings, Target};
+use crate::{files, push, tables};
+
+pub(super) fn run(job: &Arc<Job>) -> BoxFuture<'_, Result<(), Halt>> {
+    match job.settings.target {
+        Target::Table(_) => tables::run(job).boxed(),
+        Target::Files(_) => files::run(job).boxed(),
+        Target::Http(_) | Target::Lambda(_) | Target::Search(_) => push::run(job).boxed(),
+    }
+}
+
+/// Refuses a definition that cannot work.
+pub(super) fn check<'a>(
+    node: &'a Arc<Node>,
+    definition: &'a Definition,
+    settings: &'a Settings,
+) -> BoxFuture<'a, Result<(), String>> {
+    match settings.target {
+        Target::Table(_) => tables::check(node, definition, settings).boxed(),
+        Target::Files(_) => files::check(node, definition, settings).boxed(),
+        Target::Http(_) | Target::Lambda(_) | Target::Search(_) => push::check(node, settings).boxed(),
+    }
+}
+
+/// The URL of the table or of the files.
+pub(super) fn place(node: &Node, definition: &Definition) -> Option<String> {
+    files::place(node, definition, &definition.settings(&*node.host).ok()?)
+}

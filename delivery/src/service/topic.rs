@@ -1,0 +1,47 @@
+//! The partitions and offsets of a delivery's topic, asked with the node's own client.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use weir_client::host::DeliveryHost;
+use weir_client::{Client, ClientConfig, ClientError, Isolation, OffsetSpec, TopicMetadata};
+use weir_protocol::ids::TopicPartition;
+
+/// Time for a broker's answer to a [`quick_client`].
+const QUICK_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A client that does not wait for a broker that is away.
+pub(super) fn quick_client(host: &dyn DeliveryHost) -> Client {
+    let (request_timeout, connect_timeout) = (QUICK_TIMEOUT, QUICK_TIMEOUT);
+    Client::new(ClientConfig { request_timeout, connect_timeout, max_attempts: 1, ..host.own_client() })
+}
+
+/// The topic by this node's metadata.
+pub(super) async fn find(client: &Client, topic: &str) -> Result<Option<TopicMetadata>, ClientError> {
+    Ok(client.refresh(Some(&[topic]), false).await?.topics.get(topic).cloned())
+}
+
+/// The last stable offsets, after [`find`]. A leader that does not answer leaves out only its own partitions.
+pub(super) async fn ends(client: &Client, topic: &str, partitions: &[i32]) -> BTreeMap<i32, i64> {
+    let (metadata, mut by_leader) = (client.metadata(), BTreeMap::<_, Vec<_>>::new());
+    for &index in partitions {
+        let partition = TopicPartition::new(topic, index);
+        if let Some(leader) = metadata.partition(topic, partition.partition).and_then(|known| known.leader) {
+            by_leader.entry(leader).or_default().push((partition, OffsetSpec::Latest));
+        }
+    }
+    let ask = |wanted| tokio::time::timeout(QUICK_TIMEOUT, client.list_offsets(wanted, Isolation::ReadCommitted));
+    let questions: Vec<_> = by_leader.values().map(Vec::as_slice).map(ask).collect();
+    let answers = join_all(questions).await.into_iter().filter_map(|answer| answer.ok()?.ok()).flatten();
+    answers.filter_map(|(partition, listed)| Some((partition.partition.get(), listed.offset?))).collect()
+}
+
+pub(super) fn lag(offset: i64, end: i64) -> u64 {
+    u64::try_from(end - offset).unwrap_or(0)
+}
+
+/// Whether this node is the one that reports for all, by the client's last metadata.
+pub(super) fn is_first_broker(client: &Client, host: &dyn DeliveryHost) -> bool {
+    client.metadata().brokers.keys().next() == Some(&host.node_id())
+}

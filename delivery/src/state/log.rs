@@ -1,0 +1,119 @@
+//! The topic of the state over Kafka's protocol, with the node as the client. Each call is one attempt.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use weir_admin::failure::reason;
+use weir_client::host::DELIVERIES_TOPIC;
+use weir_client::{AppendOutcome, Client, ClientConfig, ClientError, Isolation, NewRecord, OffsetSpec, visible};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{TopicId, TopicPartition};
+use weir_protocol::messages::FetchRequest;
+use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use weir_protocol::messages::fetch_response::PartitionData;
+use weir_protocol::records::{Record, batches};
+
+use crate::halt::Halt;
+use crate::position::Position;
+
+/// Time for one request. After it the leader is looked up again, in case it has frozen.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for which the leader holds a fetch at the log's end.
+const MAX_WAIT: Duration = Duration::from_secs(3);
+const FETCH_BYTES: i32 = 1 << 20;
+const MAX_BATCH_BYTES: usize = 8 << 20;
+/// The least time for which compaction keeps a tombstone.
+pub(super) const TOMBSTONE_LIFE: Duration = Duration::from_secs(3600);
+
+/// A place in one incarnation of the topic.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Cursor {
+    pub(super) topic_id: TopicId,
+    pub(super) position: Position,
+}
+
+pub(super) struct Log {
+    partition: TopicPartition,
+    client: Client,
+    /// A broker answers the requests of a connection in order, so the fetch that waits has its own.
+    waiter: Client,
+}
+
+impl Log {
+    pub(super) fn new(config: &ClientConfig) -> Self {
+        let client = Client::new(ClientConfig { request_timeout: REQUEST_TIMEOUT, max_attempts: 1, ..config.clone() });
+        Self { partition: TopicPartition::new(DELIVERIES_TOPIC, 0), waiter: client.dedicated(), client }
+    }
+
+    /// The topic's id by this node's metadata, unless it is absent.
+    pub(super) async fn topic_id(&self) -> Result<Option<TopicId>, Halt> {
+        let metadata = self.client.refresh(Some(&[DELIVERIES_TOPIC]), false).await.map_err(failed)?;
+        let topic = metadata.topics.get(DELIVERIES_TOPIC);
+        topic.map(|topic| topic.id.ok_or_else(|| away(topic.error.name()))).transpose()
+    }
+
+    pub(super) async fn offset(&self, spec: OffsetSpec) -> Result<i64, Halt> {
+        let listed = self.client.list_offsets(&[(self.partition.clone(), spec)], Isolation::ReadUncommitted).await;
+        listed.map_err(failed)?.values().find_map(|listed| listed.offset).ok_or_else(incomplete)
+    }
+
+    /// Reads some records, and moves `cursor` behind them. Returns `None` if the log has lost records before the cursor.
+    pub(super) async fn read(&self, cursor: &mut Cursor) -> Result<Option<Vec<Record>>, Halt> {
+        let data = self.fetch(&self.client, *cursor, Duration::ZERO).await?;
+        match ErrorCode::from_code(data.error_code) {
+            ErrorCode::None if data.diverging_epoch.end_offset < 0 => {}
+            ErrorCode::None | ErrorCode::OffsetOutOfRange => return Ok(None),
+            code => return Err(away(code.name())),
+        }
+        let (bytes, offset) = (data.records.unwrap_or_default(), cursor.position.offset);
+        let found = visible(&bytes, offset, None, MAX_BATCH_BYTES).map_err(away)?;
+        if found.next_offset <= offset {
+            return Err(away(format_args!("its leader sends nothing at offset {offset}")));
+        }
+        let headers = batches(&bytes).map_while(Result::ok).map(|(header, _)| header);
+        let last = headers.take_while(|header| header.base_offset < found.next_offset).last();
+        cursor.position = Position { offset: found.next_offset, epoch: last.map(|it| it.partition_leader_epoch) };
+        Ok(Some(found.records))
+    }
+
+    /// Waits until the log grows beyond `cursor`, or for [`MAX_WAIT`]. Returns whether the leader has answered.
+    pub(super) async fn wait(&self, cursor: Cursor) -> bool {
+        let is_answered = self.fetch(&self.waiter, cursor, MAX_WAIT).await.is_ok_and(|data| data.error_code == 0);
+        if !is_answered {
+            self.waiter.invalidate(DELIVERIES_TOPIC);
+        }
+        is_answered
+    }
+
+    /// Appends one batch if the log ends at `end`, and waits for its replication.
+    pub(super) async fn append(&self, end: Cursor, records: &[NewRecord]) -> Result<AppendOutcome, Halt> {
+        self.client.append_at(&self.partition, end.topic_id, end.position.offset, records).await.map_err(failed)
+    }
+
+    async fn fetch(&self, client: &Client, from: Cursor, wait: Duration) -> Result<PartitionData, Halt> {
+        let (leader, known) = client.leader(&self.partition).await.map_err(failed)?;
+        let partition = FetchPartition::default()
+            .with_current_leader_epoch(known.leader_epoch.get())
+            .with_fetch_offset(from.position.offset)
+            .with_last_fetched_epoch(from.position.epoch.unwrap_or(-1))
+            .with_partition_max_bytes(FETCH_BYTES);
+        let request = FetchRequest::default()
+            .with_max_wait_ms(wait.as_millis() as i32)
+            .with_min_bytes(1)
+            .with_topics(vec![FetchTopic::default().with_topic_id(from.topic_id).with_partitions(vec![partition])]);
+        let response = client.ask_broker(leader, &request).await.map_err(failed)?;
+        response.responses.into_iter().flat_map(|topic| topic.partitions).next().ok_or_else(incomplete)
+    }
+}
+
+pub(super) fn away(cause: impl Display) -> Halt {
+    Halt::wait(format_args!("the topic {DELIVERIES_TOPIC} is not available ({cause})"), "bring its replicas back")
+}
+
+fn failed(error: ClientError) -> Halt {
+    away(reason(&error))
+}
+
+fn incomplete() -> Halt {
+    away("its leader's answer lacks the partition")
+}

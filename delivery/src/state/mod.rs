@@ -1,0 +1,121 @@
+//! Keys and values in a compacted topic of one partition. Every node follows it, and any node writes.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `entries` | the copy in memory, and the format of a value |
+//! | `transaction` | the reads and writes of one update |
+//! | `log` | the calls to the topic |
+//! | `keeper` | the task that replays the log and appends to it; the only code that changes the copy |
+
+mod entries;
+mod keeper;
+mod log;
+mod transaction;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock};
+use serde::de::DeserializeOwned;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, timeout_at};
+use weir_client::host::DeliveryHost;
+
+pub(crate) use transaction::Transaction;
+
+use self::entries::Entries;
+use self::keeper::{Request, Verdict};
+use self::transaction::Proposal;
+use crate::halt::Halt;
+
+/// Time for one call. It outlasts the election of a leader.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// The most calls in the keeper's queue. Further ones wait.
+const MAX_QUEUED: usize = 1024;
+
+/// One node's access to the state.
+pub(crate) struct State {
+    replica: Arc<Replica>,
+    requests: mpsc::Sender<Request>,
+}
+
+/// The keeper's results.
+#[derive(Default)]
+struct Replica {
+    entries: RwLock<Entries>,
+    /// The failure of the keeper's last round.
+    obstacle: Mutex<Option<Halt>>,
+    changes: watch::Sender<()>,
+}
+
+impl State {
+    /// Begins to follow the topic, on the current runtime.
+    pub(crate) fn follow(host: Arc<dyn DeliveryHost>) -> Self {
+        let (replica, (requests, queue)) = (Arc::<Replica>::default(), mpsc::channel(MAX_QUEUED));
+        tokio::spawn(keeper::run(host, replica.clone(), queue));
+        Self { replica, requests }
+    }
+
+    /// The value of `key`, as far as this node has read the log.
+    pub(crate) fn get<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, Halt> {
+        self.replica.entries.read().get(key)
+    }
+
+    /// The whole keys that begin with `prefix` and their values, in order, as far as this node has read the log.
+    pub(crate) fn scan<T: DeserializeOwned>(&self, prefix: &str) -> Result<Vec<(String, T)>, Halt> {
+        self.replica.entries.read().scan(prefix)
+    }
+
+    /// A value that changes with every write below `prefix`.
+    pub(crate) fn stamp(&self, prefix: &str) -> entries::Stamp {
+        self.replica.entries.read().stamp(prefix)
+    }
+
+    /// Signals each change of this node's copy.
+    pub(crate) fn changes(&self) -> watch::Receiver<()> {
+        self.replica.changes.subscribe()
+    }
+
+    /// The reason why this node cannot read or write the log now.
+    pub(crate) fn obstacle(&self) -> Option<Halt> {
+        self.replica.obstacle.lock().clone()
+    }
+
+    /// Applies all that any node has acknowledged before the call, and settles this node's earlier updates.
+    pub(crate) async fn catch_up(&self) -> Result<(), Halt> {
+        self.submit(Proposal::default(), Instant::now() + TIMEOUT).await.map(drop)
+    }
+
+    /// Makes all writes of `decide` or none, provided that its reads are current. Otherwise `decide` runs again. It runs under
+    /// a lock, and must read only through its transaction. This node's copy has the writes at the return.
+    ///
+    /// After an error that is not from `decide`, or if the future is dropped, the writes may still be made.
+    pub(crate) async fn update<R>(
+        &self,
+        mut decide: impl FnMut(&mut Transaction<'_>) -> Result<R, Halt>,
+    ) -> Result<R, Halt> {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let (outcome, proposal) = {
+                let entries = self.replica.entries.read();
+                let mut transaction = Transaction::new(&entries);
+                let outcome = decide(&mut transaction);
+                let proposal = transaction.finish(outcome.is_ok())?;
+                (outcome, proposal)
+            };
+            if self.submit(proposal, deadline).await? == Verdict::Done {
+                return outcome;
+            }
+        }
+    }
+
+    async fn submit(&self, proposal: Proposal, deadline: Instant) -> Result<Verdict, Halt> {
+        let (reply, verdict) = oneshot::channel();
+        let exchange = async {
+            self.requests.send(Request { proposal, reply }).await.ok()?;
+            verdict.await.ok()
+        };
+        let answer = timeout_at(deadline, exchange).await.ok().flatten();
+        answer.ok_or_else(|| self.obstacle().unwrap_or_else(|| log::away("its leader is slow")))
+    }
+}
