@@ -10,12 +10,16 @@
 //! | `registry` | the schema registry |
 //! | `validation` | the check of records against the registry, for the broker |
 //! | `decoding` | records with a schema as JSON, for the broker's search |
+//! | `delivery_schemas` | the schemas of records, for deliveries |
 //! | `rest` | records over HTTP |
+//! | `catalog` | Iceberg's REST catalog, for reading |
 //! | `console` | the pages for people |
 //! | `services` | puts them together |
 
+mod catalog;
 mod console;
 mod decoding;
+mod delivery_schemas;
 mod pool;
 mod registry;
 mod rest;

@@ -3,12 +3,17 @@
 use std::io;
 use std::sync::Arc;
 
+use weir_bucket::BucketConfig;
+use weir_delivery::service::Deliveries;
+
+use crate::catalog::Catalog;
 use crate::console::Console;
 use crate::decoding::Schemas;
-use crate::host::{ConsoleSetup, HTTP_CLIENT_ID, Host, WebListener};
+use crate::delivery_schemas::DeliverySchemas;
+use crate::host::{ConsoleSetup, DeliveryHost, DeliveryService, HTTP_CLIENT_ID, Host, WebListener};
 use crate::registry::Registry;
 use crate::rest::Rest;
-use crate::threads::Threads;
+use crate::threads::{Threads, contain_thread};
 use crate::validation::Validator;
 use crate::web::{Body, Guest, Head, Refusal, Request, Response, Routes, Server};
 
@@ -17,17 +22,20 @@ pub struct Services {
     threads: Threads,
     registry: Arc<Registry>,
     rest: Arc<Rest>,
+    deliveries: Arc<Deliveries>,
     host: Arc<dyn Host>,
     server: Option<Server>,
 }
 
 impl Services {
     /// Starts nothing: each service begins its work at its first use.
-    pub fn new(host: Arc<dyn Host>) -> Self {
+    pub fn new(host: Arc<dyn Host>, delivery_host: Arc<dyn DeliveryHost>, bucket: Option<BucketConfig>) -> Self {
         let registry = Registry::new(host.clone());
+        let schemas = Arc::new(DeliverySchemas(registry.clone()));
         Self {
             threads: Threads::default(),
             rest: Rest::new(host.clone(), registry.clone()),
+            deliveries: Deliveries::new(delivery_host, schemas, bucket, contain_thread),
             host,
             registry,
             server: None,
@@ -44,18 +52,29 @@ impl Services {
         Arc::new(Schemas { registry: self.registry.clone(), threads: self.threads.clone() })
     }
 
+    /// Runs this node's deliveries as soon as the cluster has any. Until then, a task of the caller's runtime waits.
+    pub fn start_deliveries(&self) -> Arc<dyn DeliveryService> {
+        tokio::spawn(self.deliveries.clone().watch());
+        self.deliveries.clone()
+    }
+
     /// Serves `listener`, and returns its URL. The caller's runtime accepts the connections.
     pub fn listen(&mut self, listener: WebListener, console: ConsoleSetup) -> io::Result<&str> {
+        let catalog = Catalog::new(self.deliveries.clone(), &console);
         let console = Console::new(self.host.clone(), self.registry.clone(), &listener, console);
-        let paths = Paths { rest: self.rest.clone(), console, registry: self.registry.clone() };
+        let paths = Paths { rest: self.rest.clone(), console, catalog, registry: self.registry.clone() };
         Ok(self.server.insert(Server::start(listener, paths, self.threads.clone())?).url())
     }
 
-    /// Closes the web listener, and gives the requests in progress a moment to end.
-    pub async fn close_listener(&mut self) {
-        if let Some(server) = self.server.take() {
-            server.stop().await;
-        }
+    /// Closes the web listener, and hands the deliveries over to other nodes. Work in progress gets a moment to end, so the
+    /// broker must still run.
+    pub async fn wind_down(&mut self) {
+        let close_listener = async {
+            if let Some(server) = self.server.take() {
+                server.stop().await;
+            }
+        };
+        tokio::join!(close_listener, self.deliveries.stop());
     }
 }
 
@@ -69,6 +88,7 @@ impl Drop for Services {
 struct Paths {
     rest: Arc<Rest>,
     console: Console,
+    catalog: Catalog,
     registry: Arc<Registry>,
 }
 
@@ -83,6 +103,9 @@ impl Routes for Paths {
             return Ok(redirect);
         }
         // The console's cookie counts for no other service.
+        if let [Catalog::ROOT, path @ ..] = &*path {
+            return Ok(Box::pin(self.catalog.answer(guest, head, path, body)).await);
+        }
         let caller = guest.log_in(&head, HTTP_CLIENT_ID).await?;
         let request = &Request::new(head, caller);
         Ok(if path.first().is_some_and(|first| Rest::serves(first)) {

@@ -28,6 +28,11 @@ pub fn abort_at_other_panics() {
     }));
 }
 
+/// Marks this thread as a service's, whose panics do not end the process.
+pub(crate) fn contain_thread() {
+    IS_CONTAINED.set(true);
+}
+
 /// Runs a service's `work` on a thread of the broker. Returns `None` if it panics.
 pub(crate) fn contain<T>(work: impl FnOnce() -> T) -> Option<T> {
     let before = IS_CONTAINED.replace(true);
@@ -76,7 +81,7 @@ impl Threads {
             State::Unused => {
                 let mut builder = Builder::new_multi_thread();
                 builder.worker_threads(workers()).thread_name("weir-web").thread_stack_size(STACK_BYTES).enable_all();
-                builder.on_thread_start(|| IS_CONTAINED.set(true));
+                builder.on_thread_start(contain_thread);
                 // Tokio panics if the system has no thread for it.
                 let runtime =
                     contain(|| builder.build()).ok_or_else(|| io::Error::other("no thread can be started"))??;

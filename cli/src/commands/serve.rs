@@ -14,6 +14,7 @@ use weir_broker::config::{BrokerConfig, RestoreOptions, serverless};
 use weir_broker::process::logging::{self, LogFormat};
 use weir_broker::process::{StartError, StartInterrupt};
 use weir_broker::server::Node;
+use weir_bucket::BucketConfig;
 use weir_client::host::ConsoleMode;
 use weir_protocol::ids::BrokerId;
 use weir_services::Services;
@@ -134,6 +135,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
         }
     };
     let (data, node_id) = (config.data_dirs(), config.node_id);
+    let bucket = config.bucket.as_ref().map(|settings| settings.bucket.clone());
     let Some(mut server) = start(config, &runtime, &mut told_to_stop)? else {
         hangup.pass_on();
         return Ok(());
@@ -145,7 +147,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     if let Some(address) = server.http_address() {
         tracing::info!(target: LOG_TARGET, %address, "metrics and health are served");
     }
-    let mut services = start_services(&mut server);
+    let mut services = start_services(&mut server, bucket);
     tracing::info!(target: LOG_TARGET, cluster_id = %server.cluster_id(), data, "weir is up");
     if std::env::var_os(DEFAULTS_VARIABLE).is_some() {
         say_ready_as_kafka(node_id, arguments.log_format);
@@ -153,7 +155,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     let name = runtime.block_on(told_to_stop());
     tracing::info!(target: LOG_TARGET, signal = name, "stopping");
     if let Some(services) = &mut services {
-        runtime.block_on(services.close_listener());
+        runtime.block_on(services.wind_down());
     }
     server.shutdown();
     // The broker has asked them about records until its end.
@@ -164,11 +166,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
 }
 
 /// Starts the services of a broker.
-fn start_services(node: &mut Node) -> Option<Services> {
+fn start_services(node: &mut Node, bucket: Option<BucketConfig>) -> Option<Services> {
     let (host, listener) = node.host()?;
-    let mut services = Services::new(host);
+    let mut services = Services::new(host, node.delivery_host()?, bucket);
     node.install_validator(services.validator());
     node.install_schemas(services.schemas());
+    node.install_deliveries(services.start_deliveries());
     let Some((listener, console)) = listener else { return Some(services) };
     let (console_url, mode) = (console.url.clone(), console.mode);
     match services.listen(listener, console) {

@@ -203,6 +203,16 @@ impl Registry {
         self.store.holds(|state| state.holder_in(&state.unalias(subject), id).is_some())
     }
 
+    /// Whether only the subjects of other topics' keys and values have `id`, by what this node has applied.
+    pub(crate) fn is_of_other_topics(&self, subject: &str, id: SchemaId) -> bool {
+        self.store.holds(|state| {
+            let own = state.unalias(subject);
+            let is_of_topic = |name: &str| name.ends_with("-key") || name.ends_with("-value");
+            let is_foreign = |name: &str| is_of_topic(name) && names::split(name).1 != names::split(&own).1;
+            state.find(id, &own).all(|entry| is_foreign(&entry.subject))
+        })
+    }
+
     /// The schema with `id` in the context of `subject`, by what this node has applied.
     pub(crate) async fn parsed(self: &Arc<Self>, id: SchemaId, subject: &str) -> Result<Arc<Schema>, Refusal> {
         let entry = self.store.state().map(|state| {
