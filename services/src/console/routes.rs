@@ -67,6 +67,15 @@ routes! {
     View "transactions/{transaction}" Transaction(Describe) => transactions::overview::show;
     Action "transactions/{transaction}/abort" Transaction(Write) => transactions::abort::form;
 
+    // Deliveries. The node that takes a command also checks the rights on the delivery's topic.
+    View "deliveries" Filtered => deliveries::list::show;
+    View "deliveries/{delivery}" Filtered => deliveries::overview::show;
+    Action "new-delivery" Cluster(Alter) => deliveries::define::create;
+    Action "deliveries/{delivery}/alter" Cluster(Alter) => deliveries::define::alter;
+    Action "deliveries/{delivery}/pause" Cluster(Alter) => deliveries::control::pause;
+    Action "deliveries/{delivery}/resume" Cluster(Alter) => deliveries::control::resume;
+    Action "deliveries/{delivery}/delete" Cluster(Alter) => deliveries::control::delete;
+
     // Clients.
     View "clients" Filtered => clients::list::show;
     View "clients/refusals" Filtered => clients::refusals::show;

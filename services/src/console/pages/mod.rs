@@ -3,6 +3,7 @@
 pub(super) mod access;
 pub(super) mod clients;
 pub(super) mod cluster;
+pub(super) mod deliveries;
 pub(super) mod groups;
 mod history;
 pub(super) mod queues;

@@ -7,6 +7,7 @@ pub(super) const OVERVIEW: &str = "M1.5 8.5h3l2-5.5 3 10 2-4.5h3";
 pub(super) const TOPICS: &str = "M2 4h12M2 8h8M2 12h10";
 pub(super) const GROUPS: &str = "M2 8h12M5 8c3 0 1-5 5-5h4M5 8c3 0 1 5 5 5h4";
 pub(super) const QUEUES: &str = "M2 9l2-6h8l2 6v4H2zM2 9h3l1 1.5h4L11 9h3";
+pub(super) const DELIVERIES: &str = "M1.5 8H10M7 5l3 3-3 3M10 2.5h4v11h-4";
 pub(super) const TRANSACTIONS: &str = "M4 2.5H2v11h2M12 2.5h2v11h-2M5.5 8l2 2 3-4";
 pub(super) const SCHEMAS: &str = "M6 2C2 2 6 8 2 8c4 0 0 6 4 6M10 2c4 0 0 6 4 6-4 0 0 6-4 6";
 pub(super) const CLIENTS: &str = "M6 2v3M10 2v3M4 5h8v2a4 4 0 0 1-8 0zM8 11v3";

@@ -21,6 +21,7 @@ const NAVIGATION: &[(&str, &[Section])] = &[
             ("topics", "Topics", icon::TOPICS),
             ("groups", "Groups", icon::GROUPS),
             ("queues", "Queues", icon::QUEUES),
+            ("deliveries", "Deliveries", icon::DELIVERIES),
             ("transactions", "Transactions", icon::TRANSACTIONS),
             ("schemas", "Schemas", icon::SCHEMAS),
         ],

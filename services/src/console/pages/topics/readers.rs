@@ -1,13 +1,15 @@
-//! The groups and queues that read topics, with their lag, from their coordinators.
+//! The groups, queues and deliveries that read topics, with their lag, from their coordinators.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use maud::{Markup, html};
 
+use crate::console::pages::deliveries;
 use crate::console::pages::groups::{cells, lookup};
 use crate::console::ui::{Column, Command, Listing, Tone, parts};
 use crate::console::visit::Visit;
+use crate::host::DELIVERY_GROUP_PREFIX;
 
 /// A group in one topic.
 pub(super) struct Reader {
@@ -45,7 +47,15 @@ impl Readers {
 
 impl Reader {
     pub(super) fn link(&self, visit: &Visit) -> Markup {
-        parts::named(visit.link(if self.is_queue { "queues" } else { "groups" }), &self.name)
+        match self.name.strip_prefix(DELIVERY_GROUP_PREFIX) {
+            Some(delivery) => parts::named(visit.link("deliveries"), delivery),
+            None => parts::named(visit.link(if self.is_queue { "queues" } else { "groups" }), &self.name),
+        }
+    }
+
+    fn badge(&self) -> Option<Markup> {
+        let of_delivery = self.name.starts_with(DELIVERY_GROUP_PREFIX).then_some("delivery");
+        of_delivery.or(self.is_queue.then_some("queue")).map(|kind| parts::badge(Tone::Plain, kind))
     }
 }
 
@@ -53,7 +63,7 @@ impl Reader {
 pub(super) async fn section(visit: &Visit) -> Markup {
     let topic = visit.name("topic");
     let readers = Readers::ask(visit, Some(vec![topic.to_owned()])).await;
-    let name = |it: &Reader| html! { (it.link(visit)) @if it.is_queue { " " (parts::badge(Tone::Plain, "queue")) } };
+    let name = |it: &Reader| html! { (it.link(visit)) @if let Some(badge) = it.badge() { " " (badge) } };
     let age = |it: &Reader| cells::span(it.age_ms);
     let listing = Listing::new(visit, "groups", readers.of(topic))
         .column(Column::text("Group", name).sorted_by(|it| it.name.clone()))
@@ -65,5 +75,7 @@ pub(super) async fn section(visit: &Visit) -> Markup {
             "A group appears here with its lag once it subscribes or commits.",
             Command::new("consume").word(topic).option("group", "my-group"),
         ));
-    parts::section("Groups", listing)
+    let form = visit.link("new-delivery").with("topic", topic);
+    let deliver = html! { @if deliveries::can_change(visit) { a.button.small href=(form) { "Create a delivery" } } };
+    parts::section_with("Groups", deliver, listing)
 }
