@@ -97,7 +97,7 @@ impl Rest {
         if answer.status == StatusCode::CONFLICT || is_missing(&answer) {
             return Ok(Committed::Conflict);
         }
-        self.loaded("commit", &answer).map(Committed::Yes)
+        self.loaded("commit", &answer).map(|_| Committed::Yes)
     }
 
     pub(super) async fn remove(&self) -> Result<(), Halt> {

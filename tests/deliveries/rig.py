@@ -1,0 +1,100 @@
+"""Readers of tables and topics, and the registry."""
+
+import json
+from contextlib import closing
+
+from confluent_kafka import OFFSET_BEGINNING, TopicPartition
+from harness import PATIENCE_S, eventually, unique
+from programs import CACHE
+
+
+def duckdb(s3=None):
+    """Returns a connection that reads Iceberg, and downloads nothing."""
+    from duckdb import connect
+
+    connection = connect(config={"autoinstall_known_extensions": False, "threads": 1})
+    for name in ("httpfs", "avro", "iceberg"):
+        (file,) = CACHE.glob(f"deliveries/duckdb_extension_{name}/extensions/*/{name}.duckdb_extension")
+        connection.load_extension(str(file))
+    connection.execute("SET TimeZone = 'UTC'")
+    if s3:
+        keys = f"KEY_ID '{s3.key_id}', SECRET '{s3.secret}', REGION '{s3.region}'"
+        connection.execute(f"CREATE SECRET (TYPE s3, {keys}, ENDPOINT '127.0.0.1:{s3.ports[0]}', URL_STYLE 'path', USE_SSL false)")
+    return connection
+
+
+def catalog(cluster, s3=None, user=None, node=1):
+    """Returns PyIceberg's client of a node's catalog."""
+    from pyiceberg.catalog.rest import RestCatalog
+
+    properties = dict(s3.properties) if s3 else {}
+    if user := user or cluster.admin:
+        properties["auth"] = {"type": "basic", "basic": {"username": user.name, "password": user.password}}
+        properties["ssl"] = {"cabundle": str(cluster.ca)}
+    return RestCatalog("weir", uri=f"{cluster.nodes[node].url}/iceberg", **properties)
+
+
+def table(cluster, name, s3=None, node=1):
+    """Returns PyIceberg's table. While the catalog lacks it or is away, the error is one that `eventually` waits out."""
+    from pyiceberg.exceptions import NoSuchTableError, ServiceUnavailableError
+
+    try:
+        return catalog(cluster, s3, node=node).load_table(("weir", name))
+    except (NoSuchTableError, ServiceUnavailableError) as error:
+        raise LookupError(name) from error
+
+
+def rows(cluster, name, count, s3=None, node=1):
+    """Waits for at least `count` rows, and returns all as PyIceberg reads them, in the order of partition and offset."""
+
+    def filled():
+        loaded = table(cluster, name, s3, node)
+        snapshot = loaded.current_snapshot()
+        assert snapshot and int(snapshot.summary["total-records"]) >= count, snapshot and snapshot.summary
+        return loaded
+
+    return sorted(eventually(filled).scan().to_arrow().to_pylist(), key=lambda row: (row["_kafka_partition"], row["_offset"]))
+
+
+def query(cluster, name, sql, s3=None, node=1):
+    """Returns DuckDB's answer to `sql`, in which the table is called `t`."""
+    with duckdb(s3) as connection:
+        connection.execute(f"CREATE VIEW t AS FROM iceberg_scan('{table(cluster, name, s3, node).metadata_location}')")
+        return connection.execute(sql).fetchall()
+
+
+def consume(cluster, topic, count):
+    """Waits for a topic, and returns its first `count` records."""
+    with closing(cluster.consumer(unique("reader"), {"fetch.wait.max.ms": 50})) as consumer:
+        partitions = eventually(lambda: consumer.list_topics(timeout=PATIENCE_S).topics[topic].partitions)
+        consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in partitions])
+        found = []
+
+        def has_all():
+            found.extend(record for record in consumer.consume(count - len(found), 0.2) if not record.error())
+            return len(found) == count
+
+        eventually(has_all)
+        return found
+
+
+def register(cluster, subject, schema, kind="AVRO"):
+    """Registers a schema, and returns the five bytes with which its records begin."""
+    body = json.dumps({"schema": schema if isinstance(schema, str) else json.dumps(schema), "schemaType": kind})
+
+    def attempt():
+        headers = {"Content-Type": "application/json", "Accept": "application/json"}
+        answer = cluster.visitor().request("POST", f"/subjects/{subject}/versions", body, headers)
+        assert answer.status < 500, answer
+        return answer
+
+    answer = eventually(attempt)
+    assert answer.status == 200, answer
+    return b"\0" + json.loads(answer.body)["id"].to_bytes(4, "big")
+
+
+def secret_file(cluster, text):
+    """Returns the path of a new file with this text."""
+    file = cluster.folder / unique("secret")
+    file.write_text(text)
+    return file
