@@ -5,8 +5,10 @@
 //! | `terms`, `limits` | the arguments and results that all formats share; the bounds of their input |
 //! | `ordered_json` | JSON that keeps the order of its keys |
 //! | `frame` | the id of a schema in a record |
+//! | `shape` | a schema as a tree of types, in the same terms for all formats |
 //! | `avro`, `protobuf`, `json` | one format each: its text, its rules of compatibility, its payloads |
 //! | `schema` | a schema of any format |
+//! | `walker` | its shapes, and the typed values of its payloads |
 //!
 //! Every input may be hostile. Its size and depth are checked before a library sees it, and no reference is followed to a
 //! URL or a file.
@@ -18,7 +20,10 @@ pub mod limits;
 mod ordered_json;
 mod protobuf;
 mod schema;
+pub mod shape;
 mod terms;
+mod walker;
 
 pub use schema::Schema;
 pub use terms::{BadPayload, Format, Import, Incompatibility, InvalidSchema, JsonStyle, Origin, Policy};
+pub use walker::Walker;

@@ -11,10 +11,10 @@ use crate::terms::{BadPayload, Format, Import, Incompatibility, InvalidSchema, J
 ///
 /// An argument `message` is the path of a Protobuf message ([`crate::frame`]). The other formats ignore it.
 #[derive(Debug)]
-pub struct Schema(Parsed);
+pub struct Schema(pub(crate) Parsed);
 
 #[derive(Debug)]
-enum Parsed {
+pub(crate) enum Parsed {
     Avro(Box<AvroSchema>),
     Protobuf(Box<ProtobufSchema>),
     Json(Box<JsonSchema>),
@@ -138,6 +138,20 @@ impl Schema {
             Parsed::Protobuf(schema) => schema.decode(message, payload, json),
             Parsed::Json(_) => JsonSchema::decode(payload, json),
         }
+    }
+
+    /// Like [`Self::decode`] in the plain style, and alike for all formats: the fields of Protobuf have their declared
+    /// names, its defaults are written, and all its integers are numbers.
+    pub fn decode_fields(&self, message: &[u32], payload: &[u8], json: &mut Vec<u8>) -> Result<(), BadPayload> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.decode_fields(message, payload, json),
+            _ => self.decode(message, payload, JsonStyle::Plain, json),
+        }
+    }
+
+    /// Whether plain JSON may use `name` for the branch of a union, and not for a field.
+    pub fn has_branch(&self, name: &str) -> bool {
+        matches!(&self.0, Parsed::Avro(schema) if schema.has_branch(name))
     }
 
     /// Appends `json` to `payload`. Unions may have either style. After an error, `payload` may have a part of it.

@@ -31,6 +31,7 @@ impl<'a> Cursor<'a> {
         Ok(())
     }
 
+    #[inline]
     pub(super) fn take(&mut self, length: usize) -> Result<&'a [u8], Fault<'a>> {
         Ok(self.rest.split_off(..length).ok_or(Problem::Truncated)?)
     }
@@ -90,11 +91,11 @@ impl<'a> Cursor<'a> {
         utf8(self.bytes()?)
     }
 
-    /// Checks a string. The test for ASCII is several times as fast on short ones.
+    /// Reads the bytes of a string. The test for ASCII is several times as fast on short ones.
     #[inline]
-    pub(super) fn skip_string(&mut self) -> Result<(), Fault<'a>> {
+    pub(super) fn text(&mut self) -> Result<&'a [u8], Fault<'a>> {
         let bytes = self.bytes()?;
-        if bytes.is_ascii() { Ok(()) } else { utf8(bytes).map(drop) }
+        if bytes.is_ascii() { Ok(bytes) } else { utf8(bytes).map(str::as_bytes) }
     }
 
     /// Reads the index of an enum's symbol or of a union's branch.

@@ -5,6 +5,7 @@ use num_bigint::{BigInt, Sign};
 
 use super::fault::Problem;
 use crate::ordered_json::Json;
+use crate::shape::Form;
 
 /// The highest precision that is converted, which is PostgreSQL's. A type with more stays bytes.
 const MAX_PRECISION: u16 = 1000;
@@ -25,6 +26,12 @@ impl Decimal {
         let is_decimal = matches!(get("logicalType")?, Json::String(name) if name == "decimal");
         let (precision, scale) = (small(get("precision")?)?, get("scale").map_or(Some(0), small)?);
         (is_decimal && (scale.max(1)..=MAX_PRECISION).contains(&precision)).then_some(Self { precision, scale })
+    }
+
+    /// More digits than 128 bits hold are kept as text.
+    pub(super) fn form(self) -> Form {
+        let fits = u32::from(self.precision) <= i128::MAX.ilog10();
+        if fits { Form::Decimal { precision: self.precision as u8, scale: self.scale as u8 } } else { Form::Json }
     }
 
     /// The JSON number for `bytes`, if they are a value of this precision.
@@ -69,4 +76,10 @@ impl Decimal {
         let sign = if number.starts_with('-') { "-" } else { "" };
         format!("{sign}{significant:0<width$}").parse().ok()
     }
+}
+
+/// The integer in `bytes`, if it has at most 128 bits.
+pub(super) fn narrow(bytes: &[u8]) -> Option<i128> {
+    let (first, rest) = bytes.split_first()?;
+    rest.iter().try_fold(i128::from(*first as i8), |high, byte| Some(high.checked_mul(256)? | i128::from(*byte)))
 }

@@ -46,6 +46,8 @@ pub(super) enum Problem<'a> {
     UnknownField,
     #[error("the field appears twice")]
     RepeatedField,
+    #[error("the reader refuses the value")]
+    Refused,
 }
 
 /// A problem with its place. The box keeps results small on the path of valid records.

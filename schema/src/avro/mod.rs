@@ -7,6 +7,7 @@
 //! | `rules`, `compatibility` | whether a reader can read a writer: one pair of types, and whole schemas |
 //! | `fault`, `cursor`, `validate` | the binary encoding |
 //! | `decimal`, `decode`, `literal`, `scalar`, `encode` | from that encoding to JSON, and back |
+//! | `unfold`, `walk` | shapes, and typed values |
 //!
 //! Named types can form chains of any length, so recursion follows only a text or a value, never the graph alone.
 //!
@@ -30,12 +31,16 @@ mod scalar;
 #[cfg(test)]
 mod tests;
 mod types;
+mod unfold;
 mod validate;
+mod walk;
 
 use self::literal::Literal;
 use self::parse::Parser;
 use self::print::Form;
 use self::types::{Kind, TypeId, Types};
+pub(crate) use self::unfold::{Step, unfold};
+pub(crate) use self::walk::walk;
 use crate::limits::MAX_SCHEMA_BYTES;
 use crate::terms::{BadPayload, Import, Incompatibility, InvalidSchema, JsonStyle, Origin};
 
@@ -108,6 +113,10 @@ impl AvroSchema {
 
     pub(crate) fn decode(&self, payload: &[u8], style: JsonStyle, json: &mut Vec<u8>) -> Result<(), BadPayload> {
         Ok(decode::decode(self, payload, style, json)?)
+    }
+
+    pub(crate) fn has_branch(&self, name: &str) -> bool {
+        decode::has_branch(&self.types, name)
     }
 
     pub(crate) fn encode(&self, json: &str, style: JsonStyle, payload: &mut Vec<u8>) -> Result<(), BadPayload> {

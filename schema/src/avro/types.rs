@@ -112,6 +112,11 @@ impl Types {
         id
     }
 
+    /// The branches of each union.
+    pub(super) fn unions(&self) -> impl Iterator<Item = &[TypeId]> {
+        self.0.iter().filter_map(|it| if let Kind::Union(branches) = &it.kind { Some(&**branches) } else { None })
+    }
+
     /// The type `first` and all that were added after it.
     pub(super) fn since(&self, first: TypeId) -> &[Type] {
         &self.0[first.0..]

@@ -11,7 +11,7 @@ pub(super) fn validate<'a>(types: &'a Types, root: TypeId, payload: &'a [u8]) ->
     cursor.finish()
 }
 
-fn skip<'a>(types: &'a Types, id: TypeId, cursor: &mut Cursor<'a>, depth: usize) -> Result<(), Fault<'a>> {
+pub(super) fn skip<'a>(types: &'a Types, id: TypeId, cursor: &mut Cursor<'a>, depth: usize) -> Result<(), Fault<'a>> {
     match &types[id].kind {
         Kind::Null => Ok(()),
         Kind::Boolean => cursor.boolean().map(drop),
@@ -20,7 +20,7 @@ fn skip<'a>(types: &'a Types, id: TypeId, cursor: &mut Cursor<'a>, depth: usize)
         Kind::Float => cursor.take(size_of::<f32>()).map(drop),
         Kind::Double => cursor.take(size_of::<f64>()).map(drop),
         Kind::Bytes => cursor.bytes().map(drop),
-        Kind::String => cursor.skip_string(),
+        Kind::String => cursor.text().map(drop),
         Kind::Fixed(size) => cursor.take(*size).map(drop),
         Kind::Enum(choices) => cursor.one_of(&choices.symbols).map(drop),
         Kind::Union(branches) => skip(types, *cursor.one_of(branches)?, cursor, depth),
@@ -31,7 +31,7 @@ fn skip<'a>(types: &'a Types, id: TypeId, cursor: &mut Cursor<'a>, depth: usize)
         Kind::Map(value) => {
             let depth = deeper(depth)?;
             cursor.items(|cursor| {
-                cursor.skip_string()?;
+                cursor.text()?;
                 skip(types, *value, cursor, depth)
             })
         }

@@ -8,6 +8,7 @@ use super::assertions::Assertions;
 use super::pattern::Pattern;
 use super::tree::text_weight;
 use super::types::Types;
+use crate::shape::Form;
 
 /// The place of a subschema in its graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -71,6 +72,8 @@ pub(super) struct Node {
     pub(super) not: Option<Id>,
     pub(super) condition: Option<Condition>,
     pub(super) has_default: bool,
+    /// The meaning of `format` for a table. Validation ignores it.
+    pub(super) format: Option<Form>,
     /// The steps that it takes to read this node once, without its subschemas.
     pub(super) weight: usize,
 }

@@ -7,6 +7,7 @@
 //! | `documents`, `parse`, `chains` | the way from texts to that form |
 //! | `validate`, `refusal` | the check of a payload, and its error |
 //! | `compatibility` | the comparison of two schemas |
+//! | `unfold` | its shapes |
 //!
 //! The crate `jsonschema` judges single values: bounds, sizes, enums, patterns. The walk from subschema to subschema is
 //! ours, because the crate has no limit on its work or its stack. It never sees a `$ref`, so it cannot follow one anywhere.
@@ -25,11 +26,13 @@ mod tests;
 mod text;
 mod tree;
 mod types;
+mod unfold;
 mod validate;
 
 use self::documents::Documents;
 use self::graph::Graph;
 use self::tree::TreeReader;
+pub(crate) use self::unfold::unfold;
 use self::validate::Validation;
 use crate::limits::{MAX_JSON_BYTES, MAX_PAYLOAD_DEPTH};
 use crate::terms::{BadPayload, Import, Incompatibility, InvalidSchema, Origin, Policy};

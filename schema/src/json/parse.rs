@@ -16,6 +16,7 @@ use super::graph::{ArrayRules, Condition, Contains, Graph, Id, Node, ObjectRules
 use super::pattern::{Pattern, Patterns};
 use super::text::{clipped, quoted, segment};
 use super::types::Types;
+use super::unfold;
 use super::{chains, order};
 use crate::terms::{InvalidSchema, Origin};
 
@@ -95,6 +96,7 @@ impl<'a> Parser<'a> {
         let mut node = Node {
             types: self.read("type", names, Types::parse).unwrap_or_default(),
             assertions: self.assertions(),
+            format: self.get("format").and_then(Value::as_str).and_then(unfold::form_of),
             pattern: self.read("pattern", "a string", Value::as_str).map(|source| self.pattern("pattern", source)),
             object: Some(self.object()).filter(|it| *it != ObjectRules::default()).map(Box::new),
             array: Some(self.array()).filter(|it| *it != ArrayRules::default()).map(Box::new),

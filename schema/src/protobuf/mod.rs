@@ -9,6 +9,7 @@
 //! | `print`, `normalize` | the texts that a registry stores and compares |
 //! | `compatibility` | the rules for a reader and a writer |
 //! | `tables`, `validate`, `json` | payloads |
+//! | `unfold`, `wire`, `walk` | shapes, and typed values |
 //!
 //! A descriptor is printed and then read as text. So `prost-reflect`, which trusts its descriptors, gets only what `protox`
 //! has parsed, and a stored text means the same as the request that brought it.
@@ -29,7 +30,10 @@ mod tables;
 mod tests;
 mod tokens;
 mod tree;
+mod unfold;
 mod validate;
+mod walk;
+mod wire;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::FileDescriptor;
@@ -39,6 +43,8 @@ use self::limits::shorten;
 use self::options::Options;
 use self::source::Source;
 use self::tables::{Table, Tables};
+pub(crate) use self::unfold::{Step, unfold};
+pub(crate) use self::walk::walk;
 use crate::terms::{BadPayload, Import, Incompatibility, InvalidSchema, Origin};
 
 /// A `.proto` file with its imports. [`crate::Schema`] describes the methods.
@@ -113,12 +119,21 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn decode(&self, message: &[u32], payload: &[u8], json: &mut Vec<u8>) -> Result<(), BadPayload> {
-        json::decode(&self.tables, self.fitting(message, payload)?, payload, json)
+        json::decode(&self.tables, self.fitting(message, payload)?, payload, &json::STANDARD, json)
+    }
+
+    pub(crate) fn decode_fields(&self, message: &[u32], payload: &[u8], json: &mut Vec<u8>) -> Result<(), BadPayload> {
+        json::decode(&self.tables, self.fitting(message, payload)?, payload, &json::DECLARED, json)
     }
 
     pub(crate) fn encode(&self, message: &[u32], json: &str, payload: &mut Vec<u8>) -> Result<(), BadPayload> {
         let table = self.tables.at(message).next().ok_or_else(|| no_message(message))?;
         json::encode(&self.tables, table, json, payload)
+    }
+
+    pub(crate) fn reading(&self, message: &[u32], payload: &[u8]) -> usize {
+        let is_fitting = |second: &Table| self.fitting(message, payload).is_ok_and(|table| std::ptr::eq(table, second));
+        self.tables.at(message).nth(1).is_some_and(is_fitting).into()
     }
 
     /// Of the messages that the path can mean and that `payload` is a value of, the first with the fewest unknown fields.

@@ -63,6 +63,10 @@ impl Tables {
         &self.all[index as usize]
     }
 
+    pub(super) fn index_of(&self, message: &MessageDescriptor) -> u32 {
+        self.by_name[message.full_name()] as u32
+    }
+
     pub(super) fn named(&self, full_name: &str) -> Option<&Table> {
         self.by_name.get(full_name).map(|index| &self.all[*index])
     }

@@ -10,12 +10,12 @@ use crate::limits::MAX_PAYLOAD_DEPTH;
 use crate::terms::BadPayload;
 
 // The wire types.
-const VARINT: u32 = 0;
-const FIXED64: u32 = 1;
-const DELIMITED: u32 = 2;
-const GROUP_START: u32 = 3;
-const GROUP_END: u32 = 4;
-const FIXED32: u32 = 5;
+pub(super) const VARINT: u32 = 0;
+pub(super) const FIXED64: u32 = 1;
+pub(super) const DELIMITED: u32 = 2;
+pub(super) const GROUP_START: u32 = 3;
+pub(super) const GROUP_END: u32 = 4;
+pub(super) const FIXED32: u32 = 5;
 
 /// Checks that `payload` is a message of `table`, and returns the number of its values. A record's message has `depth` 1.
 pub(super) fn count_values(tables: &Tables, table: &Table, payload: &[u8], depth: usize) -> Result<usize, BadPayload> {
@@ -36,7 +36,7 @@ fn walk<'a>(tables: &'a Tables, table: &'a Table, mut payload: &[u8], depth: usi
 }
 
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-enum Fault {
+pub(super) enum Fault {
     #[error("the bytes end in the middle of a value")]
     Truncated,
     #[error("a number has more than 64 bits")]
@@ -168,7 +168,7 @@ fn refusal(root: &Table, place: Option<(&Table, u32)>, fault: Fault) -> BadPaylo
 
 /// Reads the number and the wire type of a field.
 #[inline]
-fn tag(rest: &mut &[u8]) -> Result<(u32, u32), Fault> {
+pub(super) fn tag(rest: &mut &[u8]) -> Result<(u32, u32), Fault> {
     match u32::try_from(varint(rest)?) {
         Ok(tag) if tag >> 3 != 0 => Ok((tag >> 3, tag & 7)),
         _ => Err(Fault::Tag),
@@ -176,7 +176,7 @@ fn tag(rest: &mut &[u8]) -> Result<(u32, u32), Fault> {
 }
 
 #[inline]
-fn varint(rest: &mut &[u8]) -> Result<u64, Fault> {
+pub(super) fn varint(rest: &mut &[u8]) -> Result<u64, Fault> {
     let mut value = 0;
     for index in 0..10 {
         let byte = *rest.get(index).ok_or(Fault::Truncated)?;
@@ -191,12 +191,12 @@ fn varint(rest: &mut &[u8]) -> Result<u64, Fault> {
 }
 
 #[inline]
-fn delimited<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], Fault> {
+pub(super) fn delimited<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], Fault> {
     let length = usize::try_from(varint(rest)?).map_err(|_| Fault::Truncated)?;
     take(rest, length)
 }
 
 #[inline]
-fn take<'a>(rest: &mut &'a [u8], length: usize) -> Result<&'a [u8], Fault> {
+pub(super) fn take<'a>(rest: &mut &'a [u8], length: usize) -> Result<&'a [u8], Fault> {
     rest.split_off(..length).ok_or(Fault::Truncated)
 }

@@ -1,0 +1,152 @@
+//! Checks a payload, and then gives its values to a sink. The depth of the shapes bounds the recursion.
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use prost_reflect::Kind;
+
+use super::tables::Tables;
+use super::unfold::Step;
+use super::wire::Raw;
+use super::{ProtobufSchema, json, validate};
+use crate::shape::{Form, ROOT, Shape, Sink, Value, Wanted};
+use crate::terms::BadPayload;
+
+/// The most fields that are looked at for one payload. Two bytes can stand for a message with thousands of defaults.
+const MAX_VISITS: usize = 10_000_000;
+
+pub(crate) fn walk(
+    schema: &ProtobufSchema,
+    shapes: &[Shape],
+    steps: &[Step],
+    payload: &[u8],
+    sink: &mut impl Sink,
+) -> Result<(), BadPayload> {
+    let tables = &schema.tables;
+    validate::count_unknown(tables, tables.get(steps[ROOT].table), payload)?;
+    Walk { tables, shapes, steps, sink, visits: 0 }.shape(ROOT, Raw { bits: 0, content: Some(payload) })
+}
+
+struct Walk<'a, S> {
+    tables: &'a Tables,
+    shapes: &'a [Shape],
+    steps: &'a [Step],
+    sink: &'a mut S,
+    visits: usize,
+}
+
+impl<S: Sink> Walk<'_, S> {
+    fn shape(&mut self, index: usize, raw: Raw<'_>) -> Result<(), BadPayload> {
+        let (Shape { name, form, children }, step) = (&self.shapes[index], &self.steps[index]);
+        match (self.sink.wanted(index), form, &step.kind) {
+            (Wanted::Nothing, ..) => Ok(()),
+            (_, Form::List, kind) => {
+                self.sink.begin(index)?;
+                let mut add = |item| self.sink.item(index).and_then(|()| self.shape(children[0], item));
+                match raw.unpacked(kind) {
+                    Some(mut items) => items.try_for_each(add),
+                    None => add(raw),
+                }
+            }
+            (_, Form::Map, _) => {
+                self.sink.begin(index)?;
+                let key = scalar(&self.steps[children[0]].kind, raw.field(1));
+                if self.sink.entry(index, key)? { self.shape(children[1], raw.field(2)) } else { Ok(()) }
+            }
+            (Wanted::Json, ..) | (_, Form::Json, _) => {
+                let json = self.json(step, raw)?;
+                if json == b"null" { Ok(()) } else { self.sink.value(index, Value::Text(&json)) }
+            }
+            (_, Form::Record | Form::Envelope, _) => self.message(index, raw),
+            _ if let Some(kind) = &step.wrapped => self.sink.value(index, scalar(kind, raw.field(1))),
+            (_, Form::Timestamp, _) => {
+                let micros = i64::try_from(nanos(raw).div_euclid(1000));
+                let micros = micros.map_err(|_| BadPayload(format!("the time {name} is not within 292,000 years")))?;
+                self.sink.value(index, Value::Integer(micros))
+            }
+            (_, _, Kind::Message(_duration)) => self.sink.value(index, Value::Decimal(nanos(raw))),
+            (_, _, Kind::Enum(symbols)) => match symbols.get_value(raw.bits as i32) {
+                Some(symbol) => self.sink.value(index, Value::Text(symbol.name().as_bytes())),
+                None => self.sink.value(index, Value::Text((raw.bits as i32).to_string().as_bytes())),
+            },
+            (_, _, kind) => self.sink.value(index, scalar(kind, raw)),
+        }
+    }
+
+    fn message(&mut self, index: usize, raw: Raw<'_>) -> Result<(), BadPayload> {
+        let members = &self.steps[index].members;
+        self.sink.begin(index)?;
+        for (number, raw) in raw.fields() {
+            let Ok(place) = members.binary_search_by_key(&number, |member| member.number) else { continue };
+            let member = &members[place];
+            if member.oneof.is_some() {
+                self.visit(members.len())?;
+                let rivals = members.iter().filter(|other| other.oneof == member.oneof && other.number != number);
+                rivals.for_each(|rival| self.sink.clear(rival.shape));
+            }
+            self.shape(member.shape, raw)?;
+        }
+        self.visit(members.len())?;
+        for field in members.iter().filter(|member| member.has_default).map(|member| member.shape) {
+            match self.shapes[field].form {
+                _ if self.sink.wanted(field) == Wanted::Nothing || self.sink.has(field) => {}
+                Form::List | Form::Map => self.sink.begin(field)?,
+                _ => self.shape(field, Raw::default())?,
+            }
+        }
+        Ok(())
+    }
+
+    fn visit(&mut self, fields: usize) -> Result<(), BadPayload> {
+        self.visits += fields;
+        if self.visits > MAX_VISITS {
+            return Err(BadPayload(format!("its messages have more than {MAX_VISITS} fields, with the absent ones")));
+        }
+        Ok(())
+    }
+
+    fn json(&self, step: &Step, raw: Raw<'_>) -> Result<Vec<u8>, BadPayload> {
+        if let Kind::Message(_) = step.kind {
+            let mut json = Vec::new();
+            json::decode(self.tables, self.tables.get(step.table), raw.bytes(), &json::DECLARED, &mut json)?;
+            return Ok(json);
+        }
+        let symbol = step.kind.as_enum().and_then(|symbols| symbols.get_value(raw.bits as i32));
+        let json = match scalar(&step.kind, raw) {
+            _ if let Some(symbol) = &symbol => serde_json::to_vec(symbol.name()),
+            Value::Boolean(truth) => serde_json::to_vec(&truth),
+            Value::Integer(number) => serde_json::to_vec(&number),
+            Value::Decimal(number) => serde_json::to_vec(&number),
+            Value::Real(f64::INFINITY) => serde_json::to_vec("Infinity"),
+            Value::Real(f64::NEG_INFINITY) => serde_json::to_vec("-Infinity"),
+            Value::Real(number) if number.is_nan() => serde_json::to_vec("NaN"),
+            Value::Real(number) if step.kind == Kind::Float => serde_json::to_vec(&(number as f32)),
+            Value::Real(number) => serde_json::to_vec(&number),
+            Value::Text(text) => serde_json::to_vec(&*String::from_utf8_lossy(text)),
+            Value::Bytes(bytes) => serde_json::to_vec(&*BASE64_STANDARD.encode(bytes)),
+        };
+        Ok(json.expect("a scalar can be written to memory"))
+    }
+}
+
+#[inline]
+fn scalar<'a>(kind: &Kind, raw: Raw<'a>) -> Value<'a> {
+    let zigzag = |bits: u64| (bits >> 1) as i64 ^ -((bits & 1) as i64);
+    let low = raw.bits as u32;
+    match kind {
+        Kind::Bool => Value::Boolean(raw.bits != 0),
+        Kind::Int32 | Kind::Sfixed32 | Kind::Enum(_) => Value::Integer((low as i32).into()),
+        Kind::Int64 | Kind::Sfixed64 => Value::Integer(raw.bits as i64),
+        Kind::Sint32 => Value::Integer(zigzag(low.into())),
+        Kind::Sint64 => Value::Integer(zigzag(raw.bits)),
+        Kind::Uint32 | Kind::Fixed32 => Value::Integer(low.into()),
+        Kind::Uint64 | Kind::Fixed64 => Value::Decimal(raw.bits.into()),
+        Kind::Float => Value::Real(f32::from_bits(low).into()),
+        Kind::Double => Value::Real(f64::from_bits(raw.bits)),
+        Kind::String => Value::Text(raw.bytes()),
+        Kind::Bytes | Kind::Message(_) => Value::Bytes(raw.bytes()),
+    }
+}
+
+/// A `Timestamp` or a `Duration` in nanoseconds.
+fn nanos(raw: Raw<'_>) -> i128 {
+    i128::from(raw.field(1).bits as i64) * 1_000_000_000 + i128::from(raw.field(2).bits as i32)
+}

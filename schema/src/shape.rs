@@ -1,0 +1,138 @@
+//! A schema as a finite tree, in the same terms for all formats, and the values of a payload in those terms.
+//!
+//! Tables take their columns from this tree, so the form that a type gets must never change.
+
+use crate::terms::{BadPayload, InvalidSchema};
+
+/// The index of the shape of the whole payload.
+pub const ROOT: usize = 0;
+/// The deepest shape. A type that would reach further has the form [`Form::Json`].
+pub const MAX_DEPTH: usize = 19;
+/// The longest name of a field.
+pub const MAX_NAME_BYTES: usize = 255;
+/// The most shapes of a schema. A named type counts at each use, so a short text can have very many.
+const MAX_SHAPES: usize = 10_000;
+
+/// A type at one place of a schema. Its value may always be missing.
+#[derive(Debug)]
+pub struct Shape {
+    /// The name of the field or branch; else empty.
+    pub name: String,
+    /// Its type.
+    pub form: Form,
+    /// The indexes of the shapes directly inside it.
+    pub children: Vec<usize>,
+}
+
+/// The type of a [`Shape`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    /// It never has a value.
+    Null,
+    /// True or false.
+    Boolean,
+    /// An integer of 32 bits.
+    Int,
+    /// An integer of 64 bits.
+    Long,
+    /// A real of 32 bits.
+    Float,
+    /// A real of 64 bits.
+    Double,
+    /// An exact number.
+    Decimal {
+        /// All digits: 1 to 38.
+        precision: u8,
+        /// The digits after the point.
+        scale: u8,
+    },
+    /// An integer: days since 1970.
+    Date,
+    /// An integer: microseconds since midnight.
+    Time,
+    /// An integer: microseconds since 1970 in UTC.
+    Timestamp,
+    /// An integer: microseconds since 1970 on a local clock.
+    LocalTimestamp,
+    /// Text, or the symbol of an enum.
+    String,
+    /// Bytes.
+    Bytes,
+    /// JSON text, for a type that contains itself or has no fixed structure.
+    Json,
+    /// The children are its fields.
+    Record,
+    /// A record whose bytes hold another, which only its JSON shows: Protobuf's `Any`.
+    Envelope,
+    /// The children are its branches, of which one has a value.
+    Union,
+    /// The child is its item.
+    List,
+    /// The children are its key and its value.
+    Map,
+}
+
+/// A value of a shape without children.
+#[derive(Clone, Copy, Debug)]
+pub enum Value<'a> {
+    /// True or false.
+    Boolean(bool),
+    /// An integer, a date or a time.
+    Integer(i64),
+    /// A float or a double.
+    Real(f64),
+    /// The digits of a decimal, without its point.
+    Decimal(i128),
+    /// Valid UTF-8.
+    Text(&'a [u8]),
+    /// Any bytes.
+    Bytes(&'a [u8]),
+}
+
+/// The way in which a [`Sink`] takes the values of a shape.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wanted {
+    /// Not at all.
+    Nothing,
+    /// As its form says.
+    Typed,
+    /// As the text of [`crate::Schema::decode_fields`]. A repeated field of Protobuf gives only its items that way.
+    Json,
+}
+
+/// Takes the values of a payload, each with the index of its shape. A null is not reported.
+///
+/// A value belongs to the latest record, item or entry of its parent. Protobuf may bring a field twice: then a value
+/// replaces the earlier one, and a record, list or map is continued.
+pub trait Sink {
+    /// The way in which it takes this shape.
+    fn wanted(&self, shape: usize) -> Wanted;
+    /// Takes a value.
+    fn value(&mut self, shape: usize, value: Value<'_>) -> Result<(), BadPayload>;
+    /// Begins a record, union, list or map.
+    fn begin(&mut self, shape: usize) -> Result<(), BadPayload>;
+    /// Begins an item of a list.
+    fn item(&mut self, list: usize) -> Result<(), BadPayload>;
+    /// Begins an entry of a map, or returns false to skip it.
+    fn entry(&mut self, map: usize, key: Value<'_>) -> Result<bool, BadPayload>;
+    /// Whether a field of the current record has a value.
+    fn has(&self, field: usize) -> bool;
+    /// Takes the value of such a field back.
+    fn clear(&mut self, field: usize);
+}
+
+/// Appends a shape of the form `Null`, and returns its index.
+pub(crate) fn add(shapes: &mut Vec<Shape>, parent: Option<usize>, name: &str) -> Result<usize, InvalidSchema> {
+    let index = shapes.len();
+    if index >= MAX_SHAPES {
+        return Err(InvalidSchema(format!("it has more than {MAX_SHAPES} fields, with the nested ones")));
+    }
+    if name.len() > MAX_NAME_BYTES {
+        return Err(InvalidSchema(format!("the name {name:.40}... has more than {MAX_NAME_BYTES} bytes")));
+    }
+    shapes.push(Shape { name: name.to_owned(), form: Form::Null, children: Vec::new() });
+    if let Some(parent) = parent {
+        shapes[parent].children.push(index);
+    }
+    Ok(index)
+}

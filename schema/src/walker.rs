@@ -1,0 +1,60 @@
+//! The shapes of a schema of any format, and the walk of its payloads.
+
+use std::sync::Arc;
+
+use crate::schema::{Parsed, Schema};
+use crate::shape::{Shape, Sink};
+use crate::terms::{BadPayload, InvalidSchema};
+use crate::{avro, json, protobuf};
+
+/// Reads the payloads of one schema and message. It allocates only for JSON and for errors.
+pub struct Walker {
+    schema: Arc<Schema>,
+    shapes: Vec<Shape>,
+    steps: Steps,
+}
+
+/// The encoding of each shape.
+enum Steps {
+    Avro(Vec<avro::Step>),
+    Protobuf(Vec<protobuf::Step>),
+    Json,
+}
+
+impl Walker {
+    /// Clients count the nested messages of Protobuf in two ways. Returns the one that fits `payload`, which is mostly 0.
+    pub fn reading(schema: &Schema, message: &[u32], payload: &[u8]) -> usize {
+        match &schema.0 {
+            Parsed::Protobuf(schema) => schema.reading(message, payload),
+            Parsed::Avro(_) | Parsed::Json(_) => 0,
+        }
+    }
+
+    /// Prepares for the payloads with this [reading](Self::reading).
+    pub fn new(schema: &Arc<Schema>, message: &[u32], reading: usize) -> Result<Self, InvalidSchema> {
+        let mut shapes = Vec::new();
+        let steps = match &schema.0 {
+            Parsed::Avro(schema) => Steps::Avro(avro::unfold(schema, &mut shapes)?),
+            Parsed::Protobuf(schema) => Steps::Protobuf(protobuf::unfold(schema, message, reading, &mut shapes)?),
+            Parsed::Json(schema) => json::unfold(schema, &mut shapes).map(|()| Steps::Json)?,
+        };
+        Ok(Self { schema: schema.clone(), shapes, steps })
+    }
+
+    /// All shapes, each before those inside it.
+    pub fn shapes(&self) -> &[Shape] {
+        &self.shapes
+    }
+
+    /// Checks a payload of Avro or Protobuf, and gives its values to `sink`, which may have some of them after an error.
+    /// JSON can hold more than its schema names, so the caller reads that itself.
+    pub fn walk(&self, payload: &[u8], sink: &mut impl Sink) -> Result<(), BadPayload> {
+        match (&self.schema.0, &self.steps) {
+            (Parsed::Avro(schema), Steps::Avro(steps)) => avro::walk(schema, &self.shapes, steps, payload, sink),
+            (Parsed::Protobuf(schema), Steps::Protobuf(steps)) => {
+                protobuf::walk(schema, &self.shapes, steps, payload, sink)
+            }
+            _ => Err(BadPayload("only Avro and Protobuf are read by their shapes".to_owned())),
+        }
+    }
+}
