@@ -1,0 +1,152 @@
+//! From records to columns. The mapping of types is a format: docs/columns.md states it, and `tests/golden.rs` holds it.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `tree` | the columns by their sources, and their limits |
+//! | `row` | one row while it is added or taken back |
+//! | `ours` | the columns for position, time, key and headers |
+//! | `scanner`, `literals`, `json` | JSON, and the inference of its columns |
+//! | `plan`, `plans`, `typed` | the columns of a schema; the values of Avro and Protobuf |
+//! | `value` | the choice between schema, JSON and bytes |
+//!
+//! A bad record leaves no value and no column behind. Rows know no ids of columns: a catalog gives those later.
+
+mod json;
+mod literals;
+mod ours;
+mod plan;
+mod plans;
+mod row;
+mod scanner;
+#[cfg(test)]
+mod tests;
+mod tree;
+mod typed;
+mod value;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use self::ours::Ours;
+use self::row::{Row, Scratch};
+use self::tree::{Node, ROW, Tree};
+pub use self::value::Mode;
+use self::value::ValueReader;
+use crate::columns::{Batch, Cells, Filled};
+pub use crate::entry::BadRecord;
+use crate::entry::Entry;
+use crate::mask::Mask;
+use crate::types::Schema;
+
+/// Positions in a column have 32 bits.
+const MAX_BYTES: usize = 3 << 30;
+
+/// Records that wait to be written, as columns.
+pub struct Rows {
+    tree: Tree,
+    /// The nodes for the table's own columns.
+    adopted: Range<usize>,
+    mask: Mask,
+    ours: Ours,
+    values: ValueReader,
+    scratch: Scratch,
+    /// For each period, the cells of each node that existed at its latest row.
+    batches: BTreeMap<Option<i32>, Vec<Cells>>,
+    rows: usize,
+    value_bytes: usize,
+}
+
+impl Rows {
+    /// Starts with the columns of `table`.
+    pub fn new(table: &Schema, mask: &Mask, mode: Mode) -> Self {
+        let mut tree = Tree::new();
+        let ours = Ours::new(&mut tree);
+        let first = tree.mark().nodes;
+        table.fields.iter().for_each(|field| tree.adopt(ROW, field));
+        let adopted = first..tree.mark().nodes;
+        let values = ValueReader::new(mode, mask, &mut tree);
+        let (scratch, batches) = Default::default();
+        Self { tree, adopted, mask: mask.clone(), ours, values, scratch, batches, rows: 0, value_bytes: 0 }
+    }
+
+    /// Adds the columns of a schema, as its first record would.
+    pub fn declare(&mut self, schema: &Arc<weir_schema::Schema>, message: &[u32]) -> Result<(), BadRecord> {
+        let mark = self.tree.mark();
+        let outcome = self.values.declare(schema, message, &mut self.tree, &self.mask);
+        self.values.plans.settle(outcome.is_ok());
+        outcome.inspect_err(|_| self.tree.go_back(mark))
+    }
+
+    /// Adds a row to the batch of `period`. The thread needs [`weir_schema::limits::STACK_BYTES`].
+    ///
+    /// The caller bounds the periods, and writes the rows before they have 3 GiB.
+    pub fn push_in(&mut self, period: Option<i32>, partition: i32, entry: &Entry) -> Result<(), BadRecord> {
+        assert!(self.value_bytes < MAX_BYTES, "the rows were not written in time");
+        let cells = self.batches.entry(period).or_default();
+        let mut row = Row::begin(&mut self.tree, cells, &mut self.scratch, entry.size_bytes());
+        let outcome = self.ours.fill(&mut row, partition, entry, &self.mask);
+        let outcome = outcome.and_then(|()| self.values.read(&mut row, entry, &self.mask));
+        let outcome = row.end(outcome);
+        self.values.plans.settle(outcome.is_ok());
+        if cells[ROW].count() == 0 {
+            self.batches.remove(&period);
+        }
+        self.value_bytes += outcome?;
+        self.rows += 1;
+        Ok(())
+    }
+
+    /// The number of rows.
+    pub fn len(&self) -> usize {
+        self.rows
+    }
+
+    /// Whether there is no row.
+    pub fn is_empty(&self) -> bool {
+        self.rows == 0
+    }
+
+    /// The memory that is in use. One small record can add 16 MiB, so a caller with a budget looks after each.
+    pub fn size_bytes(&self) -> usize {
+        let node_bytes = 2 * size_of::<Node>() + self.batches.len() * size_of::<Cells>();
+        self.value_bytes + self.tree.mark().nodes * node_bytes + self.values.plans.size_bytes()
+    }
+
+    /// The number of batches.
+    pub fn periods(&self) -> usize {
+        self.batches.len()
+    }
+
+    /// Whether this period has a batch.
+    pub fn has_period(&self, period: Option<i32>) -> bool {
+        self.batches.contains_key(&period)
+    }
+
+    /// The columns that are ours, new or filled, as the schema of a new table. The table's other columns are left out, so
+    /// that one that is dropped meanwhile does not come back.
+    pub fn schema(&self) -> Schema {
+        let mut is_needed = vec![false; self.tree.mark().nodes];
+        for node in (ROW + 1..is_needed.len()).rev() {
+            let is_filled = |cells: &Vec<Cells>| cells.get(node).is_some_and(|cells| cells.count() > 0);
+            is_needed[node] |= !self.adopted.contains(&node) || self.batches.values().any(is_filled);
+            is_needed[self.tree[node].parent] |= is_needed[node];
+        }
+        let needed = Schema { fields: self.tree.fields(ROW, &is_needed, false), ..Schema::default() };
+        Schema::default().union(&needed, 0).expect("a schema without columns conflicts with none")
+    }
+
+    /// The batches, in the order of their periods. None is empty.
+    pub fn finish(self) -> Vec<Batch> {
+        let batches = self.batches.into_iter();
+        batches.map(|(period, mut cells)| Batch::new(period, filled(&self.tree, &mut cells, ROW))).collect()
+    }
+}
+
+fn filled(tree: &Tree, cells: &mut [Cells], node: usize) -> Filled {
+    let children = tree[node].children.iter().filter_map(|&child| {
+        (cells.get(child)?.count() > 0).then(|| (tree[child].source.clone(), filled(tree, cells, child)))
+    });
+    let children = children.collect();
+    Filled::new(std::mem::take(&mut cells[node]), children)
+}

@@ -1,0 +1,93 @@
+//! Records and schemas that are too wide, too deep or too large.
+
+use super::*;
+
+fn object(fields: usize) -> Value {
+    (0..fields).map(|index| (format!("f{index}"), 1)).collect()
+}
+
+#[test]
+fn json_beyond_a_limit_leaves_no_column() {
+    let deep = |depth| format!("{}1{}", r#"{"a":"#.repeat(depth), "}".repeat(depth));
+    let mut table = Table::default();
+    table.write_plain(&[
+        &object(10_000).to_string(),
+        &json!({"scores": object(301)}).to_string(),
+        &deep(21),
+        &format!(r#"{{"a":{}"#, "[".repeat(100_000)),
+        &json!({"a".repeat(256): 1}).to_string(),
+    ]);
+    table.assert_refused(&[
+        "2000 columns",
+        "scores has more than 300 different keys",
+        "20 deep",
+        "20 deep",
+        "255 bytes",
+    ]);
+    assert_eq!(table.columns(), "");
+    table.write_plain(&[&deep(20)]);
+    table.assert_refused(&[]);
+}
+
+#[test]
+fn a_row_costs_no_memory_for_the_columns_that_it_lacks() {
+    let mut rows = Table::default().rows();
+    rows.push_in(None, 0, &plain(object(1900).to_string())).unwrap();
+    let before = rows.size_bytes();
+    (0..1000).for_each(|index| rows.push_in(None, 0, &plain(format!(r#"{{"f{index}":1}}"#))).unwrap());
+    assert!((8_000..64_000).contains(&(rows.size_bytes() - before)));
+}
+
+#[test]
+fn a_small_payload_cannot_make_a_huge_row() {
+    let array = |items: &str| avro(&[("a", &format!(r#"{{"type":"array","items":{items}}}"#))]);
+    let endless = [0xfe, 0xff, 0xff, 0xff, 0x7f, 0];
+    let symbols = array(&format!(r#"{{"type":"enum","name":"E","symbols":["{}"]}}"#, "A".repeat(200)));
+    let mut table = Table::default();
+    table.write(&[
+        framed(&array(r#""null""#), endless),
+        framed(&array(&avro_record("E", &[])), endless),
+        framed(&symbols, [&[0x80, 0x80, 0x10][..], &vec![0; (1 << 17) + 1]].concat()),
+    ]);
+    table.assert_refused(&["claims more than", "claims more than", "more than 16 MiB"]);
+    assert_eq!(table.columns(), "");
+}
+
+#[test]
+fn a_schema_that_unfolds_without_measure_is_refused() {
+    let doubled = |inner: String, level: usize| {
+        avro_record(&format!("T{level}"), &[("a", &inner), ("b", &format!("T{}", level - 1))])
+    };
+    let schema = parsed(Format::Avro, &(1..19).fold(avro_record("T0", &[]), doubled));
+    assert!(Table::default().rows().declare(&schema, FIRST_MESSAGE).unwrap_err().0.contains("more than 10000 fields"));
+}
+
+#[test]
+fn the_deepest_part_of_a_schema_is_json() {
+    let nested = |opening: &str, inner, closing: &str| format!("{}{inner}{}", opening.repeat(30), closing.repeat(30));
+    let messages: String =
+        (0..30).map(|level| format!("message T{level} {{ repeated T{} a = 1; }}", level + 1)).collect();
+    for schema in [
+        parsed(Format::Avro, &nested(r#"{"type":"array","items":"#, r#""int""#, "}")),
+        parsed(Format::Json, &nested(r#"{"items":"#, r#"{"type":"integer"}"#, "}")),
+        protobuf(&format!("T0 a = 1; {messages} message T30 {{}}")),
+    ] {
+        let mut rows = Table::default().rows();
+        rows.declare(&schema, FIRST_MESSAGE).unwrap();
+        assert_eq!(rows.schema().leaves()[0].primitive, Primitive::String);
+    }
+}
+
+#[test]
+fn a_value_that_no_reader_could_take_is_refused() {
+    let field = |kind| avro(&[("f", kind)]);
+    let mut table = Table::default();
+    table.write(&[
+        framed(&field(r#"{"type":"map","values":"int"}"#), b"\x06\x02a\0\x02b\0\x02a\0\0"),
+        framed(&field(r#"{"type":"bytes","logicalType":"decimal","precision":2}"#), [2, 100]),
+        encoded(&field(r#"{"type":"int","logicalType":"time-millis"}"#), r#"{"f":86400000}"#),
+        encoded(&field(r#"{"type":"long","logicalType":"timestamp-millis"}"#), r#"{"f":9223372036854775807}"#),
+        framed(&parsed(Format::Json, r#"{"type":"string","format":"date"}"#), r#""2026-02-30""#),
+    ]);
+    table.assert_refused(&["a key twice", "cannot hold", "cannot hold", "292,000 years", "cannot hold"]);
+}

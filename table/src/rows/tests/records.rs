@@ -1,0 +1,82 @@
+//! Modes, keys, headers, tombstones and times.
+
+use super::*;
+use crate::types::{Period, timestamp_micros};
+
+#[test]
+fn a_broken_record_among_json_is_bad_even_as_the_first() {
+    let mut table = Table::default();
+    assert_eq!(table.write_plain(&[r#"{"a":"#, r#"{"a":"x"}"#, "oops"]), json!([{"a": "x"}]));
+    assert_eq!(table.write_plain(&["", "[1]", "{a:1}", r#"{"a":"x"}}"#]), json!([]));
+    table.assert_refused(&["no JSON object", "no JSON object", "not valid JSON (at byte 1)", "not valid JSON"]);
+    assert_eq!(table.columns(), "a: string");
+}
+
+#[test]
+fn a_topic_of_bytes_stays_one_if_a_value_looks_like_json() {
+    let mut table = Table::default();
+    for value in ["{text", "", "12", r#"{"a"#, "{}"] {
+        assert_eq!(table.write_plain(&[value]), json!([{"_value": value}]));
+    }
+    assert_eq!(table.write_plain(&[r#"{"a":"x"}"#, "text"]), json!([{"a": "x"}, {"_value": "text"}]));
+}
+
+#[test]
+fn a_mode_overrides_what_the_values_look_like() {
+    let entries = [plain("text"), plain("{}"), encoded(&avro(&[("a", "int")]), r#"{"a":1}"#)];
+    let write = |mode| Table { mode, ..Table::default() }.write(&entries);
+    assert_eq!(write(Mode::Json), json!([{}, {"a": 1.0}]));
+    assert_eq!(write(Mode::Schema), json!([{"a": 1}]));
+    assert_eq!(write(Mode::Bytes), json!([{"_value": "text"}, {"_value": "{}"}, {"_value": "\u{2}"}]));
+}
+
+#[test]
+fn a_tombstone_is_a_row_in_every_mode() {
+    let mut entry = plain("");
+    let headers = vec![("h".into(), Some("v".into())), ("h".into(), None), (vec![0xff].into(), Some("\0".into()))];
+    entry.record = Record { key: Some("k".into()), value: None, headers, ..entry.record };
+    let headers = json!([{"key": "h", "value": "v"}, {"key": "h"}, {"key": r"\xff", "value": r"\x00"}]);
+    let row = json!({"_kafka_partition": 3, "_offset": 7, "_timestamp": 1000, "_key": "k", "_headers": headers, "_tombstone": true});
+    for mode in [Mode::Auto, Mode::Json, Mode::Schema, Mode::Bytes] {
+        assert_eq!(Table { mode, ..Table::default() }.write_whole(std::slice::from_ref(&entry))[0], row);
+    }
+}
+
+#[test]
+fn keys_are_readable_and_different_keys_stay_different() {
+    for (mut entry, key) in [
+        (plain("é\t1"), "é\t1"),
+        (plain(""), ""),
+        (plain([0xff]), r"\xff"),
+        (plain(r"\xff"), r"\x5c786666"),
+        (plain(42_i32.to_be_bytes()), r"\x0000002a"),
+        (encoded(&parsed(Format::Avro, r#""string""#), r#""a""#), "a"),
+        (encoded(&avro(&[("id", "int")]), r#"{"id":1}"#), r#"{"id":1}"#),
+    ] {
+        (entry.record.key, entry.key_schema) = (entry.record.value.take(), entry.value_schema.take());
+        assert_eq!(Table::default().write_whole(&[entry])[0][names::KEY], key);
+    }
+}
+
+#[test]
+fn periods_are_rounded_down_and_share_their_columns_and_a_wild_time_is_null() {
+    for (period, later) in [(Period::Hour, 9600), (Period::Day, 400), (Period::Month, 13), (Period::Year, 1)] {
+        let mut rows = Rows::new(&Schema::default(), &Mask::default(), Mode::Json);
+        for (timestamp, value) in
+            [(i64::MIN, "{}"), (i64::MAX, "{}"), (-1, "{}"), (-2, "{}"), (0, "bad"), (400 * 86_400_000, r#"{"a":[1]}"#)]
+        {
+            let mut entry = plain(value);
+            entry.record.timestamp = timestamp;
+            assert_eq!(
+                rows.push_in(timestamp_micros(timestamp).map(|micros| period.of(micros)), 0, &entry).is_err(),
+                value == "bad"
+            );
+        }
+        let (schema, batches) = (rows.schema(), rows.finish());
+        assert_eq!(
+            Vec::from_iter(batches.iter().map(|it| (it.period(), it.rows()))),
+            [(None, 3), (Some(-1), 1), (Some(later), 1)]
+        );
+        assert!(assembled(&schema, &batches[0]).iter().all(|row| row[names::TIMESTAMP].is_null()));
+    }
+}
