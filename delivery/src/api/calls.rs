@@ -64,10 +64,14 @@ pub async fn describe(client: &Client, name: &str) -> Result<Description, ApiErr
     call(client, Command::Describe { name: name.to_owned() }).await
 }
 
-/// Lists the tables whose topics the caller may read. Only those named in `with_files` come with their files; `None`
-/// names all.
-pub async fn tables(client: &Client, with_files: Option<Vec<String>>) -> Result<Vec<TableListing>, ApiError> {
-    call(client, Command::Tables { with_files }).await
+/// Names the tables whose topics the caller may read.
+pub async fn table_names(client: &Client) -> Result<Vec<String>, ApiError> {
+    call(client, Command::TableNames).await
+}
+
+/// Lists the tables whose topics the caller may read: `only` these, or else all.
+pub async fn tables(client: &Client, only: Option<Vec<String>>) -> Result<Vec<TableListing>, ApiError> {
+    call(client, Command::Tables { only }).await
 }
 
 async fn call<A: Serialize + DeserializeOwned + Send>(client: &Client, command: Command) -> Result<A, ApiError> {

@@ -28,8 +28,9 @@ pub(crate) enum Command {
     Describe {
         name: String,
     },
+    TableNames,
     Tables {
-        with_files: Option<Vec<String>>,
+        only: Option<Vec<String>>,
     },
     /// Asks for the node's own share of each delivery. Nodes send it to each other.
     Report,

@@ -12,7 +12,7 @@ mod command;
 mod description;
 mod tables;
 
-pub use calls::{ApiError, alter, create, delete, describe, list, pause, resume, tables};
+pub use calls::{ApiError, alter, create, delete, describe, list, pause, resume, table_names, tables};
 pub use command::{Alter, Changed, Create};
 pub(crate) use command::{Asked, Command};
 pub use description::{Counts, Description, Obstacle, PartitionProgress, Status};

@@ -23,7 +23,7 @@ pub struct TableVersion {
     pub metadata_url: String,
     /// Its columns.
     pub schema: Schema,
-    /// The URLs of its data files, if they were asked for, lie in a directory and need no reader of Iceberg.
+    /// The URLs of its data files, if they lie in a directory and need no reader of Iceberg.
     pub files: Option<Vec<String>>,
     /// The endpoint of its store, if that is S3.
     pub endpoint: Option<String>,

@@ -27,8 +27,10 @@ pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Co
         let message = "this broker does not know the command: use the `weir` of its release";
         return Err(refused(ErrorCode::InvalidRequest, message));
     };
-    let is_question =
-        matches!(command, Command::List | Command::Describe { .. } | Command::Tables { .. } | Command::Report);
+    let is_question = matches!(
+        command,
+        Command::List | Command::Describe { .. } | Command::TableNames | Command::Tables { .. } | Command::Report
+    );
     if !is_question && !caller.authorise(Operation::Alter, Resource::Cluster) {
         let message = format!("{} needs Alter on the cluster to change deliveries", caller.name());
         return Err(refused(ErrorCode::ClusterAuthorizationFailed, message));
@@ -40,7 +42,7 @@ pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Co
 pub(super) fn without_state(command: &Command) -> Option<Result<Vec<()>, Refused>> {
     match command {
         Command::Create(_) => None,
-        Command::List | Command::Tables { .. } | Command::Report => Some(Ok(Vec::new())),
+        Command::List | Command::TableNames | Command::Tables { .. } | Command::Report => Some(Ok(Vec::new())),
         Command::Alter(alter) => Some(Err(unknown(&alter.name, &[]))),
         Command::Pause { name }
         | Command::Resume { name }
@@ -70,11 +72,13 @@ impl Session {
             Command::Delete { name, purge } => encode(self.delete(&name, purge).await),
             Command::List => encode(self.list().await),
             Command::Describe { name } => encode(self.describe(&name).await),
-            Command::Tables { with_files } => {
+            Command::TableNames => {
                 let may_read = |topic: &str| self.caller.may(Operation::Read, Resource::Topic(topic));
-                encode(
-                    crate::tables::listing(&self.node, &may_read, with_files.as_deref()).await.map_err(Refused::from),
-                )
+                encode(crate::tables::names(&self.node, &may_read).await.map_err(Refused::from))
+            }
+            Command::Tables { only } => {
+                let may_read = |topic: &str| self.caller.may(Operation::Read, Resource::Topic(topic));
+                encode(crate::tables::listing(&self.node, &may_read, only.as_deref()).await.map_err(Refused::from))
             }
             Command::Report => {
                 let mut reports = self.board.reports();

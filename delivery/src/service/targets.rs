@@ -32,5 +32,10 @@ pub(super) fn check<'a>(
 
 /// The URL of the table or of the files.
 pub(super) fn place(node: &Node, definition: &Definition) -> Option<String> {
-    files::place(node, definition, &definition.settings(&*node.host).ok()?)
+    let settings = definition.settings(&*node.host).ok()?;
+    match &settings.target {
+        Target::Table(table) => tables::location(&node.state, table),
+        Target::Files(_) => files::place(node, definition, &settings),
+        Target::Http(_) | Target::Lambda(_) | Target::Search(_) => None,
+    }
 }

@@ -18,36 +18,45 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The most files that are named for one table.
 const MAX_FILES: usize = 50_000;
 
-/// Lists the tables whose topics may be read. Those in `with_files`, or else all, come with their files.
+/// Names the tables whose topics may be read. It asks no catalog and no store, so an absent one delays nothing.
+pub(crate) async fn names(node: &Node, may_read: MayRead<'_>) -> Result<Vec<String>, Halt> {
+    Ok(readable(node, may_read).await?.into_iter().map(|entry| entry.name).collect())
+}
+
+/// Lists the tables whose topics may be read: `only` these, or else all.
 pub(crate) async fn listing(
     node: &Arc<Node>,
     may_read: MayRead<'_>,
-    with_files: Option<&[String]>,
+    only: Option<&[String]>,
 ) -> Result<Vec<TableListing>, Halt> {
-    node.state.catch_up().await?;
-    let readable = Registered::all(&node.state)?.into_iter().filter(|entry| may_read(&entry.definition.topic));
-    let lookups: Vec<_> = readable.map(|entry| list(node, entry, with_files)).collect();
+    let mut entries = readable(node, may_read).await?;
+    entries.retain(|entry| only.is_none_or(|names| names.contains(&entry.name)));
+    let lookups: Vec<_> = entries.into_iter().map(|entry| list(node, entry)).collect();
     let found: Vec<_> = stream::iter(lookups).buffered(MAX_REQUESTS).collect().await;
     Ok(found.into_iter().flatten().collect())
 }
 
+async fn readable(node: &Node, may_read: MayRead<'_>) -> Result<Vec<Registered>, Halt> {
+    node.state.catch_up().await?;
+    Ok(Registered::all(&node.state)?.into_iter().filter(|entry| may_read(&entry.definition.topic)).collect())
+}
+
 /// `None` if the table was dropped.
-async fn list(node: &Arc<Node>, entry: Registered, with_files: Option<&[String]>) -> Option<TableListing> {
-    let needs_files = with_files.is_none_or(|names| names.contains(&entry.name));
-    let version = match tokio::time::timeout(TIMEOUT, version(node, &entry, needs_files)).await {
+async fn list(node: &Arc<Node>, entry: Registered) -> Option<TableListing> {
+    let version = match tokio::time::timeout(TIMEOUT, version(node, &entry)).await {
         Ok(version) => version.transpose()?.map_err(|halt| halt.to_string()),
         Err(_) => Err("its catalog or its store does not answer: try again later".to_owned()),
     };
     Some(TableListing { namespace: entry.namespace, name: entry.name, topic: entry.definition.topic, version })
 }
 
-async fn version(node: &Arc<Node>, entry: &Registered, needs_files: bool) -> Result<Option<TableVersion>, Halt> {
+async fn version(node: &Arc<Node>, entry: &Registered) -> Result<Option<TableVersion>, Halt> {
     let Some(loaded) = entry.load(node).await? else { return Ok(None) };
     let settings = entry.definition.settings(&*node.host)?;
     let store = Identity::of(&loaded).store(node, &settings)?;
     let is_in_s3 = store.folder.url().starts_with("s3:");
     let (endpoint, region) = is_in_s3.then(|| place::s3_address(node, &table_of(&settings).aws)).unzip();
-    let files = if needs_files && !is_in_s3 { plain_files(&store, &loaded.metadata).await? } else { None };
+    let files = if !is_in_s3 { plain_files(&store, &loaded.metadata).await? } else { None };
     Ok(Some(TableVersion {
         metadata_url: loaded.url,
         schema: loaded.metadata.schema().clone(),

@@ -28,8 +28,9 @@ mod upkeep;
 
 use std::sync::Arc;
 
-pub(crate) use self::listing::listing;
+pub(crate) use self::listing::{listing, names};
 pub(crate) use self::purge::purge;
+pub(crate) use self::register::location;
 use crate::halt::Halt;
 use crate::job::{Definition, Job, Node};
 use crate::settings::Settings;

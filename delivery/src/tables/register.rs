@@ -115,6 +115,11 @@ impl Registered {
     }
 }
 
+/// The URL of the table's folder, once the table is made.
+pub(crate) fn location(state: &State, table: &TableSettings) -> Option<String> {
+    Some(state.get::<Registered>(&key_of(table)).ok()??.identity?.location)
+}
+
 pub(super) fn key_of(table: &TableSettings) -> String {
     // The URL may hold a secret.
     let catalog = table.catalog.as_ref().map_or("own".to_owned(), |catalog| {

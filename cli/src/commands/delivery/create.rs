@@ -84,11 +84,10 @@ async fn watch(client: &Client, name: &str, target: &Target, latest: &mut Option
         if let Ok(delivery) = api::describe(client, name).await {
             let delivery = latest.insert(delivery);
             let has_advanced = delivery.counts != api::Counts::default();
+            let is_made = delivery.place.is_some() || !matches!(target, Target::Table(_));
             let is_decided = match delivery.status {
                 Status::Starting => false,
-                Status::Running if delivery.lag == Some(0) => {
-                    delivery.counts.records > 0 || exists(client, target).await
-                }
+                Status::Running if delivery.lag == Some(0) => is_made,
                 Status::Running => has_advanced && first_advance.get_or_insert_with(Instant::now).elapsed() >= GRACE,
                 Status::Waiting | Status::Paused | Status::Stopped => true,
             };
@@ -98,11 +97,4 @@ async fn watch(client: &Client, name: &str, target: &Target, latest: &mut Option
         }
         sleep(POLL).await;
     }
-}
-
-/// Whether the target is there without any record. Only a table has to be made first.
-async fn exists(client: &Client, target: &Target) -> bool {
-    let Target::Table(table) = target else { return true };
-    let tables = api::tables(client, Some(Vec::new())).await.unwrap_or_default();
-    tables.iter().any(|it| it.namespace == table.namespace && it.name == table.name && it.version.is_ok())
 }

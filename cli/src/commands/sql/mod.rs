@@ -85,17 +85,10 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
 /// Lists the tables that a query may mean, since DuckDB opens files for each view that is defined. A query that names
 /// none, such as `show tables`, gets all.
 async fn tables_for(client: &Client, query: Option<&str>) -> Result<Vec<TableListing>, ApiError> {
-    let mut named = Vec::new();
-    if let Some(query) = query {
-        let names = api::tables(client, Some(Vec::new())).await?.into_iter().map(|table| table.name);
-        named.extend(names.filter(|name| views::is_named_in(query, name)));
-    }
-    if named.is_empty() {
-        return api::tables(client, None).await;
-    }
-    let mut tables = api::tables(client, Some(named.clone())).await?;
-    tables.retain(|table| named.contains(&table.name));
-    Ok(tables)
+    let Some(query) = query else { return api::tables(client, None).await };
+    let mut names = api::table_names(client).await?;
+    names.retain(|name| views::is_named_in(query, name));
+    api::tables(client, Some(names).filter(|names| !names.is_empty())).await
 }
 
 /// Keeps the script of the views up to date. DuckDB can read only a plain file, so it cannot ask when it needs one.
