@@ -45,7 +45,7 @@ impl Courier {
     /// JSON may be many times as long as Avro.
     pub(super) fn prepare(&self, mut chunk: Chunk, max_bytes: usize) -> Stretch {
         let letters = std::mem::take(&mut chunk.letters);
-        let mut stretch = Stretch { items: Vec::new(), letters, filtered: 0, next: chunk.next };
+        let mut stretch = Stretch { items: Vec::new(), letters, filtered: 0, gap: chunk.gap, next: chunk.next };
         let (mut text, mut size_bytes) = (Vec::new(), 0);
         for (index, entry) in chunk.entries.iter().enumerate() {
             let at = chunk.position_at(entry.record.offset);

@@ -11,7 +11,7 @@ use tokio::task::{JoinError, JoinSet};
 use weir_client::timestamp::now_ms;
 
 use super::courier::Courier;
-use super::lane::{Done, Schedule};
+use super::lane::{Done, Schedule, Task};
 use crate::halt::Halt;
 use crate::job::Job;
 use crate::position::Positions;
@@ -32,6 +32,8 @@ pub(super) struct Driver {
     source: Source,
     lanes: Schedule,
     tasks: JoinSet<Finished>,
+    /// The tasks that are calls. Letters take no turn, since they may wait for long.
+    calls: usize,
     next_shortage: Instant,
 }
 
@@ -39,7 +41,15 @@ impl Driver {
     pub(super) async fn open(job: &Arc<Job>) -> Result<Self, Halt> {
         let (courier, positions) = (Arc::new(Courier::open(job).await?), job.positions());
         let (lanes, source) = (Schedule::new(&positions, courier.settings()), Source::open(job, positions));
-        Ok(Self { job: job.clone(), courier, source, lanes, tasks: JoinSet::new(), next_shortage: Instant::now() })
+        Ok(Self {
+            job: job.clone(),
+            courier,
+            source,
+            lanes,
+            tasks: JoinSet::new(),
+            calls: 0,
+            next_shortage: Instant::now(),
+        })
     }
 
     pub(super) async fn run(mut self) -> Result<(), Halt> {
@@ -70,11 +80,12 @@ impl Driver {
         let (now, answer_bytes) = (Instant::now(), MIN_ANSWER_BYTES.max(self.job.memory.bytes() / 4));
         let turns =
             self.courier.settings().max_calls.min(self.job.partitions.len()).min(answer_bytes / MIN_ANSWER_BYTES);
-        while self.tasks.len() < turns {
+        while self.calls < turns {
             let Some((partition, task)) = self.lanes.next_task(now, now_ms()) else {
                 let shortage = self.relieve(now);
                 return shortage.into_iter().chain(self.lanes.next_deadline()).min();
             };
+            self.calls += usize::from(matches!(task, Task::Call(_)));
             let courier = self.courier.clone();
             self.tasks.spawn(async move { (partition, courier.perform(task, answer_bytes / turns).await) });
             self.follow(now, partition);
@@ -117,6 +128,7 @@ impl Driver {
             // The threads are stopping, and drop this run too.
             Err(Err(_)) => return Ok(()),
         };
+        self.calls -= usize::from(matches!(done, Done::Called(_)));
         let now = Instant::now();
         self.lanes.update(now, partition, |lane| {
             lane.on_done(now, fastrand::f64(), done);

@@ -35,6 +35,8 @@ pub(super) struct Stretch {
     pub(super) letters: Vec<Letter>,
     /// The number of records that the target is not to get.
     pub(super) filtered: u64,
+    /// The number of offsets that were deleted before they were read.
+    pub(super) gap: u64,
     pub(super) next: Position,
 }
 

@@ -104,6 +104,7 @@ impl Lane {
         let seen = self.seen;
         stretch.letters.into_iter().filter(|letter| letter.offset() >= seen).for_each(|letter| self.post(letter));
         self.counts.filtered += stretch.filtered.min((stretch.next.offset - seen).try_into().unwrap_or(0));
+        self.counts.skipped += stretch.gap;
         for item in stretch.items {
             self.size_bytes += item.size_bytes;
             self.queue.push_back(Queued { item, arrived: now, attempts: 0, ends_batch: false });

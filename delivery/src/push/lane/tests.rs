@@ -27,7 +27,7 @@ fn at(offset: i64) -> Position {
 fn stretch(offsets: Range<i64>, text_bytes: usize) -> Stretch {
     let record = |offset| Record { offset, timestamp: 0, key: None, value: None, headers: Vec::new() };
     let items = offsets.clone().map(|offset| Item::new(at(offset), &record(offset), &vec![0; text_bytes])).collect();
-    Stretch { items, letters: Vec::new(), filtered: 0, next: at(offsets.end) }
+    Stretch { items, letters: Vec::new(), filtered: 0, gap: 0, next: at(offsets.end) }
 }
 
 fn halt() -> Halt {
