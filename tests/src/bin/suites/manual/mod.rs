@@ -11,7 +11,7 @@ mod transcript;
 
 use std::fs;
 use std::path::Path;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use tempfile::TempDir;
 
@@ -58,10 +58,11 @@ fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let documentation = Documentation::read()?;
     let one_broker = read_transcript("one-broker.txt", &documentation)?;
     let web = read_transcript("web.txt", &documentation)?;
+    let deliveries = read_transcript("deliveries.txt", &documentation)?;
     let cluster = read_transcript("cluster.txt", &documentation)?;
     let secured = read_transcript("secured.txt", &documentation)?;
     let serverless = read_transcript("serverless.txt", &documentation)?;
-    compare(&documentation, &[&one_broker[..], &web, &cluster, &secured, &serverless], verdict);
+    compare(&documentation, &[&one_broker[..], &web, &deliveries, &cluster, &secured, &serverless], verdict);
 
     let certificates = Certificates::make(&dir.join("certificates"))?;
     let mut session = Session::new(&dir.join("weir"), ports::free_ports()?, &certificates)?;
@@ -69,13 +70,21 @@ fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     verdict.check("commands do at Weir what the documentation says", &session.run(&one_broker)?);
     drop(session);
 
-    let [port, ssl_port, web_port] = ports::free_ports()?;
-    let mut session = Session::new(&dir.join("web"), [port, ssl_port], &certificates)?;
-    let listener = format!("web.listener={}", session.web.insert(format!("127.0.0.1:{web_port}")));
-    let settings = [&SETTINGS[..], &[&listener, "web.security.listener.name=PLAINTEXT"]].concat();
-    session.nodes.start_one(&certificates, &settings)?;
-    verdict.check("schemas and HTTP work as the documentation says", &session.run(&web)?);
-    drop(session);
+    for (name, steps, claim) in [
+        ("web", &web, "schemas and HTTP work as the documentation says"),
+        ("deliveries", &deliveries, "deliveries and SQL work as the documentation says"),
+    ] {
+        if name == "deliveries" && Command::new("duckdb").arg("-version").output().is_err() {
+            println!("manual: skipped: DuckDB is not installed");
+            continue;
+        }
+        let [port, ssl_port, web_port] = ports::free_ports()?;
+        let mut session = Session::new(&dir.join(name), [port, ssl_port], &certificates)?;
+        let listener = format!("web.listener={}", session.web.insert(format!("127.0.0.1:{web_port}")));
+        let settings = [&SETTINGS[..], &[&listener, "web.security.listener.name=PLAINTEXT"]].concat();
+        session.nodes.start_one(&certificates, &settings)?;
+        verdict.check(claim, &session.run(steps)?);
+    }
 
     let mut session = Session::new(&dir.join("cluster"), ports::free_ports()?, &certificates)?;
     session.nodes.configure_four()?;
@@ -102,6 +111,8 @@ fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let kafka = ApacheKafka::start(options)?;
     let mut session = Session::new(&dir.join("apache-kafka"), [kafka.options().port, ssl_port], &certificates)?;
     verdict.check("commands do at Apache Kafka what the documentation says", &session.run(&one_broker)?);
+    let refused = transcript::parse("+ ! weir delivery list\ndeliveries need brokers of Weir")?;
+    verdict.check("a command that needs Weir says so at Apache Kafka", &session.run(&refused)?);
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use weir_tests::process::output_of;
 use super::transcript::with_single_blanks;
 
 /// Pages whose commands are run.
-const PAGES: [&str; 22] = [
+const PAGES: &[&str] = &[
     "README.md",
     "docs/commands.md",
     "docs/operations.md",
@@ -37,6 +37,13 @@ const PAGES: [&str; 22] = [
     "docs/formats.md",
     "docs/validation.md",
     "docs/http.md",
+    "docs/deliveries.md",
+    "docs/filters.md",
+    "docs/tables.md",
+    "docs/sql.md",
+    "docs/files.md",
+    "docs/functions.md",
+    "docs/opensearch.md",
 ];
 
 /// A command that a reader can copy.
