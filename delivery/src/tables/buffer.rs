@@ -112,5 +112,5 @@ pub(super) fn new_rows(schema: &Schema, settings: &Settings) -> Rows {
         Columns::Schema => Mode::Schema,
         Columns::Bytes => Mode::Bytes,
     };
-    Rows::new(schema, &settings.mask, mode, None)
+    Rows::new(schema, &settings.mask, mode)
 }

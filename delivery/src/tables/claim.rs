@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use weir_schema::Format;
 use weir_table::iceberg::metadata::{Metadata, NewTable, PartitionSpec};
 use weir_table::iceberg::snapshot::Change;
+use weir_table::iceberg::update::Commit;
 use weir_table::types::{Period, Schema};
 
 use super::buffer::new_rows;
@@ -13,7 +15,7 @@ use super::table::{Outcome, Table, dropped};
 use crate::halt::Halt;
 use crate::job::{DEFINITIONS, Definition, Job, Node};
 use crate::place::{self, Access};
-use crate::settings::{PartitionBy, Settings, TableSettings, Target};
+use crate::settings::{Columns, PartitionBy, Settings, TableSettings, Target};
 
 /// Finds the reasons why [`claim`] would fail, and changes nothing.
 pub(super) async fn check(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<(), Halt> {
@@ -78,7 +80,30 @@ pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
     };
     let is_ours = seen.is_of(definition)
         || table.commit_unclaimed(&table.last_seen(), Change::default(), &take_over).await? == Outcome::Landed;
+    if is_ours && seen.sequence == 0 {
+        declare(&table).await?;
+    }
     Ok(is_ours.then_some(table))
+}
+
+/// Gives an empty table the columns of the topic's latest schema, so that queries work before the first record. If that
+/// fails, the records bring their columns.
+async fn declare(table: &Table) -> Result<(), Halt> {
+    let (job, base) = (&table.job, table.last_seen());
+    if matches!(table.settings().columns, Columns::Json | Columns::Bytes) {
+        return Ok(());
+    }
+    let mut rows = new_rows(base.schema(), &job.settings);
+    if let Ok(schema) = job.node.schemas.latest(&*job.caller, &format!("{}-value", job.definition.topic)).await
+        // Only a record tells which message of a Protobuf file the topic holds.
+        && schema.format() != Format::Protobuf
+        && rows.declare(&schema, &[]).is_ok()
+        && let Ok(united) = base.schema().union(&rows.schema(), base.last_column_id)
+        && united != *base.schema()
+    {
+        let _ = table.catalog.commit(&Commit::of_schema(&base, united)).await?;
+    }
+    Ok(())
 }
 
 /// Returns the ledger of the table that the catalog has, if the delivery of `entry` may continue it.

@@ -4,8 +4,9 @@ use std::collections::{HashMap, HashSet};
 
 use super::metadata::{MAIN, Metadata, Snapshot};
 
-/// Limits of the main branch's history. Each commit writes all of it again.
-pub(super) const MAX_SNAPSHOTS: usize = 200;
+/// The most snapshots that the main branch keeps. Each commit writes all of them again.
+pub const MAX_SNAPSHOTS: usize = 200;
+/// The same for their summaries, which grow with the topic's partitions.
 const MAX_SUMMARY_BYTES: usize = 1 << 20;
 /// The life of a snapshot outside all branches, as in Java. Its writer may have staged it, to publish it later.
 const STAGED_MS: i64 = 5 * 86_400_000;

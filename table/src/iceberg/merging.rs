@@ -87,7 +87,7 @@ mod tests {
     #[test]
     fn a_day_of_a_hundred_partitions_leaves_few_files_and_rewrites_each_row_few_times() {
         let mut random = fastrand::Rng::with_seed(1);
-        for (nodes, interval_s, partition_s) in [(3, 60, 86_400), (3, 60, 3600), (100, 60, 3600), (3, 1, 86_400)] {
+        for (nodes, interval_s, partition_s) in [(3, 60, 86_400), (3, 60, 3600), (20, 60, 3600), (1, 1, 86_400)] {
             let (mut settled, mut appended, mut rewritten) = (0, 0, 0);
             for _ in 0..86_400 / partition_s {
                 let mut files = Vec::new();

@@ -17,6 +17,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::time::sleep;
+use weir_table::iceberg::history::MAX_SNAPSHOTS;
 
 use self::survey::Survey;
 use self::sweep::Sweeper;
@@ -36,10 +37,23 @@ const MAX_SILENT_FAILURES: u32 = 2;
 /// Ends only with a final halt.
 pub(super) async fn run(table: &Table) -> Halt {
     if !table.job.partitions.contains(&PARTITION) {
-        return std::future::pending().await;
+        return stand_by(table).await;
     }
     let Err(halt) = tokio::try_join!(keep_merging(table), keep_cleaning(table));
     halt
+}
+
+/// Bounds the metadata while the job with the upkeep cannot run. That job later finds the files as orphans.
+async fn stand_by(table: &Table) -> Halt {
+    loop {
+        sleep(table.settings().interval * INTERVALS_PER_EXPIRY).await;
+        if table.last_seen().snapshots.len() > 2 * MAX_SNAPSHOTS
+            && let Err(halt) = expire::once(table).await
+            && halt.is_final
+        {
+            return halt;
+        }
+    }
 }
 
 async fn keep_merging(table: &Table) -> Result<Infallible, Halt> {

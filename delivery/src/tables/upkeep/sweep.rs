@@ -108,6 +108,9 @@ async fn remove_used(store: &Store, table: &Metadata, files: &mut Files) -> Resu
     let mut keep = |url: &str| {
         if let Some(name) = store.folder.name_of(url) {
             files.remove(name);
+        } else if let Some((_, file)) = url.rsplit_once('/') {
+            // Another engine may know the folder by another address.
+            files.remove(&format!("data/{file}"));
         }
     };
     table.metadata_log.iter().for_each(|earlier| keep(&earlier.metadata_file));

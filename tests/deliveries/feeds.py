@@ -1,0 +1,64 @@
+"""A topic of numbered records, and the table that must hold each of them once."""
+
+import json
+from pathlib import Path
+
+import rig
+from harness import eventually
+
+
+class Feed:
+    def __init__(self, cluster, partitions=2, s3=None):
+        self.cluster, self.partitions, self.s3, self.count = cluster, partitions, s3, 0
+        self.topic = cluster.topic(partitions=partitions)
+        self.name = self.topic.replace("-", "_")
+
+    def command(self, verb, *options, check=True):
+        return self.cluster.weir("delivery", verb, self.topic, *options, check=check)
+
+    def create(self, *options, interval="1s", check=True):
+        return self.command("create", "--table", "--interval", interval, "--wait", "0s", *options, check=check)
+
+    def write(self, count=None, time_of=lambda _: 0, **fields):
+        """Writes records in turn to all partitions; by default one to each, with the present time."""
+        numbers = range(self.count, self.count + (count or self.partitions))
+        records = [{"value": json.dumps({"id": n, **fields}), "partition": n % self.partitions, "timestamp": time_of(n)} for n in numbers]
+        self.cluster.produce(self.topic, records, {"enable.idempotence": len(self.cluster.nodes) > 1})
+        self.count = numbers.stop
+
+    def table(self):
+        running = [node.id for node in self.cluster.nodes.values() if node.process.poll() is None]
+        return rig.table(self.cluster, self.name, self.s3, running[0])
+
+    def total(self, what="records"):
+        snapshot = self.table().current_snapshot()
+        return int(snapshot.summary[f"total-{what}"]) if snapshot else 0
+
+    def wait(self):
+        eventually(lambda: self.total() >= self.count)
+
+    def verify(self):
+        """Waits for all records, and lets both readers check that each is there once."""
+        self.wait()
+        table, expected = eventually(self.table), list(range(self.count))
+        assert sorted(table.scan(selected_fields=("id",)).to_arrow()["id"].to_pylist()) == expected
+        assert [n for (n,) in eventually(lambda: self.query("SELECT id FROM t ORDER BY id"))] == expected
+
+    def query(self, sql):
+        with rig.duckdb(self.s3) as connection:
+            return connection.execute(f"WITH t AS (FROM iceberg_scan('{self.table().metadata_location}')) {sql}").fetchall()
+
+    def folder(self):
+        return local(self.table().location())
+
+    def shows(self, *words):
+        def attempt():
+            text = self.command("describe", "-o", "json")
+            assert all(word in text for word in words), text
+            return True
+
+        eventually(attempt)
+
+
+def local(url):
+    return Path(url.removeprefix("file://"))
