@@ -62,7 +62,7 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
         Settings::parse(&created.name, topic.as_ref().unwrap_or(&name), &options).map_err(CommandError::Usage)?;
     let mut latest = None;
     // The delivery exists, however the wait ends.
-    let _ = timeout(wait, watch(&client, &created.name, &settings.target, &mut latest)).await;
+    let _ = timeout(wait, watch(&client, &created.name, &settings, &mut latest)).await;
     if let Some(delivery) = &latest {
         let records = if settings.from == Start::End { "new records" } else { "the records" };
         tell(&format!("{records} of topic {} go to {}", delivery.topic, shown::destination(delivery)))?;
@@ -77,18 +77,23 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
 }
 
 /// Keeps `latest` up to date until the delivery has shown that it works, or that it does not.
-async fn watch(client: &Client, name: &str, target: &Target, latest: &mut Option<Description>) {
+async fn watch(client: &Client, name: &str, settings: &Settings, latest: &mut Option<Description>) {
     let mut first_advance = None;
     loop {
         // Another node may answer, which has not heard of the delivery yet.
         if let Ok(delivery) = api::describe(client, name).await {
             let delivery = latest.insert(delivery);
-            let has_advanced = delivery.counts != api::Counts::default();
-            let is_made = delivery.place.is_some() || !matches!(target, Target::Table(_));
+            let is_made = delivery.place.is_some() || !matches!(settings.target, Target::Table(_));
+            let is_at_end = is_made && delivery.lag == Some(0);
+            // Files are published and counted a moment after their positions are stored.
+            let has_counted = delivery.counts != api::Counts::default();
+            let is_idle = settings.from == Start::End || delivery.partitions.iter().all(|it| it.offset == 0);
             let is_decided = match delivery.status {
-                Status::Starting => false,
-                Status::Running if delivery.lag == Some(0) => is_made,
-                Status::Running => has_advanced && first_advance.get_or_insert_with(Instant::now).elapsed() >= GRACE,
+                Status::Running if is_at_end && (has_counted || is_idle) => true,
+                Status::Running if is_at_end || has_counted => {
+                    first_advance.get_or_insert_with(Instant::now).elapsed() >= GRACE
+                }
+                Status::Starting | Status::Running => false,
                 Status::Waiting | Status::Paused | Status::Stopped => true,
             };
             if is_decided {
