@@ -13,7 +13,7 @@ KEY_ID, SECRET_KEY, REGION = "AKIDTEST", "hunter2/key", "eu-west-1"
 
 def deliver(cluster, records, *options, partitions=1):
     """Fills a new topic, creates its delivery from the beginning, and returns the name of both."""
-    name = cluster.topic("push", partitions)
+    name = cluster.topic("push", partitions, {"retention.ms": -1})
     # Records of one batch are read together.
     cluster.produce(name, records, {"linger.ms": 1000})
     cluster.weir("delivery", "create", name, "--from", "beginning", *options)

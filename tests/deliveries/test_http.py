@@ -151,7 +151,8 @@ def test_a_record_beyond_the_age_is_set_aside_without_a_call(laptop, endpoint):
 def test_partitions_are_called_in_parallel_up_to_the_limit(laptop, endpoint):
     is_open, sent = threading.Event(), [{"value": "a", "partition": n % 5} for n in range(10)]
     endpoint.answer = lambda _: is_open.wait(PATIENCE_S) and OK
-    name = deliver(laptop, sent, "--http", endpoint.url, "--max-calls=3", "--batch-records=1", "--call-timeout=900s", partitions=5)
+    name = deliver(laptop, [], "--http", endpoint.url, "--max-calls=3", "--batch-records=1", "--call-timeout=900s", partitions=5)
+    laptop.produce(name, sent)
     received(endpoint, 3)
     shows(laptop, name, "running")
     assert [record["offset"] for record in received(endpoint, 3)] == [0, 0, 0]
