@@ -11,7 +11,16 @@ import threading
 from base64 import b64decode, b64encode
 
 import pytest
-from calls import REGION, assert_sigv4, aws_options, deliver, has_letters, letters, settled, shows
+from calls import (
+    REGION,
+    assert_sigv4,
+    aws_options,
+    deliver,
+    has_letters,
+    letters,
+    settled,
+    shows,
+)
 from harness import PATIENCE_S, eventually
 from programs import CACHE, Program
 from rig import register, secret_file

@@ -9,7 +9,15 @@ from base64 import b64encode
 from hashlib import sha256
 
 import pytest
-from calls import assert_sigv4, aws_options, deliver, has_letters, letters, settled, shows
+from calls import (
+    assert_sigv4,
+    aws_options,
+    deliver,
+    has_letters,
+    letters,
+    settled,
+    shows,
+)
 from harness import eventually, unique
 from mocks import Call
 from programs import CACHE, Program

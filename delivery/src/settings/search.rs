@@ -16,8 +16,13 @@ pub(super) const SECTION: Section = Section {
             SEARCH,
             "The index, such as orders-{yyyy}.{MM}; by default the topic's name",
         ),
-        Flag::new("id", Takes::Choice(&["key", "offset"]), SEARCH, "A document for each key, or for each record")
-            .fixed(),
+        Flag::new(
+            "id",
+            Takes::Choice(&["key", "offset"]),
+            SEARCH,
+            "A document for each key, or for each record; by default key, unless the index has a time",
+        )
+        .fixed(),
         Flag::new("basic-user", Takes::One("NAME"), SEARCH, "Log in to the index as this user"),
         Flag::new("basic-password-file", Takes::Secret, SEARCH, "The password of that user"),
         Flag::new("api-key-file", Takes::Secret, SEARCH, "Log in with this API key of Elasticsearch"),
