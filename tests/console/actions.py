@@ -8,7 +8,7 @@ import scenes
 
 @dataclass(frozen=True)
 class Case:
-    """NAME in a text stands for the one name of the case's topic, group, subject or user."""
+    """NAME in a text stands for the one name of the case's topic, group, subject or user; URL for a closed port."""
 
     # Takes the cluster and the name. Its result is kept until the case ends.
     prepare: Callable
@@ -58,6 +58,16 @@ def dead_letter(cluster, name):
     scenes.queue_with_dead_letters(cluster, name, ["one"])
 
 
+def delivery(cluster, name):
+    topic(cluster, name)
+    scenes.delivery(cluster, name, name)
+
+
+def paused_delivery(cluster, name):
+    delivery(cluster, name)
+    cluster.weir("delivery", "pause", name)
+
+
 def transaction(cluster, name):
     topic(cluster, name)
     return scenes.open_transaction(cluster, name, name)
@@ -72,10 +82,13 @@ user = command("weir user create NAME")
 RECORDS = "weir consume NAME --from earliest --exit-at-end"
 TOPICS = "weir topic list NAME"
 GROUPS = "weir group list NAME"
+DELIVERY = "weir delivery describe NAME -o json | grep -Eo '\"(name|paused|window)\"' || true"
 SUBJECTS = "weir schema list NAME"
 USERS = "weir user list"
 ACLS = "weir acl list NAME"
 QUOTAS = "weir quota list --for-user NAME"
+# An owner also writes dead letters.
+OF_OWNER = "Topic(Read) Topic(Write) Topic(Create)"
 QUOTA = "for-user=NAME&quota=producer_byte_rate"
 PASSWORD = "password=a-new-password&again=a-new-password"
 LOGIN = "WEIR_PASSWORD=a-new-password weir topic list --user NAME; echo $?"
@@ -100,6 +113,11 @@ CASES = {
     "transactions/{transaction}/abort": Case(
         transaction, "", "weir transaction list NAME | awk '/Ongoing/ { print $1 }'", destroys=True
     ),
+    "new-delivery": Case(topic, "topic=NAME&target=http&http=URL", DELIVERY, OF_OWNER),
+    "deliveries/{delivery}/alter": Case(delivery, "window=1s", DELIVERY, OF_OWNER),
+    "deliveries/{delivery}/pause": Case(delivery, "", DELIVERY, "Topic(Read)"),
+    "deliveries/{delivery}/resume": Case(paused_delivery, "", DELIVERY, "Topic(Read)"),
+    "deliveries/{delivery}/delete": Case(delivery, "", DELIVERY, "Topic(Read)", destroys=True),
     "new-schema": Case(nothing, 'subject=NAME&schema="int"', SUBJECTS, "Subject(Write)"),
     "compatibility": Case(nothing, "level=none", "weir schema config"),
     "schemas/{subject}/compatibility": Case(subject, "level=full", "weir schema config NAME"),

@@ -83,6 +83,12 @@ def slow_move(cluster, topic):
     cluster.settle()
 
 
+def delivery(cluster, name, topic, *options):
+    """Creates a delivery to an endpoint that is away. It begins at the topic's end."""
+    cluster.weir("delivery", "create", name, "--topic", topic, "--http", cluster.closed_url, "--wait", "0s", *options)
+    cluster.settle()
+
+
 @contextmanager
 def one_of_each(cluster, name):
     """Makes something for every view to show, and yields the names for `Route.address`. Each begins with `name`."""
@@ -92,6 +98,7 @@ def one_of_each(cluster, name):
     commit(cluster, name, name, [0, 0, 0])
     for schema in ('"int"', '"long"'):
         register(cluster, f"{name}-value", schema)
+    delivery(cluster, name, name)
     producer = open_transaction(cluster, name, name)
     cluster.settle()
     user = cluster.admin.name if cluster.admin else "ANONYMOUS"

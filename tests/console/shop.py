@@ -40,6 +40,7 @@ NAMES = {
     "offset": 1,
     "group": "billing",
     "queue": "emails",
+    "delivery": "parcel-tracking",
     "transaction": "invoicing-1",
     "subject": "payments-value",
     "broker": 1,
@@ -57,6 +58,7 @@ VARIANTS = {
     "records-search": "topics/orders/records?field=city%3DOslo",
     "records-live": "topics/orders/records?order=live",
     "new-topic": "new-topic?name=reviews&partitions=6",
+    "new-delivery": "new-delivery?topic=payments&interval=5m",
     "topics-topic-trim": "topics/orders/trim?before=5",
     "groups-group-reset": "groups/nightly-export/reset?to=latest",
     "groups-group-delete": "groups/nightly-export/delete",
@@ -148,6 +150,8 @@ class Shop:
         cluster.produce("emails", mails[4:])
         scenes.receive(cluster, "emails")
         scenes.commit(cluster, "nightly-export", "orders", [2] * 6)
+        cluster.weir("delivery", "create", "orders", "--table", "--wait", "0s")
+        scenes.delivery(cluster, "parcel-tracking", "shipments", "--from", "beginning")
         self.invoicing = scenes.open_transaction(cluster, "invoicing-1", "invoices")
         cluster.weir("produce", "orders", "-v", "{}", user=self.users["analytics"], check=False)
         cluster.weir("produce", "payments", "-v", "12.50 EUR", user=self.users["checkout"], check=False)

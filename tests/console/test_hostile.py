@@ -55,6 +55,7 @@ def cluster(module_cluster):
     cluster.weir("topic", "create", TOPIC)
     write_records(cluster)
     be_refused(cluster)
+    scenes.delivery(cluster, TOPIC, TOPIC, "--filter", json.dumps({"value": {HOSTILE: [LONG[:2000]]}}, ensure_ascii=False))
     for group in ("..", LONG):
         scenes.commit(cluster, group, TOPIC, [1])
     producer = scenes.open_transaction(cluster, HOSTILE, TOPIC, HOSTILE)
@@ -138,7 +139,7 @@ def test_markup_is_shown_as_text(cluster, path):
 @pytest.mark.parametrize("route", ROUTES, ids=str)
 def test_hostile_texts_in_an_address_or_a_field_stay_harmless(cluster, route):
     visitor = cluster.visitor()
-    names = all_called(HOSTILE, topic=TOPIC, queue=QUEUE, subject=SUBJECT, user="admin")
+    names = all_called(HOSTILE, topic=TOPIC, queue=QUEUE, delivery=TOPIC, subject=SUBJECT, user="admin")
     pages = [visitor.get(route.address(names))]
     send = visitor.preview if route.kind == "Action" else visitor.get
     for text in (HOSTILE, "-9223372036854775808"):

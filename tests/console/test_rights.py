@@ -101,8 +101,8 @@ def test_a_view_needs_its_right_and_no_other(cluster, names, view):
         refused = with_all_but(cluster, needed[0]).get(address)
         assert refused.status == 403 and view.operation in refused, refused
     page = with_only(cluster, *needed).get(address)
-    # Another user's client looks like one that does not exist.
-    assert page.status == (404 if "{client}" in view.path else 200), page
+    # Another user's client, or the delivery of a hidden topic, looks like one that does not exist.
+    assert page.status == (404 if view.path.endswith(("{client}", "{delivery}")) else 200), page
     assert signed_in(cluster, cluster.admin).act(address).status == 405
 
 
@@ -133,7 +133,9 @@ def test_a_user_with_one_topic_sees_no_other_name(cluster, names, route):
         assert page.status < 500 and "secret" not in page.html, page
 
 
-@pytest.mark.parametrize("path", ["topics", "topics/own", "groups", "groups/own", "queues", "transactions", "clients", "schemas"])
+@pytest.mark.parametrize(
+    "path", ["topics", "topics/own", "groups", "groups/own", "queues", "deliveries", "transactions", "clients", "schemas"]
+)
 def test_the_administrator_sees_the_other_names(cluster, names, path):
     eventually(lambda: "secret" in signed_in(cluster, cluster.admin).get(path))
 
@@ -141,7 +143,8 @@ def test_the_administrator_sees_the_other_names(cluster, names, path):
 @pytest.mark.parametrize("action", ACTIONS, ids=str)
 def test_an_action_has_an_effect_only_with_its_right(cluster, action):
     case, name = CASES[action.path], unique("own")
-    address, fields = action.address(all_called(name)), dict(parse_qsl(case.fields.replace("NAME", name)))
+    address = action.address(all_called(name))
+    fields = dict(parse_qsl(case.fields.replace("NAME", name).replace("URL", cluster.closed_url)))
     needed = rights(action, case.needs)
     holder, lacking = with_only(cluster, *needed), [with_all_but(cluster, right) for right in needed[:2]]
     _kept = case.prepare(cluster, name)
