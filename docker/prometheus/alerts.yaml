@@ -293,3 +293,43 @@ groups:
         annotations:
           summary: "{{ $labels.limit }} keeps slowing down or refusing clients of {{ $labels.job }}"
           description: "`weir cluster usage` names them. Raise the limit with `weir config set brokers`; for a limit of one partition, more partitions help too."
+
+      - alert: WeirDeliveryStopped
+        expr: max by (job, delivery) (weir_delivery_state{state="stopped"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} has stopped"
+          description: "It goes on only after a command. `weir delivery describe {{ $labels.delivery }}` has the cause and the way out."
+
+      - alert: WeirDeliveryWaits
+        expr: max by (job, delivery) (weir_delivery_state{state="waiting"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} keeps trying again"
+          description: "A service is away or refuses. `weir delivery describe {{ $labels.delivery }}` names it. Retention waits only for delivery.retention.hold.ms."
+
+      - alert: WeirDeliveryFallsBehind
+        expr: |
+          sum by (job, delivery) (min_over_time(weir_delivery_lag[1h]))
+            > sum by (job, delivery) (min_over_time(weir_delivery_lag[2h])) + 100000
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} falls behind"
+          description: "Records come faster than its target takes them. `weir delivery describe {{ $labels.delivery }}` shows the partitions that lag."
+
+      - alert: WeirDeliveryDeadLetters
+        expr: sum by (job, delivery) (increase(weir_delivery_dead_letters_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} sets records aside"
+          description: "`weir delivery describe {{ $labels.delivery }}` names the topic that has them, with their causes."
+
+      - alert: WeirDeliveryGap
+        expr: sum by (job, delivery) (increase(weir_delivery_gap_offsets_total[1h])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} has missed records"
+          description: "They were deleted before it read them. Raise the topic's retention, or delivery.retention.hold.ms."

@@ -1,11 +1,13 @@
 //! Features that the cluster finalizes by itself.
 
+use uuid::Uuid;
 use weir_controller::decide::{
     AlterConfigsRequest, FeatureUpdate, FeatureUpdateType, ResourceConfigValues, UpdateFeaturesRequest, bucket_feature,
     first_feature_levels, pending_features,
 };
-use weir_controller::image::{BUCKET_VERSION_FEATURE, ConfigResource, MetadataImage};
+use weir_controller::image::{BUCKET_VERSION_FEATURE, ConfigResource, DELIVERY_VERSION_FEATURE, MetadataImage};
 use weir_controller::record::{BrokerFeature, MetadataRecord};
+use weir_protocol::private_api::DELIVERIES_TOPIC;
 
 use crate::decide::cluster::{Cluster, decided, registration};
 use FeatureUpdateType::{SafeDowngrade, UnsafeDowngrade, Upgrade};
@@ -144,4 +146,17 @@ fn the_feature_of_the_bucket_waits_for_a_broker_with_one_and_can_be_held_before(
         cluster.apply(broker);
         assert_eq!(pending(&cluster).concat(), if is_held { "" } else { "weir.bucket.version=1" });
     }
+}
+
+#[test]
+fn the_feature_of_deliveries_comes_only_on_request_and_adopts_no_topic_of_a_user() {
+    let mut cluster = Cluster::of(&[1]).with_topic(DELIVERIES_TOPIC, Uuid::from_u128(77), &[&[1]]);
+    cluster.defaults.supported_features.insert(DELIVERY_VERSION_FEATURE.into(), (0, 1));
+    cluster.defaults.automatic_features.insert(DELIVERY_VERSION_FEATURE.into());
+    let (mut broker, name) = (registration(1, None, false), DELIVERY_VERSION_FEATURE.into());
+    broker.features.push(BrokerFeature { name, min_supported_level: 0, max_supported_level: 1 });
+    cluster.apply(broker);
+    assert!(pending(&cluster).is_empty());
+    let refusal = decided!(cluster, UpdateFeatures(request(DELIVERY_VERSION_FEATURE, 1, Upgrade))).1.unwrap_err();
+    assert!(refusal.message.unwrap().contains("Delete it first") && !cluster.image.has_deliveries());
 }

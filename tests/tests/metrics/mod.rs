@@ -169,9 +169,13 @@ fn dashboard_and_alerts_ask_for_metrics_and_labels_that_exist() {
 
     let cluster = busy_cluster();
     cluster.weir("queue create jobs", "");
+    // It starts at the end of a quiet topic, so it makes no call.
+    cluster.weir("delivery create jobs --http http://127.0.0.1:1 --wait 0s", "");
     let mut samples = scrape_until(&cluster, |samples| {
-        let has_queue = samples.iter().any(|sample| sample.metric == "weir_queue_held_records");
-        has_queue && !lags(samples, "weir_group_lag_seconds").is_empty()
+        let has = |metric: &str| samples.iter().any(|sample| sample.metric == metric);
+        has("weir_queue_held_records")
+            && has("weir_delivery_lag")
+            && !lags(samples, "weir_group_lag_seconds").is_empty()
     });
     let is_of_the_mode = |it: &&Sample| it.metric.starts_with("weir_scaling") || it.metric.starts_with("weir_limit");
     let misplaced = samples.iter().find(is_of_the_mode);
