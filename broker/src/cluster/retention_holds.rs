@@ -19,7 +19,6 @@ use weir_client::host::Hold;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::group::GroupCoordinator;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId, TopicPartition};
-use weir_protocol::private_api::DELIVERIES_TOPIC;
 use weir_storage::config::LogConfig;
 use weir_storage::manager::LogManager;
 use weir_storage::retention_hold::RetentionHold;
@@ -67,7 +66,9 @@ impl RetentionHolds {
         partition: PartitionKey,
         config: &LogConfig,
     ) -> Option<RetentionHold> {
-        image.topic_id(DELIVERIES_TOPIC).filter(|_| !config.internal)?;
+        if config.internal || !image.has_deliveries() {
+            return None;
+        }
         let from = first_undelivered(self.deliveries.lock().as_deref(), partition)?;
         let extra_ms: i64 = self.settings.get(key!("delivery.retention.hold.ms"));
         (extra_ms > 0).then_some(RetentionHold { from, extra_ms, is_firm: true })
