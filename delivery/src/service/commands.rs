@@ -89,11 +89,11 @@ impl Session {
     }
 
     async fn list(&self) -> Result<Vec<Description>, Refused> {
-        Ok(survey::describe(&self.node, self.visible().await?).await?)
+        Ok(survey::describe(&self.node, &*self.caller, self.visible().await?).await?)
     }
 
     async fn describe(&self, name: &str) -> Result<Description, Refused> {
-        Ok(survey::describe(&self.node, vec![self.find(name).await?]).await?.remove(0))
+        Ok(survey::describe(&self.node, &*self.caller, vec![self.find(name).await?]).await?.remove(0))
     }
 
     /// Resuming also ends a stop, and makes a delivery that waits try at once.
@@ -128,7 +128,7 @@ impl Session {
     /// Waits until no node runs an earlier revision than that of `definition`.
     pub(super) async fn settle(&self, definition: &Definition, is_changed: bool) -> Changed {
         let is_current = |report: &Report| report.id == definition.id && report.revision >= definition.revision;
-        let notes = survey::settle(&self.node, &|reports| reports.iter().any(is_current)).await;
+        let notes = survey::settle(&*self.caller, &|reports| reports.iter().any(is_current)).await;
         Changed { name: definition.name.clone(), is_changed, notes }
     }
 

@@ -146,7 +146,7 @@ impl Session {
             |it: Refused| refused(it.code, format_args!("{it}, for dead letters: grant it, or see --dead-letters"));
         self.need(Operation::Write, letters).map_err(explain)?;
         if !self.caller.may(Operation::Create, Resource::Cluster) {
-            let found = topic::find(&topic::quick_client(&*self.node.host), letters).await;
+            let found = topic::find(&topic::quick_client(self.node.host.own_client()), letters).await;
             if found.map_err(|error| failed(reason(&error)))?.is_none() {
                 self.need(Operation::Create, letters).map_err(explain)?;
             }

@@ -56,9 +56,10 @@ impl Session {
             Ok(())
         })
         .await?;
-        notes.extend(survey::settle(&self.node, &|reports| reports.iter().all(|it| it.id != definition.id)).await);
+        notes.extend(survey::settle(&*self.caller, &|reports| reports.iter().all(|it| it.id != definition.id)).await);
         // A group that stays, because a dead node is still its member, expires as any other.
-        let _ = Admin::new(topic::quick_client(&*self.node.host)).delete_groups(&[&definition.group()]).await;
+        let _ =
+            Admin::new(topic::quick_client(self.node.host.own_client())).delete_groups(&[&definition.group()]).await;
         Ok(notes)
     }
 

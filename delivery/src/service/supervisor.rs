@@ -26,7 +26,7 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until the node stops and all runners have ended.
 pub(super) async fn run(node: Arc<Node>, board: Arc<Board>, mut is_stopping: watch::Receiver<bool>) {
-    let client = topic::quick_client(&*node.host);
+    let client = topic::quick_client(node.host.own_client());
     let mut supervisor = Supervisor { node, board, client, orders: BTreeMap::new(), runners: JoinSet::new() };
     tokio::select! {
         () = supervisor.supervise() => {}

@@ -1,10 +1,11 @@
-//! Asks all nodes for their shares. A node that does not answer is named, and fails nothing.
+//! Asks all nodes for their shares, with the rights of the caller. A node that does not answer is named, and fails nothing.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use weir_admin::brokers::{Answers, Unanswered, ask_all};
+use weir_client::host::Caller;
 use weir_client::{Client, ClientError};
 
 use super::board::Report;
@@ -18,8 +19,8 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 const SETTLE_PAUSE: Duration = Duration::from_millis(20);
 
 /// Waits until `follows` holds for the reports of each node that is up. Returns a note for each node without that proof.
-pub(super) async fn settle(node: &Node, follows: &(dyn Fn(&[Report]) -> bool + Sync)) -> Vec<String> {
-    let (client, deadline) = (topic::quick_client(&*node.host), Instant::now() + SETTLE_TIMEOUT);
+pub(super) async fn settle(caller: &dyn Caller, follows: &(dyn Fn(&[Report]) -> bool + Sync)) -> Vec<String> {
+    let (client, deadline) = (topic::quick_client(caller.client()), Instant::now() + SETTLE_TIMEOUT);
     loop {
         let Answers { answers, missing } = match reports(&client).await {
             Ok(reports) => reports,
@@ -38,8 +39,12 @@ pub(super) async fn settle(node: &Node, follows: &(dyn Fn(&[Report]) -> bool + S
     }
 }
 
-pub(super) async fn describe(node: &Node, definitions: Vec<Definition>) -> Result<Vec<Description>, Halt> {
-    let client = topic::quick_client(&*node.host);
+pub(super) async fn describe(
+    node: &Node,
+    caller: &dyn Caller,
+    definitions: Vec<Definition>,
+) -> Result<Vec<Description>, Halt> {
+    let client = topic::quick_client(caller.client());
     let reports = reports(&client).await?;
     let each = definitions.into_iter().map(|definition| describe_one(node, &client, &reports, definition));
     join_all(each).await.into_iter().collect()

@@ -1,4 +1,4 @@
-//! The partitions and offsets of a delivery's topic, asked with the node's own client.
+//! The partitions and offsets of a delivery's topic.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,9 +12,9 @@ use weir_protocol::ids::TopicPartition;
 const QUICK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client that does not wait for a broker that is away.
-pub(super) fn quick_client(host: &dyn DeliveryHost) -> Client {
+pub(super) fn quick_client(config: ClientConfig) -> Client {
     let (request_timeout, connect_timeout) = (QUICK_TIMEOUT, QUICK_TIMEOUT);
-    Client::new(ClientConfig { request_timeout, connect_timeout, max_attempts: 1, ..host.own_client() })
+    Client::new(ClientConfig { request_timeout, connect_timeout, max_attempts: 1, ..config })
 }
 
 /// The topic by this node's metadata.
