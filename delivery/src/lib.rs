@@ -15,5 +15,19 @@
 //! | `tables`, `files`, `push` | the targets |
 //! | `service` | takes commands, and runs this node's jobs |
 
+pub mod api;
+mod files;
+pub mod filter;
 pub mod halt;
+pub mod job;
+mod letters;
+mod memory;
+mod outbound;
+mod place;
 pub mod position;
+mod push;
+pub mod service;
+pub mod settings;
+mod source;
+mod state;
+pub mod tables;

@@ -19,6 +19,9 @@ os.environ |= {
     "AWS_EC2_METADATA_DISABLED": "true",
     "PATH": f"{CACHE / 'deliveries/bin'}:{os.environ['PATH']}",
 }
+# These would take the place of the CA that a test gives PyIceberg.
+for variable in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"):
+    os.environ.pop(variable, None)
 
 
 @pytest.fixture(scope="session")

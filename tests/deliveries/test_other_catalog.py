@@ -139,7 +139,7 @@ def test_a_catalog_that_is_away_or_talks_nonsense_is_waited_for(scene):
     for answer, words in [
         ((404, "default backend"), "answers 404"),
         ((200, "<html>"), "not that of a REST catalog"),
-        ((200, itertools.repeat(b" " * 65536)), "more than"),
+        ((200, itertools.repeat(b" " * 65536)), "longer than"),
     ]:
         scene.front.answer = lambda _, answer=answer: answer
         scene.write()

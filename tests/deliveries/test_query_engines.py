@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 from harness import eventually
 from query_engines import JavaCatalog, Trino, spark_session
-from test_table_faults import STEPS
+from test_table_faults import FLUSH_STEPS
 
 pytestmark = pytest.mark.engines
 
@@ -99,9 +99,9 @@ def count(cluster, lake, s3, spark):
     cluster.weir("delivery", "create", "lake", *shared, "--table-name", "sales.orders", "--catalog", lake.url, *s3.options())
     eventually(lambda: ["sales"] in spark("SHOW NAMESPACES IN lake") and spark("SHOW TABLES IN lake.sales"))
     with meanwhile(write, 0.3), meanwhile(compact, 1):
-        for step, node in zip(STEPS, itertools.cycle(cluster.nodes.values())):
+        for step, node in zip(FLUSH_STEPS, itertools.cycle(cluster.nodes.values())):
             node.kill()
-            node.variables = {"WEIR_KILL_AT": step}
+            node.variables = {"WEIR_KILL_AT": f"table-{step}"}
             node.launch()
             node.process.wait(300)
             node.variables = {}
