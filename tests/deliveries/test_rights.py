@@ -143,7 +143,7 @@ def test_no_user_changes_the_state_or_a_group_of_deliveries(laptop, secured, end
         cluster.produce(STATE, [{"key": "any", "value": "{}"}], user=user)
     assert_denied(admin.create_partitions([NewPartitions(STATE, 2)]))
     assert_denied(admin.delete_records([TopicPartition(STATE, 0, 1)]))
-    assert_denied(admin.delete_topics([STATE]))
+    assert_fails(cluster.weir("topic", "delete", STATE, "--yes", user=user, check=False), "use `weir delivery`")
     assert_denied(admin.delete_consumer_groups([group]))
     commits = admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, [TopicPartition(topic, 0, 0)])])
     assert commits[group].result(PATIENCE_S).topic_partitions[0].error.name() == "GROUP_AUTHORIZATION_FAILED"

@@ -5,6 +5,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use weir_client::host::{DELIVERIES_TOPIC, DELIVERY_GROUP_PREFIX};
 use weir_client::{Client, ClientConfig};
 use weir_protocol::accounts::{AccountsRequest, AccountsResponse};
 use weir_protocol::acl::{ANONYMOUS, Operation, ResourceType};
@@ -34,6 +35,9 @@ pub(crate) fn is_denial(code: ErrorCode) -> bool {
 pub(crate) fn hint(code: ErrorCode, api: ApiKey, subject: &str) -> Option<String> {
     static PRINCIPAL: OnceLock<Option<String>> = OnceLock::new();
     let need = Need::of(code, api, subject)?;
+    if need.is_reserved_for_deliveries() {
+        return Some("the nodes keep it for deliveries, and no ACL on it helps: use `weir delivery`".to_owned());
+    }
     let principal = PRINCIPAL.get_or_init(principal).as_deref();
     let Some(topic) = need.changed_topic().filter(|topic| is_guarded(topic)) else {
         return Some(need.explain(principal));
@@ -108,6 +112,18 @@ impl<'a> Need<'a> {
         };
         let is_lookup = matches!(api, ApiKey::Metadata | ApiKey::FindCoordinator);
         Some(Self { operation: operation(api, resource_type), resource_type, name, is_lookup })
+    }
+
+    /// Whether it concerns the topic or a group of deliveries. A change of settings has the hint of any guarded topic.
+    fn is_reserved_for_deliveries(&self) -> bool {
+        match (self.resource_type, self.operation) {
+            (_, Operation::Describe | Operation::DescribeConfigs) | (ResourceType::Topic, Operation::AlterConfigs) => {
+                false
+            }
+            (ResourceType::Topic, _) => self.name == Some(DELIVERIES_TOPIC),
+            (ResourceType::Group, _) => self.name.is_some_and(|id| id.starts_with(DELIVERY_GROUP_PREFIX)),
+            _ => false,
+        }
     }
 
     /// The topic, if the request would change one.
