@@ -37,6 +37,10 @@ impl Ledger {
         self.runs.insert(run, partitions.clone());
     }
 
+    pub(super) fn has_run(&self, run: Uuid) -> bool {
+        self.runs.contains_key(&run)
+    }
+
     pub(super) fn depose_all(&mut self) {
         self.runs.clear();
     }
@@ -72,7 +76,7 @@ impl Ledger {
     }
 
     fn has_run_of(&self, bundle: &str) -> bool {
-        bundle.split_once('_').and_then(|(run, _)| run.parse().ok()).is_some_and(|run| self.runs.contains_key(&run))
+        bundle.split_once('_').and_then(|(run, _)| run.parse().ok()).is_some_and(|run| self.has_run(run))
     }
 }
 

@@ -45,7 +45,7 @@ struct OpenFile {
 impl OpenFiles {
     /// `columns` are those of the earlier files of Parquet.
     pub(super) fn new(settings: Arc<FilesSettings>, mask: &Mask, columns: &Schema) -> Self {
-        let rows = (settings.format == FileFormat::Parquet).then(|| Rows::new(columns, mask, Mode::Auto, None));
+        let rows = (settings.format == FileFormat::Parquet).then(|| Rows::new(columns, mask, Mode::Auto));
         let (folders, files, line) = Default::default();
         Self { settings, mask: mask.clone(), folders, files, rows, line, size_bytes: 0, largest_bytes: 0 }
     }

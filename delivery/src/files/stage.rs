@@ -27,6 +27,11 @@ impl<'a> Stage<'a> {
         Ok(Self { node, definition, staged: place.below(&format!("{STAGED}/{}", definition.id))?, place })
     }
 
+    /// The ledger as far as this node has read the state.
+    pub(super) fn ledger(&self) -> Result<Ledger, Halt> {
+        Ok(self.node.state.get(&self.definition.key(LEDGER_KEY))?.unwrap_or_default())
+    }
+
     /// Changes the ledger, together with the other writes of `decide`.
     pub(super) async fn update<R>(
         &self,

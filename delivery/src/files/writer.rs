@@ -25,6 +25,8 @@ use crate::source::{Chunk, Source};
 const MAX_PENDING_BYTES: usize = 1 << 30;
 /// The upload of a deposed run may arrive after its successor has tidied up, so that is repeated.
 const TIDY_INTERVAL: Duration = Duration::from_secs(3600);
+/// A former owner that wakes may take the claim, commit and end. An idle run looks for that, to publish such a commit.
+const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) struct Writer<'a> {
     job: &'a Arc<Job>,
@@ -55,7 +57,7 @@ impl<'a> Writer<'a> {
         // An earlier run may have committed between the start of the job and the claim.
         let progress = Progress::load(&job.node.state, &job.definition)?;
         let mut source = Source::open(job, job.partitions.iter().map(|&it| (it, progress.position(it))).collect());
-        while !job.is_ending() {
+        while !job.is_ending() && self.stage.ledger()?.has_run(self.run) {
             let (pending, outcome) = self.gather(&mut source).await?;
             if !pending.positions.is_empty() && !self.flush(pending).await? {
                 return self.stage.tidy().await;
@@ -86,7 +88,7 @@ impl<'a> Writer<'a> {
     async fn gather(&mut self, source: &mut Source) -> Result<(Pending, Result<(), Halt>), Halt> {
         let job = self.job;
         let mut pending = Pending::new(OpenFiles::new(self.settings.clone(), &job.settings.mask, &columns::load(job)?));
-        let mut deadline = None;
+        let (mut deadline, idle_end) = (None, Instant::now() + IDLE_INTERVAL);
         loop {
             // The first records after a quiet time, and the end of a backlog, do not wait for a whole interval.
             let due = deadline.filter(|_| !source.is_at_end()).unwrap_or(self.due);
@@ -96,6 +98,7 @@ impl<'a> Writer<'a> {
                     biased;
                     () = job.ending() => break,
                     () = sleep_until(due), if deadline.is_some() => break,
+                    () = sleep_until(idle_end), if deadline.is_none() => return Ok((pending, Ok(()))),
                     chunk = source.next() => match chunk {
                         Ok(chunk) => chunk,
                         Err(halt) => return Ok((pending, Err(halt))),

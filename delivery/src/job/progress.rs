@@ -1,6 +1,6 @@
 //! The positions and totals of a delivery, under `job/ID/progress`. All nodes merge their news into it.
 //!
-//! Calls go on from these positions after a failure. Tables and files keep exact ones of their own.
+//! Calls go on from these positions after a failure. So do files, which store them with each commit. Tables keep their own.
 
 use serde::{Deserialize, Serialize};
 

@@ -44,7 +44,7 @@ fn reader(file: &Written) -> SerializedFileReader<Bytes> {
 }
 
 fn rows(file: &Written) -> Vec<String> {
-    reader(file).into_iter().map(|row| row.unwrap().to_string()).collect()
+    reader(file).get_row_iter(None).unwrap().map(|row| row.unwrap().to_string()).collect()
 }
 
 fn bounds(file: &Written) -> Option<(Vec<u8>, Vec<u8>)> {
