@@ -59,7 +59,7 @@ def deliver(cluster):
 
     def create(records, *options, partitions=1, name=None):
         names.append(name := name or unique("t").replace("-", "_"))
-        cluster.weir("topic", "create", name, "--partitions", partitions)
+        cluster.weir("topic", "create", name, "--partitions", partitions, "--config=retention.ms=-1")
         cluster.produce(name, records)
         cluster.weir("delivery", "create", name, "--table", "--interval=1s", *options)
         return name
