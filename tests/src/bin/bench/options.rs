@@ -57,6 +57,9 @@ pub(crate) struct Options {
     /// Schemas in `many-schemas`.
     #[arg(long)]
     pub(crate) schemas: Option<usize>,
+    /// Intervals of a second in `table-day` (a day has 1,440 of the default interval).
+    #[arg(long)]
+    pub(crate) table_intervals: Option<u64>,
     /// How often a node is killed under load.
     #[arg(long)]
     pub(crate) kills: Option<usize>,
@@ -152,6 +155,18 @@ pub(crate) enum Scenario {
     Console,
     /// A search through uncompressed records, and 1,000 records/s beside it.
     Search,
+    /// The next five together.
+    Deliveries,
+    /// Time until a record is in a table.
+    TableDelay,
+    /// Avro and JSON into Parquet, against a bare loop.
+    TableCpu,
+    /// A table of 100 partitions over many commits, and in a catch-up: files and memory.
+    TableDay,
+    /// 1,000 records/s one at a time, beside a table that catches up and without one.
+    BesideTable,
+    /// Time until a record reaches an HTTP endpoint.
+    Calls,
     /// Three nodes, replication 3: produce, 1,000 records/s one at a time, memory, idle CPU, 10,000 partitions.
     Cluster,
     /// Three nodes under load, one of them killed, frozen or restarted: the longest gap in acknowledged writes.
@@ -192,7 +207,10 @@ pub(crate) enum Scenario {
 impl Options {
     /// Whether a scenario is to be run.
     pub(crate) fn asks_for(&self, scenario: Scenario) -> bool {
-        self.scenarios.is_empty() || self.scenarios.contains(&scenario)
+        use Scenario::{BesideTable, Calls, Deliveries, TableCpu, TableDay, TableDelay};
+        let is_of_deliveries = matches!(scenario, TableDelay | TableCpu | TableDay | BesideTable | Calls);
+        self.scenarios.is_empty()
+            || self.scenarios.iter().any(|it| *it == scenario || *it == Deliveries && is_of_deliveries)
     }
 
     /// Whether Apache Kafka takes part.
@@ -253,6 +271,11 @@ impl Options {
     /// Schemas in `many-schemas`.
     pub(crate) fn schemas(&self) -> usize {
         self.schemas.unwrap_or(if self.quick { 10_000 } else { 100_000 })
+    }
+
+    /// Intervals in `table-day`.
+    pub(crate) fn table_intervals(&self) -> u64 {
+        self.table_intervals.unwrap_or(if self.quick { 12 } else { 48 })
     }
 
     /// How often a node is killed under load.

@@ -8,6 +8,7 @@ mod cleaner;
 mod cluster;
 mod connections;
 mod controller;
+mod deliveries;
 mod encryption;
 mod failover;
 mod fsync;
@@ -46,7 +47,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 51] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 56] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
@@ -91,6 +92,11 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 51] = [
     (Scenario::HttpProduce, "produce over HTTP", web::produce::measure, false),
     (Scenario::Console, "the console with many topics, groups and connections", web::console::measure, false),
     (Scenario::Search, "a search for records", search::measure, false),
+    (Scenario::TableDelay, "from a record to its row", deliveries::delay::measure, false),
+    (Scenario::TableCpu, "Avro and JSON into Parquet", deliveries::cpu::measure, false),
+    (Scenario::TableDay, "a table of 100 partitions", deliveries::day::measure, false),
+    (Scenario::BesideTable, "produce beside a table that catches up", deliveries::beside_load::measure, false),
+    (Scenario::Calls, "from a record to its call", deliveries::calls::measure, false),
     (Scenario::Cluster, "three nodes", cluster::measure, true),
     (Scenario::Failover, "three nodes, one of them struck", failover::measure, true),
     (Scenario::CatchUp, "three nodes, one of them far behind", catch_up::measure, false),

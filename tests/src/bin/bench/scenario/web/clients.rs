@@ -61,7 +61,7 @@ fn produce_frame(topic: &str, partition: i32, values: &[Vec<u8>]) -> io::Result<
 }
 
 /// Registers a schema on a new connection, and returns its id.
-pub(super) fn register(web: &Web, subject: &str, format: Format, text: &str) -> io::Result<i32> {
+pub(in crate::scenario) fn register(web: &Web, subject: &str, format: Format, text: &str) -> io::Result<i32> {
     let body = json!({"schemaType": format.name(), "schema": text});
     let answer = success(web.post(&format!("/subjects/{subject}/versions"), &body)?)?;
     Ok(serde_json::from_value(answer.json()["id"].take())?)

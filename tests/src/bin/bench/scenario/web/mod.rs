@@ -2,10 +2,10 @@
 
 pub(super) mod by_id;
 mod catalogue;
-mod clients;
+pub(super) mod clients;
 pub(super) mod console;
 pub(super) mod many_schemas;
-mod orders;
+pub(super) mod orders;
 pub(super) mod produce;
 mod turns;
 pub(super) mod validation;

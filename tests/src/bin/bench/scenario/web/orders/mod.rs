@@ -18,7 +18,7 @@ const CITIES: [&str; 4] = ["Oslo", "São Paulo", "San Francisco", "Nairobi"];
 const TITLES: [&str; 4] = ["Desk lamp", "USB-C cable, 2 m", "Notebook with dotted pages, A5", "Espresso beans 1 kg"];
 
 /// The schema of an order.
-pub(super) fn schema(format: Format) -> &'static str {
+pub(in crate::scenario) fn schema(format: Format) -> &'static str {
     match format {
         Format::Avro => include_str!("order.avsc"),
         Format::Protobuf => include_str!("order.proto"),
@@ -27,7 +27,7 @@ pub(super) fn schema(format: Format) -> &'static str {
 }
 
 /// Orders of one to six items, as a serializer writes them with this schema id.
-pub(super) fn encoded(format: Format, id: i32, count: usize) -> io::Result<Vec<Vec<u8>>> {
+pub(in crate::scenario) fn encoded(format: Format, id: i32, count: usize) -> io::Result<Vec<Vec<u8>>> {
     let schema = Schema::parse(format, schema(format), &[], Origin::New).map_err(io::Error::other)?;
     let mut random = StdRng::seed_from_u64(SEED);
     let next = || {
@@ -42,7 +42,7 @@ pub(super) fn encoded(format: Format, id: i32, count: usize) -> io::Result<Vec<V
 }
 
 /// Orders as JSON of exactly `size_bytes`. Each has as many items as fit, and its note fills the rest.
-pub(super) fn json_of_size(size_bytes: usize, count: usize) -> Vec<String> {
+pub(in crate::scenario) fn json_of_size(size_bytes: usize, count: usize) -> Vec<String> {
     let mut random = StdRng::seed_from_u64(SEED);
     let next = || {
         let growing = (1..).map_while(|items| {
