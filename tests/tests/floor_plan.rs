@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The product's crates. Each depends only on those before it.
-const CRATES: [&str; 12] = [
+const CRATES: [&str; 14] = [
     "protocol",
     "insight",
     "client",
@@ -18,13 +18,15 @@ const CRATES: [&str; 12] = [
     "coordinator",
     "broker",
     "schema",
+    "table",
     "admin",
+    "delivery",
     "services",
     "cli",
 ];
 
 /// The broker's rooms. Each imports only those before it.
-const BROKER_ROOMS: [&str; 23] = [
+const BROKER_ROOMS: [&str; 24] = [
     "net",
     "config",
     "process",
@@ -42,6 +44,7 @@ const BROKER_ROOMS: [&str; 23] = [
     "validation",
     "search",
     "sign_in",
+    "deliveries",
     "history",
     "broker",
     "api",
@@ -168,7 +171,9 @@ fn a_crate_depends_only_on_crates_before_it() {
 
 #[test]
 fn services_are_only_clients_and_schemas_need_no_other_crate() {
-    assert_eq!(dependencies("services"), ["protocol", "client", "schema", "insight", "admin"]);
+    assert_eq!(dependencies("services"), ["protocol", "client", "bucket", "schema", "insight", "admin", "delivery"]);
+    assert_eq!(dependencies("delivery"), ["protocol", "client", "bucket", "schema", "table", "insight", "admin"]);
+    assert_eq!(dependencies("table"), ["protocol", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
     assert_eq!(dependencies("admin"), ["protocol", "client", "controller", "insight", "schema"]);
     assert_eq!(dependencies("insight"), ["protocol"]);
