@@ -5,36 +5,23 @@ import hmac
 import re
 from urllib.parse import parse_qsl, quote
 
-from harness import eventually
-from rig import consume, secret_file
+from rig import consume, secret_file, until
 
 KEY_ID, SECRET_KEY, REGION = "AKIDTEST", "hunter2/key", "eu-west-1"
 
 
-def deliver(cluster, records, *options, partitions=1):
+def deliver(cluster, records, *options, partitions=1, wait="0s"):
     """Fills a new topic, creates its delivery from the beginning, and returns the name of both."""
-    name = cluster.topic("push", partitions, {"retention.ms": -1})
+    name = cluster.topic("push", partitions)
     # Records of one batch are read together.
     cluster.produce(name, records, {"linger.ms": 1000})
-    cluster.weir("delivery", "create", name, "--from", "beginning", *options)
+    cluster.weir("delivery", "create", name, "--from", "beginning", "--wait", wait, *options)
     return name
-
-
-def shows(cluster, name, words):
-    """Waits until the description has these words, and returns it."""
-
-    def attempt():
-        text = cluster.weir("delivery", "describe", name, "-o", "json", check=False).stdout
-        assert words in text, text
-        return text
-
-    return eventually(attempt)
 
 
 def settled(cluster, name):
     """Waits until nothing is left to deliver."""
-    shows(cluster, name, '"lag"')
-    eventually(lambda: cluster.json("delivery", "describe", name)["lag"] == 0)
+    until(cluster, name, lag=0)
 
 
 def letters(cluster, name, count):

@@ -2,13 +2,22 @@
 
 import os
 from contextlib import ExitStack
+from functools import partial
 
 import pytest
+from harness import SETTINGS, eventually
 from mocks import Endpoint
 from programs import CACHE, S3
 
 pytest_plugins = ["clusters"]
 
+# Many records bear an old time, and retention would overtake their delivery.
+SETTINGS["log.retention.ms"] = -1
+
+# The machine's logins, proxies and CAs would take the place of those that a test gives.
+for variable in list(os.environ):
+    if variable.startswith(("AWS_", "PYICEBERG_")) or variable.upper().endswith(("_PROXY", "_CA_BUNDLE")):
+        del os.environ[variable]
 # No SDK may look for credentials, a region or a service beyond this machine.
 os.environ |= {
     "AWS_ACCESS_KEY_ID": S3.key_id,
@@ -17,11 +26,8 @@ os.environ |= {
     "AWS_DEFAULT_REGION": S3.region,
     "AWS_ENDPOINT_URL": "http://127.0.0.1:1",
     "AWS_EC2_METADATA_DISABLED": "true",
-    "PATH": f"{CACHE / 'deliveries/bin'}:{os.environ['PATH']}",
+    "PATH": f"{CACHE / 'deliveries/duckdb_cli'}:{os.environ['PATH']}",
 }
-# These would take the place of the CA that a test gives PyIceberg.
-for variable in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"):
-    os.environ.pop(variable, None)
 
 
 @pytest.fixture(scope="session")
@@ -43,10 +49,14 @@ def endpoint(new_endpoint):
 
 
 @pytest.fixture(autouse=True)
-def no_delivery_outlives_its_test(request):
-    """Keeps the shared clusters idle and healthy."""
-    shared = [request.getfixturevalue(name) for name in ("laptop", "secured") if name in request.fixturenames]
+def no_delivery_outlives_its_test(request, new_endpoint):
+    """Keeps the shared clusters idle and healthy. It ends before the endpoints, whose ports then go to other tests."""
+    shared = [request.getfixturevalue(name) for name in ("laptop", "secured", "trio") if name in request.fixturenames]
     yield
     for cluster in shared:
-        for delivery in cluster.json("delivery", "list"):
-            cluster.weir("delivery", "delete", delivery["name"], "--yes", check=False)
+        eventually(partial(delete_all, cluster))
+
+
+def delete_all(cluster):
+    names = [delivery["name"] for delivery in cluster.json("delivery", "list")]
+    return not names or cluster.weir("delivery", "delete", *names, "--yes")

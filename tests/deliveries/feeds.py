@@ -42,22 +42,16 @@ class Feed:
         self.wait()
         table, expected = eventually(self.table), list(range(self.count))
         assert sorted(table.scan(selected_fields=("id",)).to_arrow()["id"].to_pylist()) == expected
-        assert [n for (n,) in eventually(lambda: self.query("SELECT id FROM t ORDER BY id"))] == expected
+        assert [n for (n,) in self.query("SELECT id FROM t ORDER BY id")] == expected
 
     def query(self, sql):
-        with rig.duckdb(self.s3) as connection:
-            return connection.execute(f"WITH t AS (FROM iceberg_scan('{self.table().metadata_location}')) {sql}").fetchall()
+        return rig.scan(eventually(self.table), sql, self.s3)
 
     def folder(self):
         return local(self.table().location())
 
     def shows(self, *words):
-        def attempt():
-            text = self.command("describe", "-o", "json")
-            assert all(word in text for word in words), text
-            return True
-
-        eventually(attempt)
+        rig.shows(self.cluster, self.topic, *words)
 
 
 def local(url):

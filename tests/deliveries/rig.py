@@ -1,11 +1,54 @@
-"""Readers of tables and topics, and the registry."""
+"""Readers of descriptions, metrics, tables and topics, and the registry."""
 
 import json
+import re
 from contextlib import closing
+from functools import cache
+from urllib.request import urlopen
 
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
 from harness import PATIENCE_S, eventually, unique
 from programs import CACHE
+
+
+def described(cluster, name, holds=lambda _: True):
+    """Waits for a description of a delivery for which `holds` is true, and returns it."""
+
+    def attempt():
+        description = cluster.json("delivery", "describe", name)
+        assert holds(description), json.dumps(description)
+        return description
+
+    return eventually(attempt)
+
+
+def until(cluster, name, **fields):
+    """Waits for a description with these fields, and returns it."""
+    return described(cluster, name, lambda it: fields.items() <= it.items())
+
+
+def shows(cluster, name, *words):
+    """Waits until the JSON of the description has these words, and returns that text."""
+    return json.dumps(described(cluster, name, lambda it: all(word in json.dumps(it) for word in words)))
+
+
+def wait_for_obstacle(cluster, name, words):
+    described(cluster, name, lambda it: words in json.dumps(it["obstacles"]))
+
+
+def nodes_of(cluster, name):
+    """Returns the nodes that have a partition of the delivery, with None if one has no node."""
+    return {partition["node"] for partition in described(cluster, name)["partitions"]}
+
+
+def scrape(node):
+    with urlopen(f"http://{node.settings['http.listener']}/metrics", timeout=PATIENCE_S) as answer:
+        return answer.read().decode()
+
+
+def metric(node, name, label=""):
+    """Returns the sum of the samples whose labels contain `label`."""
+    return sum(map(float, re.findall(rf"^weir_{name}\b\S*{label}\S* (\S+)$", scrape(node), re.MULTILINE)))
 
 
 def duckdb(s3=None):
@@ -21,6 +64,21 @@ def duckdb(s3=None):
         keys = f"KEY_ID '{s3.key_id}', SECRET '{s3.secret}', REGION '{s3.region}'"
         connection.execute(f"CREATE SECRET (TYPE s3, {keys}, ENDPOINT '127.0.0.1:{s3.ports[0]}', URL_STYLE 'path', USE_SSL false)")
     return connection
+
+
+@cache
+def _shared_duckdb(s3):
+    """Loading the extensions takes longer than most tests."""
+    connection = duckdb(s3)
+    connection.execute("SET enable_external_file_cache = false")
+    return connection
+
+
+def scan(loaded, sql, s3=None):
+    """Returns DuckDB's answer to `sql`, in which this version of a table is called `t`."""
+    connection = _shared_duckdb(s3)
+    connection.execute(f"CREATE OR REPLACE VIEW t AS FROM iceberg_scan('{loaded.metadata_location}')")
+    return connection.execute(sql).fetchall()
 
 
 def catalog(cluster, s3=None, user=None, node=1):
@@ -40,7 +98,7 @@ def table(cluster, name, s3=None, node=1):
 
     try:
         return catalog(cluster, s3, node=node).load_table(("weir", name))
-    except (NoSuchTableError, ServiceUnavailableError) as error:
+    except (NoSuchTableError, ServiceUnavailableError, OSError) as error:
         raise LookupError(name) from error
 
 
@@ -57,10 +115,8 @@ def rows(cluster, name, count, s3=None, node=1):
 
 
 def query(cluster, name, sql, s3=None, node=1):
-    """Returns DuckDB's answer to `sql`, in which the table is called `t`."""
-    with duckdb(s3) as connection:
-        connection.execute(f"CREATE VIEW t AS FROM iceberg_scan('{table(cluster, name, s3, node).metadata_location}')")
-        return connection.execute(sql).fetchall()
+    """Scans the present version of a table."""
+    return scan(eventually(lambda: table(cluster, name, s3, node)), sql, s3)
 
 
 def consume(cluster, topic, count):

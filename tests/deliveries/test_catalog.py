@@ -5,7 +5,12 @@ import json
 import pytest
 from harness import eventually
 from pyiceberg.catalog.rest import RestCatalog
-from pyiceberg.exceptions import ForbiddenError, NoSuchNamespaceError, NoSuchTableError, OAuthError
+from pyiceberg.exceptions import (
+    ForbiddenError,
+    NoSuchNamespaceError,
+    NoSuchTableError,
+    OAuthError,
+)
 from pyiceberg.table import StaticTable
 from rig import catalog, duckdb, rows
 

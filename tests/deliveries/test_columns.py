@@ -23,9 +23,7 @@ class Feed:
         self.name = self.topic.replace("-", "_")
 
     def start(self, *options):
-        self.cluster.weir(
-            "delivery", "create", self.topic, "--table", "--interval", "1s", *options
-        )
+        self.cluster.weir("delivery", "create", self.topic, "--table", "--interval", "1s", "--wait", "0s", *options)
 
     def produce(self, *records):
         self.cluster.produce(self.topic, records)
@@ -35,10 +33,7 @@ class Feed:
 
     def avro(self, types, value):
         fields = [{"name": name, "type": kind} for name, kind in types.items()]
-        schema, payload = (
-            {"type": "record", "name": "R", "fields": fields},
-            io.BytesIO(),
-        )
+        schema, payload = ({"type": "record", "name": "R", "fields": fields}, io.BytesIO())
         fastavro.schemaless_writer(payload, schema, value)
         return self.register(schema) + payload.getvalue()
 
@@ -46,37 +41,22 @@ class Feed:
         return rig.query(self.cluster, self.name, sql)
 
     def types(self):
-        return {
-            name: kind
-            for name, kind, *_ in self.query("DESCRIBE t")
-            if not name.startswith("_")
-        }
+        return {name: kind for name, kind, *_ in self.query("DESCRIBE t") if not name.startswith("_")}
 
     def check(self, **columns):
         """Waits for the rows, and compares these columns as both readers see them."""
         rows = rig.rows(self.cluster, self.name, len(next(iter(columns.values()))))
-        assert {
-            name: [with_dicts(row[name]) for row in rows] for name in columns
-        } == columns
+        assert {name: [with_dicts(row[name]) for row in rows] for name in columns} == columns
         names = ", ".join(f'"{name}"' for name in columns)
-        assert self.query(f"SELECT {names} FROM t ORDER BY _offset") == list(
-            zip(*columns.values(), strict=True)
-        )
+        assert self.query(f"SELECT {names} FROM t ORDER BY _offset") == list(zip(*columns.values(), strict=True))
 
     def letters(self, count):
-        return [
-            record.value()
-            for record in rig.consume(self.cluster, f"{self.topic}.dead-letters", count)
-        ]
+        return [record.value() for record in rig.consume(self.cluster, f"{self.topic}.dead-letters", count)]
 
 
 def with_dicts(value):
     """Arrow gives a map as a list of pairs."""
-    return (
-        dict(value)
-        if isinstance(value, list) and value and isinstance(value[0], tuple)
-        else value
-    )
+    return dict(value) if isinstance(value, list) and value and isinstance(value[0], tuple) else value
 
 
 def logical(kind, name, **more):
@@ -93,16 +73,8 @@ def feed(laptop):
 
 
 def test_every_type_of_avro(feed):
-    line = {
-        "type": "record",
-        "name": "Line",
-        "fields": [{"name": "tags", "type": {"type": "array", "items": "string"}}],
-    }
-    link = {
-        "type": "record",
-        "name": "Link",
-        "fields": [{"name": "rest", "type": ["null", "Link"]}],
-    }
+    line = {"type": "record", "name": "Line", "fields": [{"name": "tags", "type": {"type": "array", "items": "string"}}]}
+    link = {"type": "record", "name": "Link", "fields": [{"name": "rest", "type": ["null", "Link"]}]}
     # The type in Avro and in DuckDB, the value, and the value in the table if it differs.
     cases = {
         "truth": ("boolean", "BOOLEAN", True),
@@ -113,59 +85,19 @@ def test_every_type_of_avro(feed):
         "text": ("string", "VARCHAR", "größe 😀"),
         "raw": ("bytes", "BLOB", b"\0\xff"),
         "sized": ({"type": "fixed", "name": "Two", "size": 2}, "BLOB", b"\xff\xff"),
-        "symbol": (
-            {"type": "enum", "name": "E", "symbols": ["A", "B"]},
-            "VARCHAR",
-            "B",
-        ),
+        "symbol": ({"type": "enum", "name": "E", "symbols": ["A", "B"]}, "VARCHAR", "B"),
         "uid": (logical("string", "uuid"), "VARCHAR", UUID(int=1), str(UUID(int=1))),
         "day": (logical("int", "date"), "DATE", date(1969, 12, 31)),
         "clock": (logical("int", "time-millis"), "TIME", time(23, 59, 59, 999000)),
-        "moment": (
-            logical("long", "timestamp-millis"),
-            "TIMESTAMP WITH TIME ZONE",
-            MOMENT,
-        ),
-        "local": (
-            logical("long", "local-timestamp-micros"),
-            "TIMESTAMP",
-            1,
-            datetime.fromisoformat("1970-01-01 00:00:00.000001"),
-        ),
-        **{
-            f"d{digits}": (
-                decimal(digits),
-                f"DECIMAL({digits},2)",
-                Decimal(f"-{'9' * digits}e-2"),
-            )
-            for digits in (9, 18, 19, 38)
-        },
-        "either": (
-            ["null", "int", "string"],
-            'STRUCT("int" INTEGER, string VARCHAR)',
-            "a",
-            {"int": None, "string": "a"},
-        ),
-        "lines": (
-            {"type": "array", "items": ["null", line]},
-            "STRUCT(tags VARCHAR[])[]",
-            [{"tags": ["a", "b"]}, None, {"tags": []}],
-        ),
-        "counts": (
-            {"type": "map", "values": ["null", "int"]},
-            "MAP(VARCHAR, INTEGER)",
-            {"a": 1, "b": None},
-        ),
-        "chain": (
-            link,
-            "STRUCT(rest VARCHAR)",
-            {"rest": {"rest": None}},
-            {"rest": '{"rest":null}'},
-        ),
+        "moment": (logical("long", "timestamp-millis"), "TIMESTAMP WITH TIME ZONE", MOMENT),
+        "local": (logical("long", "local-timestamp-micros"), "TIMESTAMP", 1, datetime.fromisoformat("1970-01-01 00:00:00.000001")),
+        **{f"d{digits}": (decimal(digits), f"DECIMAL({digits},2)", Decimal(f"-{'9' * digits}e-2")) for digits in (9, 18, 19, 38)},
+        "either": (["null", "int", "string"], 'STRUCT("int" INTEGER, string VARCHAR)', "a", {"int": None, "string": "a"}),
+        "lines": ({"type": "array", "items": ["null", line]}, "STRUCT(tags VARCHAR[])[]", [{"tags": ["a", "b"]}, None, {"tags": []}]),
+        "counts": ({"type": "map", "values": ["null", "int"]}, "MAP(VARCHAR, INTEGER)", {"a": 1, "b": None}),
+        "chain": (link, "STRUCT(rest VARCHAR)", {"rest": {"rest": None}}, {"rest": '{"rest":null}'}),
     }
-    types, columns, value = (
-        {name: case[part] for name, case in cases.items()} for part in range(3)
-    )
+    types, columns, value = ({name: case[part] for name, case in cases.items()} for part in range(3))
     record = feed.avro(types, value)
     feed.produce(record, record[:-1], record)
     feed.start()
@@ -173,9 +105,7 @@ def test_every_type_of_avro(feed):
     feed.produce({"key": "gone"})
     feed.check(_tombstone=[False, False, True])
     # PyIceberg turns a null list of structs into an empty one.
-    assert feed.query("SELECT COLUMNS('^[a-z]') FROM t WHERE _tombstone") == [
-        (None,) * len(cases)
-    ]
+    assert feed.query("SELECT COLUMNS('^[a-z]') FROM t WHERE _tombstone") == [(None,) * len(cases)]
     assert feed.types() == columns
     assert feed.letters(1) == [record[:-1]]
 
@@ -185,9 +115,7 @@ def test_protobuf_has_unsigned_numbers_defaults_and_well_known_types(feed):
         message M { uint64 big = 1; repeated sint32 steps = 2; oneof pay { string card = 3; bool cash = 4; }
           google.protobuf.Timestamp sent = 5; google.protobuf.Duration took = 6; map<int32, string> names = 7; }"""
     start = feed.register(schema, "PROTOBUF") + b"\0"
-    full = bytes.fromhex(
-        "08ffffffffffffffffff01 12020102 2001 2a020801 320408021001 3a050801120161"
-    )
+    full = bytes.fromhex("08ffffffffffffffffff01 12020102 2001 2a020801 320408021001 3a050801120161")
     feed.produce(start + full, start + bytes.fromhex("3a00"))
     feed.start()
     feed.check(
@@ -202,66 +130,32 @@ def test_protobuf_has_unsigned_numbers_defaults_and_well_known_types(feed):
 
 
 def test_a_json_schema_gives_columns_before_any_record_and_its_open_content_later(feed):
-    properties = {
-        "count": {"type": "integer"},
-        "sent": {"type": "string", "format": "date-time"},
-        "notes": {"type": "object"},
-    }
+    properties = {"count": {"type": "integer"}, "sent": {"type": "string", "format": "date-time"}, "notes": {"type": "object"}}
     start = feed.register({"type": "object", "properties": properties}, "JSON")
     feed.start()
-    assert eventually(feed.types) == {
-        "count": "BIGINT",
-        "sent": "TIMESTAMP WITH TIME ZONE",
-        "notes": "VARCHAR",
-    }
-    feed.produce(
-        start
-        + json.dumps(
-            {"count": 1, "sent": MOMENT.isoformat(), "notes": {"a": 1}, "more": True}
-        ).encode()
-    )
+    assert eventually(feed.types) == {"count": "BIGINT", "sent": "TIMESTAMP WITH TIME ZONE", "notes": "VARCHAR"}
+    feed.produce(start + json.dumps({"count": 1, "sent": MOMENT.isoformat(), "notes": {"a": 1}, "more": True}).encode())
     feed.check(count=[1], sent=[MOMENT], notes=['{"a": 1}'], more=[True])
 
 
 def test_old_files_and_old_records_fit_wider_columns(feed):
-    old = feed.avro(
-        {"n": "int", "r": "float", "d": decimal(5), "gone": "string"},
-        {"d": Decimal(-1), "n": -1, "r": 0.5, "gone": "a"},
-    )
+    old = feed.avro({"n": "int", "r": "float", "d": decimal(5), "gone": "string"}, {"d": Decimal(-1), "n": -1, "r": 0.5, "gone": "a"})
     feed.produce(old)
     feed.start()
     feed.check(n=[-1])
-    feed.produce(
-        feed.avro(
-            {"n": "long", "r": "double", "d": decimal(30)},
-            {"d": Decimal(10**20), "n": 2**40, "r": 0.1},
-        ),
-        old,
-    )
-    feed.check(
-        n=[-1, 2**40, -1], r=[0.5, 0.1, 0.5], d=[-1, 10**20, -1], gone=["a", None, "a"]
-    )
-    assert feed.query("SELECT count(*) FROM t WHERE n < 0 AND r > 0.2 AND d < 0") == [
-        (2,)
-    ]
+    feed.produce(feed.avro({"n": "long", "r": "double", "d": decimal(30)}, {"d": Decimal(10**20), "n": 2**40, "r": 0.1}), old)
+    feed.check(n=[-1, 2**40, -1], r=[0.5, 0.1, 0.5], d=[-1, 10**20, -1], gone=["a", None, "a"])
+    assert feed.query("SELECT count(*) FROM t WHERE n < 0 AND r > 0.2 AND d < 0") == [(2,)]
 
 
 def test_plain_json_grows_its_columns_and_loses_no_digit(feed):
-    feed.produce(
-        '{"id": 1, "total": 10, "tags": [], "meta": {}, "lines": [{"sku": "a"}]}'
-    )
+    feed.produce('{"id": 1, "total": 10, "tags": [], "meta": {}, "lines": [{"sku": "a"}]}')
     feed.start()
     feed.check(total=[10])
     wide = json.dumps({f"f{index}": 1 for index in range(10_000)}).encode()
     bad = [b'{"total": "ten"}', b'{"total": 9007199254740993}', b"oops", wide]
-    feed.produce(
-        *bad,
-        '{"id": 9007199254740993, "total": 10.5, "tags": ["x"], "lines": [{}, null, {"gift": true}]}',
-    )
-    lines = [
-        [{"sku": "a", "gift": None}],
-        [{"sku": None, "gift": None}, None, {"sku": None, "gift": True}],
-    ]
+    feed.produce(*bad, '{"id": 9007199254740993, "total": 10.5, "tags": ["x"], "lines": [{}, null, {"gift": true}]}')
+    lines = [[{"sku": "a", "gift": None}], [{"sku": None, "gift": None}, None, {"sku": None, "gift": True}]]
     feed.check(id=[1, 2**53 + 1], tags=[None, ["x"]], lines=lines)
     assert feed.query("SELECT sum(total) FROM t") == [(20.5,)]
     assert list(feed.types()) == ["id", "total", "lines", "tags"]
@@ -270,40 +164,13 @@ def test_plain_json_grows_its_columns_and_loses_no_digit(feed):
 
 def test_odd_names_and_the_deepest_nesting_are_readable(feed):
     deep = json.loads('{"a":' * 19 + "1" + "}" * 19)
-    feed.produce(
-        json.dumps(
-            {
-                "e": 1,
-                "E": 2,
-                "a.b": 3,
-                "a": {"b": 4},
-                "": 5,
-                "_offset": 6,
-                "größe": 7,
-                "1st": 8,
-                "deep": deep,
-            }
-        )
-    )
+    feed.produce(json.dumps({"e": 1, "E": 2, "a.b": 3, "a": {"b": 4}, "": 5, "_offset": 6, "größe": 7, "1st": 8, "deep": deep}))
     feed.start()
-    feed.check(
-        e=[1],
-        E_2=[2],
-        a_b=[3],
-        a=[{"b": 4}],
-        _=[5],
-        _offset_=[6],
-        _offset=[0],
-        deep=[deep],
-        **{"größe": [7], "1st": [8]},
-    )
+    feed.check(e=[1], E_2=[2], a_b=[3], a=[{"b": 4}], _=[5], _offset_=[6], _offset=[0], deep=[deep], **{"größe": [7], "1st": [8]})
 
 
 def test_a_topic_of_bytes_has_readable_keys_and_headers(feed):
-    feed.produce(
-        {"key": "a", "value": b"\xff\0", "headers": [("h", b"\xff"), ("h", None)]},
-        {"key": b"\xfe", "value": "text"},
-    )
+    feed.produce({"key": "a", "value": b"\xff\0", "headers": [("h", b"\xff"), ("h", None)]}, {"key": b"\xfe", "value": "text"})
     feed.start()
     headers = [{"key": "h", "value": r"\xff"}, {"key": "h", "value": None}]
     feed.check(_key=["a", r"\xfe"], _value=[b"\xff\0", b"text"], _headers=[headers, []])
@@ -312,9 +179,7 @@ def test_a_topic_of_bytes_has_readable_keys_and_headers(feed):
 
 def test_an_omitted_field_has_no_column_and_a_hashed_one_is_a_string(feed):
     value = {"card": "4111", "phone": 555}
-    feed.produce(
-        feed.avro({"card": "string", "phone": "long"}, value), json.dumps(value)
-    )
+    feed.produce(feed.avro({"card": "string", "phone": "long"}, value), json.dumps(value))
     feed.start("--omit", "card", "--hash", "phone")
     feed.check(phone=[sha256(b"555").hexdigest()] * 2)
     assert feed.types() == {"phone": "VARCHAR"}

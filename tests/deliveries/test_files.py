@@ -13,7 +13,7 @@ import pytest
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 from harness import BINARY, PATIENCE_S, eventually
-from rig import consume, duckdb, register
+from rig import consume, described, duckdb, register, wait_for_obstacle
 
 TIME_MS = 1_700_000_000_000
 READERS = {
@@ -34,25 +34,19 @@ class Files:
 
     def __init__(self, cluster, topic, *options, s3=None, interval="1s"):
         self.cluster, self.name, self.s3 = cluster, topic, s3
-        self.command(
-            "create", "--files", "--interval", interval, "--wait", "0s", *options
-        )
+        self.command("create", "--files", "--interval", interval, "--wait", "0s", *options)
         self.place = self.describe()["place"].removeprefix("file://")
 
     def command(self, verb, *options):
         return self.cluster.weir("delivery", verb, self.name, *options)
 
     def describe(self):
-        return eventually(lambda: self.cluster.json("delivery", "describe", self.name))
+        return described(self.cluster, self.name)
 
     def objects(self):
         if self.s3:
             return self.s3.names(self.place)
-        return sorted(
-            f"{folder}/{name}"
-            for folder, _, names in os.walk(self.place)
-            for name in names
-        )
+        return sorted(f"{folder}/{name}" for folder, _, names in os.walk(self.place) for name in names)
 
     def staged(self):
         return [name for name in self.objects() if "/_staged/" in name]
@@ -61,9 +55,7 @@ class Files:
         return [name for name in self.objects() if "/_staged/" not in name]
 
     def await_commit(self, offsets):
-        eventually(
-            lambda: sum(it["offset"] for it in self.describe()["partitions"]) >= offsets
-        )
+        eventually(lambda: sum(it["offset"] for it in self.describe()["partitions"]) >= offsets)
 
     def settled(self, offsets):
         """Waits until this many offsets are committed and nothing is staged. Returns the files."""
@@ -72,33 +64,18 @@ class Files:
         return self.published()
 
     def folders(self, offsets):
-        return sorted(
-            str(Path(name).relative_to(self.place).parent)
-            for name in self.settled(offsets)
-        )
+        return sorted(str(Path(name).relative_to(self.place).parent) for name in self.settled(offsets))
 
     def waits_for(self, words):
-        eventually(lambda: words in json.dumps(self.describe()["obstacles"]))
+        wait_for_obstacle(self.cluster, self.name, words)
 
 
 def numbered(numbers, partitions=1):
-    return [
-        {
-            "value": json.dumps({"n": n, "odd": n % 2}),
-            "partition": n % partitions,
-            "timestamp": TIME_MS,
-        }
-        for n in numbers
-    ]
-
-
-def new_topic(cluster, partitions=1):
-    """The records bear an old time, so retention would overtake a delivery."""
-    return cluster.topic("files", partitions, {"retention.ms": -1})
+    return [{"value": json.dumps({"n": n, "odd": n % 2}), "partition": n % partitions, "timestamp": TIME_MS} for n in numbers]
 
 
 def filled(cluster, records, partitions=1):
-    topic = new_topic(cluster, partitions)
+    topic = cluster.topic("files", partitions)
     cluster.produce(topic, records)
     return topic
 
@@ -108,61 +85,26 @@ def numbers(db, names, kind="jsonl"):
 
 
 @pytest.mark.parametrize("kind", READERS)
-def test_each_format_and_compression_gives_one_file_for_all_partitions(
-    laptop, db, kind
-):
+def test_each_format_and_compression_gives_one_file_for_all_partitions(laptop, db, kind):
     for compression, suffix in {"none": "", "gzip": ".gz", "zstd": ".zst"}.items():
         topic = filled(laptop, numbered(range(40), 8), 8)
-        files = Files(
-            laptop,
-            topic,
-            "--file-format",
-            kind,
-            "--compression",
-            compression,
-            interval="1h",
-        )
+        files = Files(laptop, topic, "--file-format", kind, "--compression", compression, interval="1h")
         (name,) = files.settled(40)
-        assert f"/files/{topic}/2023/11/14/22/" in name and name.endswith(
-            kind if kind == "parquet" else kind + suffix
-        )
+        assert f"/files/{topic}/2023/11/14/22/" in name and name.endswith(kind if kind == "parquet" else kind + suffix)
         assert numbers(db, [name], kind) == list(range(40))
         if kind == "parquet":
-            codecs = db.execute(
-                "SELECT DISTINCT lower(compression) FROM parquet_metadata(?)", [name]
-            ).fetchall()
+            codecs = db.execute("SELECT DISTINCT lower(compression) FROM parquet_metadata(?)", [name]).fetchall()
             assert codecs == [(compression.replace("none", "uncompressed"),)]
 
 
 def test_csv_has_a_heading_and_no_formula(laptop):
-    values = [
-        {"a": "=1+1", "b": {"c": -2.5}},
-        {"a": 'x,"y"\nz', "b": {"c": [1]}},
-        {"a": " @A1"},
-    ]
-    topic = filled(
-        laptop, [*map(json.dumps, values), "no object", {"key": "+k", "value": None}]
-    )
-    (name,) = Files(
-        laptop,
-        topic,
-        "--file-format",
-        "csv",
-        "--fields",
-        "a,b.c,_key,_offset",
-        "--prefix",
-        "/",
-        interval="1h",
-    ).settled(5)
+    values = [{"a": "=1+1", "b": {"c": -2.5}}, {"a": 'x,"y"\nz', "b": {"c": [1]}}, {"a": " @A1"}]
+    topic = filled(laptop, [*map(json.dumps, values), "no object", {"key": "+k", "value": None}])
+    (name,) = Files(laptop, topic, "--file-format", "csv", "--fields", "a,b.c,_key,_offset", "--prefix", "/", interval="1h").settled(5)
     with open(name, encoding="utf-8-sig", newline="") as file:
         heading, *rows = csv.reader(file)
     assert heading == ["a", "b.c", "_key", "_offset"]
-    assert rows == [
-        ["'=1+1", "-2.5", "", "0"],
-        ['x,"y"\nz', "[1]", "", "1"],
-        ["' @A1", "", "", "2"],
-        ["", "", "'+k", "4"],
-    ]
+    assert rows == [["'=1+1", "-2.5", "", "0"], ['x,"y"\nz', "[1]", "", "1"], ["' @A1", "", "", "2"], ["", "", "'+k", "4"]]
     assert consume(laptop, f"{topic}.dead-letters", 1)[0].value() == b"no object"
 
 
@@ -171,45 +113,19 @@ def test_no_value_leads_out_of_its_folder(laptop, db):
     topic = filled(laptop, [*(json.dumps({"c": value}) for value in values), "{}"])
     files = Files(laptop, topic, "--prefix", "{value.c}/c={value.c}", interval="1h")
     *short, long = [folder.split("/")[0] for folder in files.folders(9)]
-    assert (
-        short == ["%2E.%2F..%2Fa%20b", "%2E.", "%5Fstaged", "7", "Köln", "unknown"]
-        and len(long) == 64
-    )
-    read = db.execute(
-        "SELECT c FROM read_json(?, hive_partitioning = true)",
-        [f"{files.place}/**/*.jsonl"],
-    ).fetchall()
+    assert short == ["%2E.%2F..%2Fa%20b", "%2E.", "%5Fstaged", "7", "Köln", "unknown"] and len(long) == 64
+    read = db.execute("SELECT c FROM read_json(?, hive_partitioning = true)", [f"{files.place}/**/*.jsonl"]).fetchall()
     assert len(read) == 9 and {("../../a b",), ("Köln",), (None,)} < set(read)
 
 
 @pytest.mark.parametrize("kind", READERS)
-def test_a_schema_is_decoded_and_a_masked_field_is_in_no_file_and_no_name(
-    laptop, db, kind
-):
-    topic, fields = (
-        new_topic(laptop),
-        [{"name": "n", "type": "int"}, {"name": "card", "type": "string"}],
-    )
-    tag = register(
-        laptop, f"{topic}-value", {"type": "record", "name": "Order", "fields": fields}
-    )
+def test_a_schema_is_decoded_and_a_masked_field_is_in_no_file_and_no_name(laptop, db, kind):
+    topic, fields = (laptop.topic("files"), [{"name": "n", "type": "int"}, {"name": "card", "type": "string"}])
+    tag = register(laptop, f"{topic}-value", {"type": "record", "name": "Order", "fields": fields})
     laptop.produce(topic, [tag + b"\x0a\x0ehunter2", tag + b"\x0a\x7e"])
-    options = [
-        "--file-format",
-        kind,
-        "--compression",
-        "none",
-        "--omit",
-        "value.card",
-        "--prefix",
-        "{value.n}/{value.card}",
-    ]
+    options = ["--file-format", kind, "--compression", "none", "--omit", "value.card", "--prefix", "{value.n}/{value.card}"]
     (name,) = Files(laptop, topic, *options).settled(2)
-    assert (
-        "/5/unknown/" in name
-        and b"hunter2" not in Path(name).read_bytes()
-        and numbers(db, [name], kind) == [5]
-    )
+    assert "/5/unknown/" in name and b"hunter2" not in Path(name).read_bytes() and numbers(db, [name], kind) == [5]
     assert consume(laptop, f"{topic}.dead-letters", 1)
 
 
@@ -218,53 +134,24 @@ def test_a_column_of_parquet_keeps_its_type_in_later_runs(laptop, db):
     files.settled(1)
     files.command("alter", "--compression", "none")
     laptop.produce(files.name, ['{"n": "one"}', '{"n": 2, "more": [{"a": true}]}'])
-    read = db.execute(
-        "SELECT n, more FROM read_parquet(?, union_by_name = true) ORDER BY n",
-        [files.settled(3)],
-    )
+    read = db.execute("SELECT n, more FROM read_parquet(?, union_by_name = true) ORDER BY n", [files.settled(3)])
     assert read.fetchall() == [(1, None), (2, [{"a": True}])]
-    assert (
-        consume(laptop, f"{files.name}.dead-letters", 1)[0].value() == b'{"n": "one"}'
-    )
+    assert consume(laptop, f"{files.name}.dead-letters", 1)[0].value() == b'{"n": "one"}'
 
 
 def test_the_size_ends_a_file_before_the_interval(laptop, db):
-    names = Files(
-        laptop,
-        filled(laptop, numbered(range(100))),
-        "--file-size",
-        "2KiB",
-        interval="1h",
-    ).settled(100)
+    names = Files(laptop, filled(laptop, numbered(range(100))), "--file-size", "2KiB", interval="1h").settled(100)
     _, *sizes = sorted(Path(name).stat().st_size for name in names)
-    assert (
-        len(sizes) > 3
-        and all(2048 <= size < 2300 for size in sizes)
-        and numbers(db, names) == list(range(100))
-    )
+    assert len(sizes) > 3 and all(2048 <= size < 2300 for size in sizes) and numbers(db, names) == list(range(100))
 
 
 def test_at_most_500_files_are_open(laptop):
-    names = Files(
-        laptop,
-        filled(laptop, numbered(range(510))),
-        "--prefix",
-        "{value.n}",
-        interval="1h",
-    ).settled(510)
-    assert sorted(
-        Counter(Path(name).name.rpartition("-")[0] for name in names).values()
-    ) == [10, 500]
+    names = Files(laptop, filled(laptop, numbered(range(510))), "--prefix", "{value.n}", interval="1h").settled(510)
+    assert sorted(Counter(Path(name).name.rpartition("-")[0] for name in names).values()) == [10, 500]
 
 
-def test_places_have_rules_and_the_buckets_tools_ignore_files(
-    new_cluster, s3, db, tmp_path
-):
-    allowed, outside, own = (
-        tmp_path / "allowed",
-        tmp_path / "allowed-not",
-        s3.settings(),
-    )
+def test_places_have_rules_and_the_buckets_tools_ignore_files(new_cluster, s3, db, tmp_path):
+    allowed, outside, own = (tmp_path / "allowed", tmp_path / "allowed-not", s3.settings())
     allowed.mkdir()
     outside.mkdir()
     (allowed / "link").symlink_to(outside)
@@ -277,43 +164,28 @@ def test_places_have_rules_and_the_buckets_tools_ignore_files(
         ("own objects", "--to", f"s3://{s3.bucket}"),
         ("own objects", "--to", f"{own['bucket.url']}/keys", *s3.options()),
         ("--access-key-id", "--to", s3.place(), "--endpoint", s3.url),
-        (
-            "credentials",
-            "--to",
-            s3.place(),
-            "--access-key-id",
-            "wrong",
-            *s3.options()[-2:],
-        ),
+        ("credentials", "--to", s3.place(), "--access-key-id", "wrong", *s3.options()[-2:]),
         ("--prefix", "--prefix", "a/../b"),
         ("--prefix", "--prefix", "_staged"),
         ("--prefix", "--prefix", "{key}" * 4),
     ]
     for words, *options in refusals:
-        done = cluster.weir(
-            "delivery", "create", topic, "--files", *options, check=False
-        )
+        done = cluster.weir("delivery", "create", topic, "--files", *options, check=False)
         assert done.returncode and words in done.stderr, done
     assert not list(outside.iterdir())
 
-    for options, store in [
-        ([], s3),
-        (["--to", s3.place()], s3),
-        (["--to", allowed / "a"], None),
-    ]:
+    for options, store in [([], s3), (["--to", s3.place()], s3), (["--to", allowed / "a"], None)]:
         files = Files(cluster, topic, *options, s3=store)
         files.settled(3)
         files.command("delete", "--yes")
         assert numbers(db, files.objects()) == [0, 1, 2]
-    assert "files" not in cluster.weir(
-        "bucket", "check", *(f"-o{key}={value}" for key, value in own.items())
-    )
+    assert "files" not in cluster.weir("bucket", "check", *(f"-o{key}={value}" for key, value in own.items()))
 
 
 def test_a_bucket_whose_directory_has_gone_is_not_made_again(new_cluster, db, tmp_path):
     bucket = tmp_path / "bucket"
     cluster = new_cluster(settings={"bucket.url": bucket})
-    files = Files(cluster, new_topic(cluster))
+    files = Files(cluster, cluster.topic("files"))
     files.command("pause")
     # The first backup would make the mark again.
     eventually(lambda: list(bucket.glob("*/backups/heads/*")))
@@ -333,14 +205,9 @@ def die_at(step, files, records):
     node.stop()
     node.variables["WEIR_KILL_AT"] = step
     node.start()
-    variables = os.environ | {
-        "WEIR_BOOTSTRAP": node.address,
-        "WEIR_CONTEXTS_FILE": str(node.folder / "contexts.toml"),
-    }
+    variables = os.environ | {"WEIR_BOOTSTRAP": node.address, "WEIR_CONTEXTS_FILE": str(node.folder / "contexts.toml")}
     # The command may lose its node, and would then look for it.
-    with subprocess.Popen(
-        [BINARY, "delivery", "resume", files.name], env=variables
-    ) as resume:
+    with subprocess.Popen([BINARY, "delivery", "resume", files.name], env=variables) as resume:
         try:
             assert node.process.wait(PATIENCE_S) == -signal.SIGKILL
         finally:
@@ -351,13 +218,7 @@ def die_at(step, files, records):
 @pytest.mark.parametrize("store", ["folder", "s3"])
 def test_a_kill_at_any_step_loses_and_repeats_nothing(new_cluster, s3, db, store):
     cluster = new_cluster(settings=s3.settings() if store == "s3" else {})
-    files = Files(
-        cluster,
-        new_topic(cluster, 3),
-        "--prefix",
-        "{value.odd}",
-        s3=s3 if store == "s3" else None,
-    )
+    files = Files(cluster, cluster.topic("files", 3), "--prefix", "{value.odd}", s3=s3 if store == "s3" else None)
     for turn, step in enumerate(["staged", "committed", "published", "settled"], 1):
         die_at(f"files-{step}", files, numbered(range(10 * turn - 10, 10 * turn), 3))
         assert files.staged()
@@ -366,27 +227,13 @@ def test_a_kill_at_any_step_loses_and_repeats_nothing(new_cluster, s3, db, store
 
 
 def behind(proxy, cluster, s3, topic, **options):
-    return Files(
-        cluster,
-        topic,
-        "--prefix",
-        "{value.odd}",
-        "--to",
-        s3.place(),
-        *s3.options(proxy.url),
-        s3=s3,
-        **options,
-    )
+    return Files(cluster, topic, "--prefix", "{value.odd}", "--to", s3.place(), *s3.options(proxy.url), s3=s3, **options)
 
 
 def half_published(cluster, s3, proxy):
     """Returns a paused delivery that has committed the numbers to 10, but could not publish the odd ones."""
-    proxy.answer = lambda call: (
-        (503, b"") if "/1/" in call.path else call.forward(s3.url)
-    )
-    files = behind(
-        proxy, cluster, s3, filled(cluster, numbered(range(10))), interval="1h"
-    )
+    proxy.answer = lambda call: (503, b"") if "/1/" in call.path else call.forward(s3.url)
+    files = behind(proxy, cluster, s3, filled(cluster, numbered(range(10))), interval="1h")
     files.waits_for("503")
     files.command("pause")
     proxy.answer = lambda call: call.forward(s3.url)
@@ -411,9 +258,7 @@ def test_delete_finishes_the_last_commit(laptop, s3, db, endpoint):
     assert not files.staged() and numbers(db, files.objects()) == list(range(10))
 
 
-def test_the_loss_of_a_staged_commit_stops_the_delivery_until_it_is_resumed(
-    laptop, s3, db, endpoint
-):
+def test_the_loss_of_a_staged_commit_stops_the_delivery_until_it_is_resumed(laptop, s3, db, endpoint):
     files = half_published(laptop, s3, endpoint)
     (staged,) = files.staged()
     with s3.files.open_output_stream(staged.removeprefix("s3://")) as file:
@@ -427,7 +272,7 @@ def test_the_loss_of_a_staged_commit_stops_the_delivery_until_it_is_resumed(
 
 def test_a_bucket_that_is_away_or_loses_answers_is_waited_for(laptop, s3, db, endpoint):
     endpoint.answer = lambda call: call.forward(s3.url)
-    files = behind(endpoint, laptop, s3, new_topic(laptop))
+    files = behind(endpoint, laptop, s3, laptop.topic("files"))
     endpoint.stop()
     laptop.produce(files.name, numbered(range(10)))
     files.waits_for("cannot be reached")
@@ -437,11 +282,7 @@ def test_a_bucket_that_is_away_or_loses_answers_is_waited_for(laptop, s3, db, en
 
         def answer(call):
             reply = call.forward(s3.url)
-            return (
-                lost.append(call)
-                if call.method == method and part in call.path
-                else reply
-            )
+            return lost.append(call) if call.method == method and part in call.path else reply
 
         endpoint.answer = answer
         return lost
@@ -456,33 +297,16 @@ def test_a_bucket_that_is_away_or_loses_answers_is_waited_for(laptop, s3, db, en
     eventually(lambda: deletions)
     endpoint.answer = lambda call: call.forward(s3.url)
     laptop.produce(files.name, numbered(range(10, 20)))
-    assert (
-        numbers(db, files.settled(20)) == list(range(20))
-        and files.describe()["counts"]["dead_letters"] == 0
-    )
+    assert numbers(db, files.settled(20)) == list(range(20)) and files.describe()["counts"]["dead_letters"] == 0
 
 
-def test_a_frozen_node_that_wakes_after_its_successor_repeats_nothing(
-    new_cluster, s3, db, endpoint
-):
+def test_a_frozen_node_that_wakes_after_its_successor_repeats_nothing(new_cluster, s3, db, endpoint):
     """Node 3 freezes while it waits for a slow store: in one delivery before the commit, and in the other after it."""
     endpoint.answer = lambda call: call.forward(s3.url)
-    settings = s3.settings() | {
-        "bucket.request.timeout.ms": 300_000,
-        "broker.session.timeout.ms": 6_000,
-    }
-    cluster = new_cluster(
-        nodes=3, settings=settings, by_node={3: {"bucket.endpoint": endpoint.url}}
-    )
-    before, after = both = [
-        Files(cluster, new_topic(cluster, 3), s3=s3) for _ in range(2)
-    ]
-    slow, held, release, sent = (
-        {f"/{before.name}/_staged/", f"/{after.name}/2023/"},
-        set(),
-        threading.Event(),
-        [],
-    )
+    settings = s3.settings() | {"bucket.request.timeout.ms": 300_000, "broker.session.timeout.ms": 6_000}
+    cluster = new_cluster(nodes=3, settings=settings, by_node={3: {"bucket.endpoint": endpoint.url}})
+    before, after = both = [Files(cluster, cluster.topic("files", 3), s3=s3) for _ in range(2)]
+    slow, held, release, sent = ({f"/{before.name}/_staged/", f"/{after.name}/2023/"}, set(), threading.Event(), [])
 
     def answer(call):
         reply = call.forward(s3.url)
@@ -494,9 +318,7 @@ def test_a_frozen_node_that_wakes_after_its_successor_repeats_nothing(
     def produce_until_node_3_writes():
         sent.extend(range(len(sent), len(sent) + 3))
         for files in both:
-            cluster.produce(
-                files.name, numbered(sent[-3:], 3), {"enable.idempotence": True}
-            )
+            cluster.produce(files.name, numbered(sent[-3:], 3), {"enable.idempotence": True})
         return held == slow
 
     endpoint.answer = answer
@@ -504,15 +326,8 @@ def test_a_frozen_node_that_wakes_after_its_successor_repeats_nothing(
     cluster.nodes[3].process.send_signal(signal.SIGSTOP)
     for files in both:
         left = set(files.staged())
-        eventually(
-            lambda files=files, left=left: (
-                left.isdisjoint(files.staged()) and files.published()
-            ),
-            3 * PATIENCE_S,
-        )
-        eventually(
-            lambda files=files: numbers(db, files.published()) == sent, 3 * PATIENCE_S
-        )
+        eventually(lambda files=files, left=left: left.isdisjoint(files.staged()) and files.published(), 3 * PATIENCE_S)
+        eventually(lambda files=files: numbers(db, files.published()) == sent, 3 * PATIENCE_S)
     held.clear()
     release.set()
     cluster.nodes[3].process.send_signal(signal.SIGCONT)
@@ -521,5 +336,5 @@ def test_a_frozen_node_that_wakes_after_its_successor_repeats_nothing(
         files.await_commit(len(sent))
         assert files.describe()["counts"]["skipped"] == 0
         eventually(lambda files=files: set(numbers(db, files.published())) == set(sent))
-        files.command("pause")
+        eventually(lambda files=files: files.command("pause"))
         assert numbers(db, files.published()) == sent

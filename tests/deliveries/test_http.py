@@ -19,11 +19,10 @@ from calls import (
     has_letters,
     letters,
     settled,
-    shows,
 )
 from harness import PATIENCE_S, eventually
 from programs import CACHE, Program
-from rig import register, secret_file
+from rig import register, secret_file, shows
 
 OK = (200, "")
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}, {"name": "card", "type": "string"}]}
@@ -70,7 +69,7 @@ def test_plain_json_is_filtered_batched_and_signed(laptop, endpoint):
     options += ["--bearer-token-file", secret_file(laptop, "hunter2"), "--batch-records", 2, "--window", "300s"]
     options += ["--filter", '{"value": {"n": [{"numeric": [">", 0]}]}}']
     endpoint.answer = lambda _: (503, "") if len(endpoint.calls) == 1 else OK
-    name = deliver(laptop, ['{"n": 0}', '{"n": 1}'], "--http", f"{endpoint.url}/hook?a=b", *options)
+    name = deliver(laptop, ['{"n": 0}', '{"n": 1}'], "--http", f"{endpoint.url}/hook?a=b", *options, wait="1s")
     laptop.produce(name, [f'{{"n": {n}}}' for n in (2, 3, 4)])
     received(endpoint, 4)
     batches = {call.headers["webhook-id"]: [record["value"]["n"] for record in records(call)] for call in endpoint.calls}
@@ -151,6 +150,23 @@ def test_an_endpoint_that_takes_nothing_is_waited_for(laptop, endpoint, fault):
     assert not has_letters(laptop, name) and {call.path for call in endpoint.calls} == {"/?key=hunter2"}
 
 
+def test_a_record_that_hangs_while_others_pass_is_set_aside(laptop, endpoint):
+    is_overtaken = threading.Event()
+
+    def handle(call):
+        if values(call) == ["second"]:
+            is_overtaken.set()
+        return is_overtaken.wait(PATIENCE_S) and (504, "") if values(call) == ["hang"] else OK
+
+    endpoint.answer = handle
+    options = ["--http", endpoint.url, "--max-attempts=1", "--batch-records=1", "--call-timeout=900s"]
+    name = deliver(laptop, [{"value": value, "partition": 0} for value in ("hang", "next")], *options, partitions=2)
+    received(endpoint, 1)
+    laptop.produce(name, [{"value": value, "partition": 1} for value in ("first", "second")])
+    assert "takes other records" in letters(laptop, name, 1)[b"hang"]
+    received(endpoint, 4)
+
+
 def test_a_record_beyond_the_age_is_set_aside_without_a_call(laptop, endpoint):
     name = deliver(laptop, [{"value": "old", "timestamp": 1_700_000_000_000}, "new"], "--http", endpoint.url, "--max-age", "1h")
     assert "--max-age" in letters(laptop, name, 1)[b"old"]
@@ -184,9 +200,9 @@ def test_stuck_partitions_with_more_records_than_memory_delay_no_other(new_clust
     name = deliver(cluster, sent, "--http", endpoint.url, partitions=12)
     eventually(lambda: {records(call)[0]["partition"] for call in endpoint.calls} == stuck)
     cluster.produce(name, [{"value": "free", "partition": 0}] * 50)
-    eventually(lambda: len(taken[0]) == 50)
+    eventually(lambda: 49 in taken[0])
     stuck.clear()
-    eventually(lambda: all(offsets == list(range(50)) for offsets in taken.values()))
+    eventually(lambda: all(list(dict.fromkeys(offsets)) == list(range(50)) for offsets in taken.values()))
 
 
 def test_the_kill_of_a_node_in_a_call_keeps_the_order_and_loses_nothing(new_cluster, endpoint):

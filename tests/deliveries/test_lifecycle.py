@@ -1,17 +1,15 @@
 """A delivery from its creation to its deletion, and through failures and changes of the cluster."""
 
 import base64
-import re
 import shutil
 import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from urllib.request import urlopen
 
 import pytest
 from harness import PATIENCE_S, eventually, unique
-from rig import rows
+from rig import metric, nodes_of, rows, until
 
 
 def create(cluster, name, endpoint, *options):
@@ -22,21 +20,6 @@ def refusal(cluster, *arguments, user=None):
     done = cluster.weir("delivery", *arguments, user=user, check=False)
     assert done.returncode, done.stdout
     return " ".join(done.stderr.split())
-
-
-def until(cluster, name, **wanted):
-    """Waits for a description with these fields, and returns it."""
-
-    def attempt():
-        found = cluster.json("delivery", "describe", name)
-        assert {field: found[field] for field in wanted} == wanted, found
-        return found
-
-    return eventually(attempt)
-
-
-def nodes_of(cluster, name):
-    return {partition["node"] for partition in cluster.json("delivery", "describe", name)["partitions"]}
 
 
 def values(endpoint):
@@ -54,11 +37,6 @@ def passes(cluster, topic, endpoint, partitions=1):
 
 def health(cluster):
     return " ".join(cluster.weir("health", check=False).stdout.split())
-
-
-def metric(node, name, label=""):
-    with urlopen(f"http://{node.settings['http.listener']}/metrics", timeout=PATIENCE_S) as answer:
-        return sum(map(float, re.findall(rf"^weir_{name}\b\S*{label}\S* (\S+)$", answer.read().decode(), re.MULTILINE)))
 
 
 def test_the_start_is_fixed_at_creation_and_later_partitions_start_at_zero(laptop, endpoint):

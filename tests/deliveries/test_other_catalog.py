@@ -9,7 +9,7 @@ from harness import eventually
 from lake import Lake, refusal
 from pyiceberg.exceptions import CommitFailedException
 from pyiceberg.types import StringType
-from rig import secret_file
+from rig import secret_file, shows
 
 NAME = "sales.orders"
 
@@ -23,7 +23,7 @@ class Scene:
 
     def create(self, *options, check=True):
         target = ["--table", "--table-name", NAME, "--interval", "1s", "--catalog", self.front.url, *self.s3.options()]
-        return self.cluster.weir("delivery", "create", self.topic, *target, *options, check=check)
+        return self.cluster.weir("delivery", "create", self.topic, *target, "--wait", "0s", *options, check=check)
 
     def write(self, **fields):
         numbers, self.count = range(self.count, self.count + 4), self.count + 4
@@ -59,7 +59,7 @@ class Scene:
         self.front.answer = self.lake
 
     def shows(self, words):
-        return eventually(lambda: words in (text := json.dumps(self.cluster.json("delivery", "describe", self.topic))) and text)
+        return shows(self.cluster, self.topic, words)
 
 
 @pytest.fixture

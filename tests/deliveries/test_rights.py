@@ -5,13 +5,12 @@ import os
 import re
 import stat
 from contextlib import closing
-from urllib.request import ProxyHandler, build_opener
 
 import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 from harness import PATIENCE_S, eventually, unique
-from rig import register, secret_file
+from rig import nodes_of, register, scrape, secret_file, wait_for_obstacle
 
 STATE = "__weir_deliveries"
 ON_ALL_NAMES = "--operation all --topic * --group * --transactional-id *"
@@ -34,15 +33,6 @@ def assert_delivers(cluster, topic, endpoint, partitions=1):
     eventually(lambda: all(has_got(endpoint, value) for value in values))
 
 
-def wait_for_obstacle(cluster, name, words):
-    def is_told():
-        described = cluster.json("delivery", "describe", name)
-        assert words in str(described["obstacles"]), str(described)
-        return True
-
-    eventually(is_told)
-
-
 def assert_denied(futures):
     (future,) = futures.values()
     with pytest.raises(KafkaException, match="AUTHORIZATION_FAILED"):
@@ -55,8 +45,7 @@ def assert_fails(done, words):
 
 def metrics(node, name):
     """Returns the values of one delivery, by the rest of each metric's name or by the state."""
-    with build_opener(ProxyHandler({})).open(f"http://{node.settings['http.listener']}/metrics", timeout=PATIENCE_S) as answer:
-        found = re.findall(rf'weir_delivery_(\w+){{delivery="{name}",topic="[^"]+"(?:,state="(\w+)")?}} (\d+)', answer.read().decode())
+    found = re.findall(rf'weir_delivery_(\w+){{delivery="{name}",topic="[^"]+"(?:,state="(\w+)")?}} (\d+)', scrape(node))
     return {state or metric: int(value) for metric, state, value in found}
 
 
@@ -220,7 +209,7 @@ def test_nodes_need_no_acl_for_the_state_or_the_groups(new_cluster, endpoint):
     cluster.weir("acl", "deny", "ANONYMOUS", "--operation", "all", "--prefix", "--topic", "__weir", "--group", "__weir")
     topic = cluster.topic(partitions=2)
     create(cluster, topic, endpoint)
-    eventually(lambda: {it["node"] for it in cluster.json("delivery", "describe", topic)["partitions"]} == {1, 2})
+    eventually(lambda: nodes_of(cluster, topic) == {1, 2})
     assert_delivers(cluster, topic, endpoint, partitions=2)
 
 
@@ -229,7 +218,7 @@ def test_a_serverless_cluster_shares_a_delivery_with_a_new_broker(new_cluster, e
     topic = cluster.topic(partitions=2)
     create(cluster, topic, endpoint)
     cluster.weir("config", "set", "brokers", "serverless.brokers.min=2")
-    eventually(lambda: len({it["node"] for it in cluster.json("delivery", "describe", topic)["partitions"]} - {None}) == 2)
+    eventually(lambda: len(nodes_of(cluster, topic) - {None}) == 2)
     assert_delivers(cluster, topic, endpoint, partitions=2)
     cluster.nodes[1].stop()
 

@@ -16,12 +16,11 @@ from calls import (
     has_letters,
     letters,
     settled,
-    shows,
 )
 from harness import eventually, unique
 from mocks import Call
 from programs import CACHE, Program
-from rig import register, secret_file
+from rig import register, secret_file, shows
 
 
 class Model:
@@ -220,3 +219,26 @@ def test_a_closed_index_and_a_missing_pipeline_are_waited_for(laptop, opensearch
     shows(laptop, name, "index_closed_exception")
     opensearch.ask("POST", f"/{index}/_open")
     holds(opensearch, index, {"a": 1})
+
+
+@pytest.mark.engines
+def test_a_document_that_waits_for_its_pipeline_stays_deleted_and_a_refused_one_is_set_aside(laptop, opensearch):
+    index = unique("index")
+    opensearch.ask("PUT", f"/{index}", {"settings": {"default_pipeline": index, "gc_deletes": "0s"}})
+    sent = [keyed("a", 1), keyed("a", None), keyed("b", 2), keyed("c", 3)]
+    name = deliver(laptop, sent, "--opensearch", opensearch.url, "--index", index)
+    shows(laptop, name, "pipeline with id")
+    opensearch.ask("PUT", f"/_ingest/pipeline/{index}", {"processors": [{"fail": {"if": "ctx.n == 2", "message": "not two"}}]})
+    assert "not two" in letters(laptop, name, 1).popitem()[1]
+    settled(laptop, name)
+    holds(opensearch, index, {"c": 3})
+
+
+@pytest.mark.engines
+def test_a_data_stream_takes_ids_by_offset(laptop, opensearch):
+    index = unique("stream")
+    opensearch.ask("PUT", f"/_index_template/{index}", {"index_patterns": [index], "data_stream": {}})
+    sent, target = [{"key": "a", "value": '{"n": 1, "@timestamp": 1}'}], ["--opensearch", opensearch.url, "--index", index]
+    shows(laptop, deliver(laptop, sent, *target), "needs a delivery with --id offset")
+    deliver(laptop, sent, *target, "--id=offset")
+    holds(opensearch, index, [1])

@@ -6,13 +6,15 @@ import hmac
 import io
 import json
 import random
+import shutil
 from contextlib import closing
 from pathlib import Path
 
 import fastavro
+import pytest
 from confluent_kafka import TopicPartition
 from harness import PATIENCE_S, eventually, unique
-from rig import consume, register, rows, secret_file
+from rig import consume, described, register, rows, secret_file
 
 ITEM = {"type": "record", "name": "Item", "fields": [{"name": "sku", "type": "string"}, {"name": "card", "type": "string"}]}
 FIELDS = {"e_mail": "string", "phone": "long", "items": {"type": "array", "items": ITEM}}
@@ -49,15 +51,6 @@ def hook(cluster, topic, endpoint, *options):
 def called(endpoint):
     """Returns the records of Lambda's events by their offsets."""
     return {record["offset"]: record for call in endpoint.calls for some in call.json()["records"].values() for record in some}
-
-
-def described(cluster, name, holds):
-    def attempt():
-        description = cluster.json("delivery", "describe", name)
-        assert holds(description), description
-        return description
-
-    return eventually(attempt)
 
 
 def reached(cluster, name, offset):
@@ -128,7 +121,10 @@ def test_a_mask_gives_the_same_in_every_target_and_format_and_lets_nothing_throu
         "index": ["--opensearch", index.url],
     }
     for kind, options in targets.items():
-        laptop.weir("delivery", "create", f"{topic}-{kind}", "--topic", topic, "--from=beginning", *options, *mask)
+        laptop.weir("delivery", "create", f"{topic}-{kind}", "--topic", topic, "--from=beginning", "--wait=0s", *options, *mask)
+    # Files are published after their position is stored, and counted after that.
+    for kind in targets:
+        described(laptop, f"{topic}-{kind}", lambda it: it["counts"]["records"] >= 5)
     places = {kind: reached(laptop, f"{topic}-{kind}", 7)["place"] for kind in targets}
 
     def files(kind):
@@ -225,7 +221,9 @@ def test_an_absent_registry_or_leader_is_waited_for_and_a_log_that_was_cut_stops
 
 
 def test_retention_and_compaction_wait_also_over_a_restart_and_a_gap_is_counted(new_cluster, new_endpoint, tmp_path):
-    """Needs 10 GiB or a fifth of the disk free: a fuller one holds nothing back."""
+    disk = shutil.disk_usage(tmp_path)
+    if disk.free < min(15 << 30, disk.total // 4):
+        pytest.skip("a disk with less than 10 GiB and a fifth free holds nothing back, and this one is near that")
     settings = {"log.retention.check.interval.ms": 100, "log.cleaner.backoff.ms": 100}
     settings |= {"bucket.url": tmp_path, "bucket.upload.interval.ms": 100}
     cluster = new_cluster(settings=settings)

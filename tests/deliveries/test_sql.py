@@ -15,7 +15,7 @@ import rig
 from harness import PATIENCE_S, eventually, unique
 from programs import CACHE
 
-# The program itself: its launcher in the PATH does not pass signals on.
+# The program itself: its launcher does not pass signals on.
 DUCKDB = CACHE / "deliveries/duckdb_cli/duckdb"
 
 
@@ -59,7 +59,7 @@ def deliver(cluster):
 
     def create(records, *options, partitions=1, name=None):
         names.append(name := name or unique("t").replace("-", "_"))
-        cluster.weir("topic", "create", name, "--partitions", partitions, "--config=retention.ms=-1")
+        cluster.weir("topic", "create", name, "--partitions", partitions)
         cluster.produce(name, records)
         cluster.weir("delivery", "create", name, "--table", "--interval=1s", *options)
         return name
