@@ -23,7 +23,7 @@ def trio(module_cluster, s3, tmp_path_factory):
     key = tmp_path_factory.mktemp("trio") / "secrets.key"
     key.touch(0o600)
     key.write_bytes(base64.b64encode(uuid4().bytes * 2))
-    return module_cluster(nodes=3, settings=s3.settings() | {"secrets.key.file": key})
+    return module_cluster(nodes=3, settings=s3.settings() | {"secrets.key.file": key, "broker.session.timeout.ms": 6_000})
 
 
 def doom(node, step):
@@ -31,10 +31,6 @@ def doom(node, step):
     node.variables["WEIR_KILL_AT"] = f"table-{step}"
     node.launch()
     node.variables.clear()
-
-
-def owners(feed):
-    return {it["node"] for it in feed.cluster.json("delivery", "describe", feed.topic)["partitions"]}
 
 
 def test_one_of_three_nodes_is_killed_at_each_step_of_a_flush(trio, s3):
@@ -57,7 +53,6 @@ def test_one_of_three_nodes_is_killed_at_each_step_of_a_flush(trio, s3):
     victim.start()
     assert producer.flush(PATIENCE_S) == 0 and not any(errors)
     feed.verify()
-    feed.command("delete", "--yes")
 
 
 def test_a_node_is_killed_at_the_creation_and_at_each_step_of_the_upkeep(new_cluster):
@@ -83,12 +78,12 @@ def test_a_node_is_killed_at_the_creation_and_at_each_step_of_the_upkeep(new_clu
 def test_nodes_that_give_a_column_two_types_agree_on_one(trio, s3):
     feed = Feed(trio, partitions=3, s3=s3)
     feed.create()
-    eventually(lambda: owners(feed) == {1, 2, 3})
-    trio.produce(feed.topic, [{"value": json.dumps({"x": x}), "partition": n} for n, x in enumerate([True, {"y": 1}, [1]])])
+    eventually(lambda: rig.nodes_of(trio, feed.topic) == {1, 2, 3})
+    records = [{"value": json.dumps({"x": x}), "partition": n} for n, x in enumerate([True, {"y": 1}, [1]])]
+    trio.produce(feed.topic, records, {"enable.idempotence": True})
     (row,) = rig.rows(trio, feed.name, 1, s3)
     letters = rig.consume(trio, f"{feed.topic}.dead-letters", 2)
     assert row["x"] and row["x"] not in [json.loads(letter.value())["x"] for letter in letters]
-    feed.command("delete", "--yes")
 
 
 class Gate:
@@ -113,7 +108,7 @@ def test_a_frozen_owner_wakes_after_its_successor_has_committed(trio, s3, new_en
     feed.write(5)
     feed.create("--to", s3.place(), *s3.options(new_endpoint(gate).url))
     eventually(lambda: gate.caught)
-    (owner,) = eventually(lambda: owners(feed) - {None})
+    (owner,) = eventually(lambda: rig.nodes_of(trio, feed.topic) - {None})
     trio.nodes[owner].process.send_signal(signal.SIGSTOP)
     try:
         gate.opened.set()
@@ -226,3 +221,28 @@ def test_another_table_of_the_same_name_is_neither_fed_nor_purged(shared):
     shared.command("delete", "--purge", "--yes")
     assert "not made by a delivery" in shared.create(*shared.options, check=False).stderr
     assert shared.lake.metadata is theirs
+
+
+def test_a_commit_cuts_overgrown_metadata_without_the_upkeep(shared):
+    shared.commit()
+    shared.command("pause")
+    shared.command("alter", "--interval", "1h")
+    for text in [letter * 400_000 for letter in "abc"] + [""]:
+        shared.change(lambda table, text=text: table.update_schema().update_column("id", doc=text or "short").commit())
+    for _ in range(6):
+        shared.change(lambda table: table.append(table.schema().as_arrow().empty_table(), {"padding": "x" * 400_000}))
+    shared.write()
+    shared.command("resume")
+    shared.verify()
+    assert len(shared.lake.metadata.model_dump_json()) < 1 << 20
+
+
+def test_a_purge_spares_a_table_that_is_fed_through_another_address(shared):
+    shared.commit()
+    shared.command("delete", "--yes")
+    target = ["--table", "--table-name", shared.name, "--catalog", shared.back.url, *shared.s3.options()]
+    shared.cluster.weir("delivery", "create", f"{shared.topic}-heir", "--topic", shared.topic, *target, "--wait", "0s")
+    shared.commit()
+    assert "has passed to" in shared.command("delete", "--purge", "--yes", check=False).stderr
+    shared.verify()
+    shared.cluster.weir("delivery", "delete", f"{shared.topic}-heir", "--purge", "--yes")

@@ -4,6 +4,7 @@ import json
 import os
 import time
 from datetime import UTC, datetime
+from uuid import uuid4
 
 import pytest
 import rig
@@ -12,6 +13,8 @@ from harness import eventually
 
 DAY_MS = 86_400_000
 NOW_MS = int(time.time() * 1000)
+# Other catalogs name their files as Weir's does.
+FOREIGN_VERSION = f"metadata/00001-{uuid4()}.metadata.json"
 
 
 @pytest.mark.parametrize(("period", "is_in_s3"), [("hour", False), ("day", True), ("month", False)])
@@ -89,8 +92,9 @@ def test_small_files_are_merged_and_only_our_unused_files_are_removed(laptop):
     assert len(table.scan(snapshot_id=table.snapshots()[0].snapshot_id).to_arrow()) in (1, 2)
 
     mark = f"weir-{table.metadata.table_uuid.hex[:8]}"
-    orphans = {folder / it for it in (f"data/{mark}-1-a.parquet", f"metadata/{mark}-1-a.avro", "metadata/00001-a.metadata.json")}
-    foreign = {folder / it for it in ("data/spark.parquet", "metadata/snap-1.avro", "data/weir-00000000-1-a.parquet")}
+    version = f"metadata/00001-{table.metadata.table_uuid}.metadata.json"
+    orphans = {folder / it for it in (f"data/{mark}-1-a.parquet", f"metadata/{mark}-1-a.avro", version)}
+    foreign = {folder / it for it in ("data/spark.parquet", "metadata/snap-1.avro", "data/weir-00000000-1-a.parquet", FOREIGN_VERSION)}
     feed.command("pause")
     for file in {*orphans, *foreign, *folder.glob("*/*")}:
         file.touch()
@@ -130,10 +134,12 @@ def test_a_table_has_one_delivery_and_one_topic_until_it_is_purged(laptop):
     feed.verify()
 
     folder = feed.folder()
-    (folder / "data/notes.txt").touch()
+    foreign = {folder / "data/notes.txt", folder / FOREIGN_VERSION}
+    for file in foreign:
+        file.touch()
     feed.command("delete", "--yes")
     feed.command("delete", "--purge", "--yes")
-    assert [file.name for file in folder.glob("*/*")] == ["notes.txt"]
+    assert set(folder.glob("*/*")) == foreign
     other.write()
     other.create("--table-name", feed.name)
     other.verify()

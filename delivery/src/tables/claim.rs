@@ -43,16 +43,7 @@ pub(super) async fn check(node: &Arc<Node>, definition: &Definition, settings: &
         place::try_out(&place::open(node, table.to.as_deref(), access, weir_bucket::TABLES_FOLDER)?).await?;
     }
     let loaded = catalog.load().await?;
-    let Some(ledger) = admit(&entry, table, loaded.as_ref().map(|it| &*it.metadata), &living)? else { return Ok(()) };
-
-    // The service refuses this too, but by positions that lag behind the table's after a kill.
-    let restarts =
-        living.iter().any(|old| old.id == definition.id && old.round != definition.round && old.stop.is_none());
-    let goes_back = definition.start.iter().any(|(&partition, start)| start.offset < ledger.position(partition).offset);
-    if restarts && goes_back && ledger.topic_id == definition.topic_id {
-        return Err(refusal(table, "has records after --from, and would get them twice", "give a later start"));
-    }
-    Ok(())
+    admit(&entry, table, loaded.as_ref().map(|it| &*it.metadata), &living).map(drop)
 }
 
 /// Opens the job's table. `None` if another node has changed the ledger meanwhile.
@@ -75,7 +66,10 @@ pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
     let table = Table::new(job, catalog, loaded)?;
     let take_over = |ledger: &mut Ledger| {
         let is_as_seen = (ledger.delivery, ledger.round) == (seen.delivery, seen.round);
+        let start = (ledger.topic_id == definition.topic_id).then(|| definition.start_after(&ledger.positions));
+        let start = start.filter(|_| ledger.is_restarted_by(definition));
         ledger.hand_to(definition);
+        ledger.positions.extend(start.unwrap_or_default());
         is_as_seen
     };
     let is_ours = seen.is_of(definition)
@@ -118,13 +112,11 @@ fn admit(
     }
     let Some(found) = found else { return Ok(None) };
     let ledger = Ledger::of(found).map_err(|cause| refusal(table, &cause.to_string(), OTHER_NAME))?;
-    if ledger.delivery != entry.definition.id {
-        if let Some(other) = living.iter().find(|other| other.id == ledger.delivery) {
-            return Err(taken(table, other));
-        }
-        if ledger.topic_id != entry.definition.topic_id {
-            return Err(refusal(table, OTHER_TOPIC, OTHER_NAME));
-        }
+    if let Some(other) = living.iter().find(|other| other.id == ledger.delivery && other.id != entry.definition.id) {
+        return Err(taken(table, other));
+    }
+    if ledger.topic_id != entry.definition.topic_id && !ledger.is_restarted_by(&entry.definition) {
+        return Err(refusal(table, OTHER_TOPIC, OTHER_NAME));
     }
     Ok(Some(ledger))
 }

@@ -10,10 +10,11 @@ use weir_table::iceberg::snapshot::Change;
 use weir_table::iceberg::update::Commit;
 use weir_table::parquet::{self, Codec};
 
+use super::attempts::Attempts;
 use super::buffer::Buffer;
 use super::ledger::Ledger;
 use super::store::MAX_REQUESTS;
-use super::table::{Attempts, Head, Outcome, Table};
+use super::table::{Head, Outcome, Table};
 use crate::halt::Halt;
 use crate::letters::Letters;
 

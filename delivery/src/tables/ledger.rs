@@ -86,10 +86,15 @@ impl Ledger {
         (self.delivery, self.round) == (definition.id, definition.round)
     }
 
-    /// A new round begins at its start. Another delivery continues where the table ends, unless it starts later.
+    /// Whether the table's delivery has got a new start. A restore can also bring an earlier round back.
+    pub(super) fn is_restarted_by(&self, definition: &Definition) -> bool {
+        self.delivery == definition.id && self.round < definition.round
+    }
+
+    /// A new round begins at its start. Any other definition continues where the table ends, unless it starts later.
     pub(super) fn hand_to(&mut self, definition: &Definition) {
         let mut next = Self { fence: self.fence, ..Self::new(definition) };
-        if self.delivery != definition.id {
+        if !self.is_restarted_by(definition) {
             next.positions
                 .extend(self.positions.iter().filter(|(at, it)| it.offset >= definition.start_of(**at).offset));
         }

@@ -5,12 +5,14 @@
 //! |---|---|
 //! | `catalog`, `store` | the present version of a table; its files and their names |
 //! | `register`, `ledger` | the cluster's record of its tables; a table's record of its delivery and its offsets |
-//! | `table` | the commit, with its conflicts and unknown outcomes |
+//! | `attempts`, `table` | the pauses after conflicts and unknown outcomes; the commit |
 //! | `buffer`, `pace`, `flush`, `feed` | the rows of a commit, its time, its steps, and the loop around them |
 //! | `claim` | a delivery's right to a table, and the table's creation |
+//! | `positions` | a table's offsets, for a new start |
 //! | `upkeep` | merges, expiry and the deletion of files |
 //! | `purge`, `listing`, `served` | `delete --purge`; the tables for `weir sql`, and for the web listener's catalog |
 
+mod attempts;
 mod buffer;
 mod catalog;
 mod claim;
@@ -19,6 +21,7 @@ mod flush;
 mod ledger;
 mod listing;
 mod pace;
+mod positions;
 mod purge;
 mod register;
 pub mod served;
@@ -29,6 +32,7 @@ mod upkeep;
 use std::sync::Arc;
 
 pub(crate) use self::listing::{listing, names};
+pub(crate) use self::positions::positions;
 pub(crate) use self::purge::purge;
 pub(crate) use self::register::location;
 use crate::halt::Halt;

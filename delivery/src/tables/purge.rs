@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use super::catalog::HINT;
+use super::catalog::forget;
 use super::ledger::Ledger;
-use super::register::{Identity, MayRead, Registered, catalog_of};
-use super::store::metadata_number;
+use super::register::{Identity, MayRead, Registered, catalog_of, refusal, table_of};
 use crate::halt::Halt;
 use crate::job::{Definition, Node};
 
@@ -26,27 +25,41 @@ pub(crate) async fn purge(
         return Ok(false);
     };
     let settings = entry.definition.settings(&*node.host)?;
-    let catalog = catalog_of(node, &settings)?;
-
     let mut marked = Registered { is_purging: true, ..entry.clone() };
+    let catalog = match catalog_of(node, &settings) {
+        // The cluster has left the place of the files, and another one may own them.
+        Err(Halt { cause, .. }) if entry.is_own && table_of(&settings).to.is_none() => {
+            tracing::warn!(table = entry.name, cause, "the files of a purged table stay");
+            replace(node, &entry, Some(&marked)).await?;
+            forget(node, &entry.name).await?;
+            return replace(node, &marked, None).await.map(|()| true);
+        }
+        catalog => catalog?,
+    };
     // A table of Weir's catalog can be removed even if its files are lost.
     if !entry.is_own || entry.identity.is_none() {
         let loaded = catalog.load().await?.filter(|table| match &entry.identity {
             Some(known) => known.uuid == table.metadata.table_uuid,
             None => entry.is_own || Ledger::of(&table.metadata).is_ok_and(|it| it.delivery == entry.definition.id),
         });
+        // A catalog has several addresses, and the register an entry for each.
+        let feeder = loaded.as_ref().and_then(|it| Ledger::of(&it.metadata).ok()).map(|ledger| ledger.delivery);
+        let mut others = Registered::entries(&node.state)?.into_iter().filter(|it| it.key != entry.key);
+        if let Some(heir) = others.find(|it| Some(it.definition.id) == feeder) {
+            let cause = format!("has passed to the delivery {}", heir.definition.name);
+            return Err(refusal(table_of(&settings), &cause, "purge that one first"));
+        }
         marked.identity = loaded.as_ref().map(Identity::of);
     }
     replace(node, &entry, Some(&marked)).await?;
     if let Some(identity) = &marked.identity {
-        catalog.remove().await?;
+        catalog.remove(identity.uuid).await?;
         if entry.is_own {
             // The folder may hold a user's files too.
             let store = identity.store(node, &settings)?;
             for folder in ["data", "metadata"] {
                 let names = store.folder.list(folder).await?.into_iter().map(|file| file.name);
-                let ours =
-                    names.filter(|name| store.birth(name).is_some() || metadata_number(name).is_some() || name == HINT);
+                let ours = names.filter(|name| store.birth(name).is_some() || store.metadata_number(name).is_some());
                 store.folder.delete(&ours.collect::<Vec<_>>()).await?;
             }
         }

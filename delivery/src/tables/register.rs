@@ -135,7 +135,8 @@ pub(super) fn table_of(settings: &Settings) -> &TableSettings {
 }
 
 pub(super) fn catalog_of(node: &Arc<Node>, settings: &Settings) -> Result<Catalog, Halt> {
-    Catalog::open(node, table_of(settings), settings.ca_pem.as_deref())
+    let table = table_of(settings);
+    Catalog::open(node, table, settings.ca_pem.as_deref(), location(&node.state, table).as_deref())
 }
 
 pub(super) const OTHER_TOPIC: &str = "holds the rows of another topic, or of an earlier one with this name";

@@ -1,7 +1,8 @@
 //! The files of one table. Nothing outside its folder is read, written or deleted.
 //!
 //! Our files are named `weir-TABLE-BIRTH-RANDOM`. TABLE is the start of the table's UUID, since a table may get the folder
-//! of an earlier one. BIRTH is the table's last sequence number before the file was written.
+//! of an earlier one. BIRTH is the table's last sequence number before the file was written. The metadata files of Weir's
+//! catalog are named `NUMBER-UUID` like those of other catalogs, but that UUID begins with TABLE.
 
 use bytes::Bytes;
 use uuid::Uuid;
@@ -23,11 +24,12 @@ pub(super) struct Store {
     pub(super) folder: Folder,
     /// `weir-TABLE-`.
     mark: String,
+    table: Uuid,
 }
 
 impl Store {
     pub(super) fn new(folder: Folder, table: Uuid) -> Self {
-        Self { folder, mark: format!("weir-{:08x}-", table.as_fields().0) }
+        Self { folder, mark: format!("weir-{:08x}-", table.as_fields().0), table }
     }
 
     pub(super) fn new_data_url(&self, birth: i64) -> String {
@@ -46,6 +48,12 @@ impl Store {
     pub(super) fn birth(&self, name: &str) -> Option<i64> {
         let file = name.strip_prefix("data/").or_else(|| name.strip_prefix("metadata/"))?;
         file.strip_prefix(&self.mark)?.split_once('-')?.0.parse().ok()
+    }
+
+    /// The number of the metadata file with this name, if Weir's catalog has written it for this table.
+    pub(super) fn metadata_number(&self, name: &str) -> Option<u64> {
+        version_of(name.strip_prefix("metadata/")?.strip_suffix(".metadata.json")?, self.table)
+            .map(|(number, _)| number)
     }
 
     pub(super) fn is_ours(&self, url: &str) -> bool {
@@ -78,9 +86,17 @@ impl Store {
     }
 }
 
-/// The number of a metadata file of Weir's catalog.
-pub(super) fn metadata_number(name: &str) -> Option<u64> {
-    name.strip_prefix("metadata/")?.strip_suffix(".metadata.json")?.split_once('-')?.0.parse().ok()
+/// The UUID in the name of a new metadata file.
+pub(super) fn new_version_id(table: Uuid) -> Uuid {
+    let mut id = Uuid::new_v4().into_bytes();
+    id[..4].copy_from_slice(&table.as_bytes()[..4]);
+    Uuid::from_bytes(id)
+}
+
+/// Reads `NUMBER-UUID`, if it names a version of `table`. The UUID of another version may stand for the table's.
+pub(super) fn version_of(stem: &str, table: Uuid) -> Option<(u64, Uuid)> {
+    let (number, id) = stem.split_once('-')?;
+    number.parse().ok().zip(id.parse::<Uuid>().ok().filter(|id| id.as_fields().0 == table.as_fields().0))
 }
 
 fn unreadable(url: &str, flaw: Unreadable) -> Halt {

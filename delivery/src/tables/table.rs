@@ -4,30 +4,24 @@
 //! not moved. So of all attempts from one head at most one lands, however late, and no file is deleted after a failure.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use uuid::Uuid;
 use weir_client::timestamp::now_ms;
-use weir_table::iceberg::history::ancestors;
+use weir_table::iceberg::history::{ancestors, surplus_schemas, surplus_snapshots};
 use weir_table::iceberg::metadata::Metadata;
 use weir_table::iceberg::snapshot::{Change, Draft};
 use weir_table::iceberg::update::Commit;
 
-use super::catalog::{Catalog, Committed, Loaded};
+use super::attempts::Attempts;
+use super::catalog::{Catalog, Loaded};
 use super::ledger::Ledger;
 use super::register::{Identity, refusal, table_of};
 use super::store::{MAX_REQUESTS, Store};
 use crate::halt::Halt;
 use crate::job::Job;
 use crate::settings::TableSettings;
-
-const MAX_ATTEMPTS: u32 = 30;
-/// The attempts without a known outcome after which the delivery shows that it waits.
-const MAX_UNKNOWN_OUTCOMES: u32 = 3;
-/// Each failed attempt adds this to the longest random pause.
-const PAUSE_STEP: Duration = Duration::from_millis(30);
 
 pub(super) struct Table {
     pub(super) job: Arc<Job>,
@@ -123,6 +117,10 @@ impl Table {
                     ancestors(&metadata, metadata.current_snapshot_id()).any(|it| it.snapshot_id == draft.snapshot_id);
                 return Ok(if holds { Outcome::Landed } else { Outcome::Overtaken });
             }
+            // After a rollback, an old snapshot may be the only one that knows the right offsets.
+            if ledger.is_of(&self.job.definition) && !ledger.is_rewound {
+                self.trim(&metadata).await;
+            }
             let manifests = self.store.manifests(metadata.current_snapshot()).await?;
             if base.last_sequence_number < ledger.fence || !draft.fits(&manifests) || !amend(&mut ledger) {
                 return Ok(Outcome::Overtaken);
@@ -141,6 +139,19 @@ impl Table {
         }
     }
 
+    /// Bounds the metadata when commits outrun the upkeep, which later finds our files as orphans. The head stays, so
+    /// `table` still serves the caller's attempt. A refusal must not hold up rows: the next attempt asks again.
+    async fn trim(&self, table: &Metadata) {
+        let (snapshots, schemas) = (surplus_snapshots(table), surplus_schemas(table));
+        let expiry = (!snapshots.is_empty() && table.may_be_cleaned()).then(|| Commit::of_expiry(table, &snapshots));
+        let removal = (!schemas.is_empty()).then(|| Commit::of_schema_removal(table, schemas));
+        for commit in expiry.into_iter().chain(removal) {
+            if let Err(halt) = self.catalog.commit(&commit).await {
+                tracing::warn!(delivery = self.job.definition.name, "the metadata of a table stays large: {halt}");
+            }
+        }
+    }
+
     /// Writes and stores the manifests.
     async fn draft(&self, base: &Metadata, change: Change) -> Result<Option<Draft>, Halt> {
         let (high, low) = Uuid::new_v4().as_u64_pair();
@@ -152,36 +163,6 @@ impl Table {
                 .await?;
         }
         Ok(Some(draft))
-    }
-}
-
-/// Bounds and spaces the attempts at one change.
-#[derive(Default)]
-pub(super) struct Attempts {
-    made: u32,
-    unknown: u32,
-}
-
-impl Attempts {
-    /// Returns whether `commit` is known to have landed. If not, the caller loads the table and judges anew.
-    pub(super) async fn make(&mut self, catalog: &Catalog, commit: &Commit) -> Result<bool, Halt> {
-        self.made += 1;
-        if self.made > MAX_ATTEMPTS {
-            let cause = format!("the catalog has not taken {MAX_ATTEMPTS} commits in a row");
-            return Err(Halt::wait(cause, "raise --interval, or let other writers commit less often"));
-        }
-        match catalog.commit(commit).await {
-            Ok(Committed::Yes) => return Ok(true),
-            Ok(Committed::Conflict) => {}
-            Err(halt) => {
-                self.unknown += 1;
-                if halt.is_final || self.unknown == MAX_UNKNOWN_OUTCOMES {
-                    return Err(halt);
-                }
-            }
-        }
-        tokio::time::sleep((PAUSE_STEP * self.made).mul_f64(fastrand::f64())).await;
-        Ok(false)
     }
 }
 

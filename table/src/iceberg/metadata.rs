@@ -135,6 +135,11 @@ impl Metadata {
         self.partition_specs.iter().find(|spec| spec.spec_id == self.default_spec_id).expect("`parse` checks it")
     }
 
+    /// Whether snapshots may expire and files be deleted. This is Iceberg's switch for tables that share their files.
+    pub fn may_be_cleaned(&self) -> bool {
+        self.properties.get("gc.enabled").is_none_or(|value| value.eq_ignore_ascii_case("true"))
+    }
+
     /// The id of the head of [`MAIN`].
     pub fn current_snapshot_id(&self) -> Option<i64> {
         // Java writes -1 for none.

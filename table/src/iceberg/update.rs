@@ -45,6 +45,9 @@ enum Update {
     SetCurrentSchema {
         schema_id: i32,
     },
+    RemoveSchemas {
+        schema_ids: Vec<i32>,
+    },
     AddSpec {
         spec: PartitionSpec,
     },
@@ -102,11 +105,22 @@ impl Commit {
 
     /// Removes snapshots, if no branch or tag of `base` has moved.
     pub fn of_expiry(base: &Metadata, snapshot_ids: &[i64]) -> Self {
+        let updates = snapshot_ids.iter().map(|id| Update::RemoveSnapshots { snapshot_ids: [*id] }).collect();
+        Self { updates, ..Self::on_all_references(base) }
+    }
+
+    /// Removes schemas, if no branch or tag of `base` has moved and its columns are the same. Older catalogs refuse it.
+    pub fn of_schema_removal(base: &Metadata, schema_ids: Vec<i32>) -> Self {
+        let mut commit = Self { updates: vec![Update::RemoveSchemas { schema_ids }], ..Self::on_all_references(base) };
+        commit.requirements.push(Requirement::Schema { current_schema_id: base.current_schema_id });
+        commit
+    }
+
+    fn on_all_references(base: &Metadata) -> Self {
         let mut commit = Self::on_head(base);
         for (name, other) in base.refs.iter().filter(|(name, _)| *name != MAIN) {
             commit.requirements.push(Requirement::Head { r#ref: name.clone(), snapshot_id: Some(other.snapshot_id) });
         }
-        commit.updates = snapshot_ids.iter().map(|id| Update::RemoveSnapshots { snapshot_ids: [*id] }).collect();
         commit
     }
 
@@ -149,6 +163,7 @@ impl Update {
                 table.schemas.push(schema);
             }
             Self::SetCurrentSchema { .. } => table.current_schema_id = table.schemas[table.schemas.len() - 1].schema_id,
+            Self::RemoveSchemas { schema_ids } => table.schemas.retain(|it| !schema_ids.contains(&it.schema_id)),
             Self::AddSpec { spec } if table.partition_specs.contains(&spec) => {}
             Self::AddSpec { spec } => table.partition_specs.push(spec),
             Self::AddSnapshot { mut snapshot } => {

@@ -12,17 +12,18 @@ mod session;
 
 use std::sync::Arc;
 
+use uuid::Uuid;
 use weir_table::iceberg::metadata::{Metadata, NewTable};
 use weir_table::iceberg::update::Commit;
 
-pub(super) use self::own::HINT;
 use self::own::Own;
+pub(super) use self::own::forget;
 use self::rest::Rest;
 use crate::halt::Halt;
 use crate::job::Node;
 use crate::settings::TableSettings;
 
-/// The largest metadata file. A snapshot takes about 700 bytes of it.
+/// The largest metadata file. Expiry keeps the snapshots and the earlier schemas far below it.
 const MAX_METADATA_BYTES: usize = 16 << 20;
 
 /// One version of a table.
@@ -51,10 +52,15 @@ enum Kind {
 }
 
 impl Catalog {
-    /// Sends no request yet.
-    pub(crate) fn open(node: &Arc<Node>, table: &TableSettings, ca_pem: Option<&str>) -> Result<Self, Halt> {
+    /// Sends no request yet. `location` is the table's folder, if the table has been made.
+    pub(crate) fn open(
+        node: &Arc<Node>,
+        table: &TableSettings,
+        ca_pem: Option<&str>,
+        location: Option<&str>,
+    ) -> Result<Self, Halt> {
         Ok(Self(match &table.catalog {
-            None => Kind::Own(Own::open(node, table, ca_pem)?),
+            None => Kind::Own(Own::open(node, table, ca_pem, location)?),
             Some(catalog) => Kind::Rest(Box::new(Rest::open(node, table, catalog, ca_pem)?)),
         }))
     }
@@ -98,9 +104,9 @@ impl Catalog {
     }
 
     /// Drops the table. A user's catalog is asked to delete its files; those of Weir's are left to the caller.
-    pub(crate) async fn remove(&self) -> Result<(), Halt> {
+    pub(crate) async fn remove(&self, table: Uuid) -> Result<(), Halt> {
         match &self.0 {
-            Kind::Own(own) => own.remove().await,
+            Kind::Own(own) => own.remove(table).await,
             Kind::Rest(rest) => rest.remove().await,
         }
     }

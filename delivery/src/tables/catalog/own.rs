@@ -18,8 +18,9 @@ use crate::halt::Halt;
 use crate::job::Node;
 use crate::place;
 use crate::settings::TableSettings;
+use crate::tables::store::{new_version_id, version_of};
 
-pub(crate) const HINT: &str = "metadata/version-hint.text";
+const HINT: &str = "metadata/version-hint.text";
 const MAX_HINT_BYTES: u64 = 256;
 /// The most times that one call writes the hint. If the pointer moves that often, the next commit writes it.
 const MAX_HINT_WRITES: usize = 3;
@@ -53,10 +54,24 @@ pub(super) struct Own {
 }
 
 impl Own {
-    pub(super) fn open(node: &Arc<Node>, table: &TableSettings, ca_pem: Option<&str>) -> Result<Self, Halt> {
-        let default = format!("{TABLES_FOLDER}/{}", table.name);
-        let folder = place::open(node, table.to.as_deref(), place::Access { aws: &table.aws, ca_pem }, &default)?;
-        Ok(Self { node: node.clone(), key: format!("pointer/{}", table.name), folder, known: Mutex::default() })
+    pub(super) fn open(
+        node: &Arc<Node>,
+        table: &TableSettings,
+        ca_pem: Option<&str>,
+        location: Option<&str>,
+    ) -> Result<Self, Halt> {
+        let (access, default) = (place::Access { aws: &table.aws, ca_pem }, format!("{TABLES_FOLDER}/{}", table.name));
+        let mut folder = place::open(node, table.to.as_deref(), access, &default)?;
+        if let Some(location) = location.filter(|it| table.to.is_none() && *it != folder.url()) {
+            // A single node keeps its folder when it gets a bucket. But a cluster that was restored from the copy of a
+            // bucket must leave the original alone, whose files the copied metadata names.
+            folder =
+                place::at(node, location, access).ok().filter(|_| location.starts_with("file:")).ok_or_else(|| {
+                    let cause = format!("the table was made in {location}, which is no longer this cluster's place");
+                    Halt::wait(cause, "go back to that place, or create a delivery with another --table-name")
+                })?;
+        }
+        Ok(Self { node: node.clone(), key: key_of(&table.name), folder, known: Mutex::default() })
     }
 
     pub(super) async fn load(&self) -> Result<Option<Loaded>, Halt> {
@@ -90,12 +105,14 @@ impl Own {
         Ok(outcome)
     }
 
-    pub(super) async fn remove(&self) -> Result<(), Halt> {
-        let removal = self.node.state.update(|state| {
-            state.delete(&*self.key);
-            Ok(())
-        });
-        removal.await
+    pub(super) async fn remove(&self, table: Uuid) -> Result<(), Halt> {
+        let hint = self.read_hint().await?;
+        forget_key(&self.node, &self.key).await?;
+        // After a restore the folder may hold a later table.
+        if hint.is_some_and(|hint| version_of(&hint, table).is_some()) {
+            self.folder.delete(&[HINT.to_owned()]).await?;
+        }
+        Ok(())
     }
 
     /// Writes the hint, and again if the pointer has moved meanwhile: this write may have replaced a newer one.
@@ -116,7 +133,7 @@ impl Own {
     /// Makes `metadata` the present version, if `before` still is.
     async fn swap(&self, before: Option<Pointer>, metadata: Metadata) -> Result<Committed, Halt> {
         let number = before.map_or(0, |before| before.number + 1);
-        let next = Pointer { number, id: Uuid::new_v4(), restores: self.node.host.restores() };
+        let next = Pointer { number, id: new_version_id(metadata.table_uuid), restores: self.node.host.restores() };
         let json = metadata.to_json();
         if json.len() > MAX_METADATA_BYTES {
             let cause = format!("the table's metadata would have more than {MAX_METADATA_BYTES} bytes");
@@ -136,7 +153,11 @@ impl Own {
 
     async fn set_pointer(&self, before: Option<Pointer>, next: Pointer) -> Result<bool, Halt> {
         let swap = self.node.state.update(|state| {
-            let holds = state.get(&self.key)? == before;
+            let holds = match (state.get::<Pointer>(&self.key)?, before) {
+                // The first commit after a restore begins at the hint.
+                (Some(stored), Some(before)) if stored.restores < next.restores => stored.restores == before.restores,
+                (stored, before) => stored == before,
+            };
             if holds {
                 state.put(&*self.key, &next);
             }
@@ -149,14 +170,11 @@ impl Own {
         self.node.state.catch_up().await?;
         let (stored, restores) = (self.node.state.get::<Pointer>(&self.key)?, self.node.host.restores());
         let Some(restored) = stored.filter(|pointer| pointer.restores != restores) else { return Ok(stored) };
-        // The table went on after the backup, and may have removed the files of this version.
-        let newer = self.read_hint().await?.and_then(|hint| {
-            let (number, id) = hint.split_once('-')?;
-            Some((number.parse().ok().filter(|number| *number > restored.number)?, id.parse().ok()?))
-        });
-        let (number, id) = newer.unwrap_or((restored.number, restored.id));
-        self.set_pointer(stored, Pointer { number, id, restores }).await?;
-        self.node.state.get(&self.key)
+        // The table went on after the backup, and may have removed the files of this version. The former cluster may
+        // even run now, so the hint counts until this one commits.
+        let hinted = self.read_hint().await?.and_then(|hint| version_of(&hint, restored.id));
+        let newer = hinted.filter(|(number, _)| *number > restored.number);
+        Ok(Some(newer.map_or(restored, |(number, id)| Pointer { number, id, ..restored })))
     }
 
     async fn read_hint(&self) -> Result<Option<String>, Halt> {
@@ -187,4 +205,21 @@ impl Own {
             tracing::debug!(%error, "a metadata file stays for now");
         }
     }
+}
+
+/// Takes a table out of Weir's catalog, and leaves its files alone.
+pub(crate) async fn forget(node: &Node, table: &str) -> Result<(), Halt> {
+    forget_key(node, &key_of(table)).await
+}
+
+async fn forget_key(node: &Node, key: &str) -> Result<(), Halt> {
+    let removal = node.state.update(|state| {
+        state.delete(key);
+        Ok(())
+    });
+    removal.await
+}
+
+fn key_of(table: &str) -> String {
+    format!("pointer/{table}")
 }

@@ -10,8 +10,9 @@ use weir_table::iceberg::snapshot::Change;
 use weir_table::iceberg::update::Commit;
 
 use crate::halt::Halt;
+use crate::tables::attempts::Attempts;
 use crate::tables::store::{MAX_REQUESTS, Store};
-use crate::tables::table::{Attempts, Head, Table};
+use crate::tables::table::{Head, Table};
 
 /// Returns the URLs of files that the expired snapshots have used. Others may still use them.
 pub(super) async fn once(table: &Table) -> Result<HashSet<String>, Halt> {
@@ -24,7 +25,7 @@ pub(super) async fn once(table: &Table) -> Result<HashSet<String>, Halt> {
             return Ok(HashSet::new());
         }
         let expired = history::expired(&metadata, keep_ms, now_ms());
-        if expired.is_empty() || !may_clean(&metadata) {
+        if expired.is_empty() || !metadata.may_be_cleaned() {
             return Ok(HashSet::new());
         }
         if attempts.make(&table.catalog, &Commit::of_expiry(&metadata, &expired)).await? {
@@ -32,11 +33,6 @@ pub(super) async fn once(table: &Table) -> Result<HashSet<String>, Halt> {
             return Ok(released(&table.store, &metadata, expired.into_iter().collect()).await);
         }
     }
-}
-
-/// Iceberg's switch for tables that share their files.
-pub(super) fn may_clean(table: &Metadata) -> bool {
-    table.properties.get("gc.enabled").is_none_or(|value| value.eq_ignore_ascii_case("true"))
 }
 
 async fn released(store: &Store, before: &Metadata, expired: HashSet<i64>) -> HashSet<String> {

@@ -17,7 +17,6 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::time::sleep;
-use weir_table::iceberg::history::MAX_SNAPSHOTS;
 
 use self::survey::Survey;
 use self::sweep::Sweeper;
@@ -27,8 +26,8 @@ use crate::halt::Halt;
 /// The partition whose job does the upkeep.
 const PARTITION: i32 = 0;
 const MIN_PAUSE: Duration = Duration::from_secs(1);
-const MAX_MERGE_PAUSE: Duration = Duration::from_secs(60);
-const MAX_EXPIRY_PAUSE: Duration = Duration::from_secs(300);
+const MAX_PAUSE: Duration = Duration::from_secs(60);
+const MAX_PAUSE_AFTER_FAILURES: Duration = Duration::from_secs(300);
 /// An expiry is a commit too, so it waits for the snapshots of several intervals.
 const INTERVALS_PER_EXPIRY: u32 = 10;
 /// A single failure is often a race with another engine's upkeep.
@@ -37,29 +36,16 @@ const MAX_SILENT_FAILURES: u32 = 2;
 /// Ends only with a final halt.
 pub(super) async fn run(table: &Table) -> Halt {
     if !table.job.partitions.contains(&PARTITION) {
-        return stand_by(table).await;
+        return std::future::pending().await;
     }
     let Err(halt) = tokio::try_join!(keep_merging(table), keep_cleaning(table));
     halt
 }
 
-/// Bounds the metadata while the job with the upkeep cannot run. That job later finds the files as orphans.
-async fn stand_by(table: &Table) -> Halt {
-    loop {
-        sleep(table.settings().interval * INTERVALS_PER_EXPIRY).await;
-        if table.last_seen().snapshots.len() > 2 * MAX_SNAPSHOTS
-            && let Err(halt) = expire::once(table).await
-            && halt.is_final
-        {
-            return halt;
-        }
-    }
-}
-
 async fn keep_merging(table: &Table) -> Result<Infallible, Halt> {
     let (mut survey, mut failures) = (Survey::default(), Failures(0));
     loop {
-        sleep(failures.stretch(table.settings().interval.min(MAX_MERGE_PAUSE))).await;
+        sleep(failures.stretch(table.settings().interval.min(MAX_PAUSE))).await;
         while failures.note(table, "small files are not merged", merge::once(table, &mut survey).await)? == Some(true) {
         }
     }
@@ -67,8 +53,7 @@ async fn keep_merging(table: &Table) -> Result<Infallible, Halt> {
 
 async fn keep_cleaning(table: &Table) -> Result<Infallible, Halt> {
     let settings = table.settings();
-    let pause =
-        (settings.interval * INTERVALS_PER_EXPIRY).min(settings.keep_snapshots).clamp(MIN_PAUSE, MAX_EXPIRY_PAUSE);
+    let pause = (settings.interval * INTERVALS_PER_EXPIRY).min(settings.keep_snapshots).clamp(MIN_PAUSE, MAX_PAUSE);
     let (mut sweeper, mut failures) = (Sweeper::new(settings.keep_snapshots), Failures(0));
     loop {
         sleep(failures.stretch(pause)).await;
@@ -85,7 +70,7 @@ struct Failures(u32);
 
 impl Failures {
     fn stretch(&self, pause: Duration) -> Duration {
-        pause.saturating_mul(2u32.saturating_pow(self.0)).min(MAX_EXPIRY_PAUSE)
+        pause.saturating_mul(2u32.saturating_pow(self.0)).min(MAX_PAUSE_AFTER_FAILURES)
     }
 
     /// Shows lasting failures, and passes on only a final one.

@@ -13,7 +13,7 @@ use crate::tables::store::{MAX_REQUESTS, Store};
 
 /// The time without a new file after which a partition of the past has settled.
 const SETTLING_MS: i64 = 5 * 60_000;
-/// Further manifests are read once merges have made room.
+/// Older manifests are read once merges have made room. New ones come first, since old files may never be merged.
 const MAX_KNOWN_FILES: usize = 50_000;
 /// The most merged files in a commit.
 const MAX_GROUPS: usize = 16;
@@ -43,7 +43,7 @@ pub(super) struct Group<'a> {
 }
 
 impl Survey {
-    /// Forgets all manifests but these, and reads the new ones.
+    /// Forgets all manifests but these, and reads the new ones. Their list has the newest first.
     pub(super) async fn update(
         &mut self,
         store: &Store,
@@ -51,13 +51,16 @@ impl Survey {
         target_bytes: u64,
     ) -> Result<(), Halt> {
         self.known = manifests.iter().filter_map(|manifest| self.known.remove_entry(&manifest.url)).collect();
-        let new: Vec<_> = manifests.iter().filter(|manifest| !self.known.contains_key(&manifest.url)).collect();
-        for some in new.chunks(MAX_REQUESTS) {
-            if self.known.values().map(Vec::len).sum::<usize>() >= MAX_KNOWN_FILES {
-                break;
+        let mut count = 0;
+        for some in manifests.chunks(MAX_REQUESTS) {
+            if count >= MAX_KNOWN_FILES {
+                some.iter().for_each(|manifest| drop(self.known.remove(&manifest.url)));
+                continue;
             }
-            let files = try_join_all(some.iter().map(|manifest| small_files(store, manifest, target_bytes))).await?;
-            self.known.extend(some.iter().map(|manifest| manifest.url.clone()).zip(files));
+            let new: Vec<_> = some.iter().filter(|manifest| !self.known.contains_key(&manifest.url)).collect();
+            let files = try_join_all(new.iter().map(|manifest| small_files(store, manifest, target_bytes))).await?;
+            self.known.extend(new.iter().map(|manifest| manifest.url.clone()).zip(files));
+            count += some.iter().map(|manifest| self.known[&manifest.url].len()).sum::<usize>();
         }
         Ok(())
     }

@@ -14,10 +14,9 @@ use tokio::time::Instant;
 use weir_table::iceberg::metadata::Metadata;
 use weir_table::iceberg::snapshot::Change;
 
-use super::expire::may_clean;
 use crate::halt::Halt;
 use crate::tables::ledger::Ledger;
-use crate::tables::store::{MAX_REQUESTS, Store, metadata_number};
+use crate::tables::store::{MAX_REQUESTS, Store};
 use crate::tables::table::{Head, Table};
 
 /// The time between sweeps is `--keep-snapshots`, within these bounds.
@@ -57,7 +56,7 @@ impl Sweeper {
 
     pub(super) async fn sweep_if_due(&mut self, table: &Table) -> Result<(), Halt> {
         let pause = if self.released.is_empty() && self.unused.is_empty() { ORPHAN_AGE } else { self.grace };
-        if self.last_sweep.is_some_and(|last| last.elapsed() < pause) || !may_clean(&table.last_seen()) {
+        if self.last_sweep.is_some_and(|last| last.elapsed() < pause) || !table.last_seen().may_be_cleaned() {
             return Ok(());
         }
         self.raise_fence(table).await?;
@@ -88,11 +87,12 @@ impl Sweeper {
 async fn old_files(table: &Table, head: &Head) -> Result<Files, Halt> {
     let (store, mut files) = (&table.store, Files::new());
     // A metadata file with a lower number than the present one can never become the present one.
-    let present = store.folder.name_of(&head.url).and_then(metadata_number).filter(|_| table.catalog.is_own());
+    let present =
+        store.folder.name_of(&head.url).and_then(|it| store.metadata_number(it)).filter(|_| table.catalog.is_own());
     for folder in ["data", "metadata"] {
         for file in store.folder.list(folder).await?.into_iter().filter(|file| file.age >= ORPHAN_AGE) {
             let birth = store.birth(&file.name).filter(|birth| *birth <= head.metadata.last_sequence_number);
-            if birth.is_some() || metadata_number(&file.name).is_some_and(|number| Some(number) < present) {
+            if birth.is_some() || store.metadata_number(&file.name).is_some_and(|number| Some(number) < present) {
                 files.insert(file.name, birth);
             }
         }

@@ -1,0 +1,22 @@
+//! The offsets at which a table ends, as its catalog tells them.
+
+use std::sync::Arc;
+
+use super::ledger::Ledger;
+use super::register::{OTHER_NAME, catalog_of, refusal, table_of};
+use crate::halt::Halt;
+use crate::job::{Definition, Node};
+use crate::position::Positions;
+use crate::settings::Settings;
+
+/// Empty if the table has nothing of the topic of `definition`.
+pub(crate) async fn positions(
+    node: &Arc<Node>,
+    definition: &Definition,
+    settings: &Settings,
+) -> Result<Positions, Halt> {
+    let Some(loaded) = catalog_of(node, settings)?.load().await? else { return Ok(Positions::new()) };
+    let ledger =
+        Ledger::of(&loaded.metadata).map_err(|cause| refusal(table_of(settings), &cause.to_string(), OTHER_NAME))?;
+    Ok(if ledger.topic_id == definition.topic_id { ledger.positions } else { Positions::new() })
+}
