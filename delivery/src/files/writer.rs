@@ -16,7 +16,7 @@ use super::open_files::OpenFiles;
 use super::pending::Pending;
 use super::stage::Stage;
 use crate::halt::Halt;
-use crate::job::{Definition, Job, Progress};
+use crate::job::{Counts, Definition, Job, Progress};
 use crate::letters::Letters;
 use crate::settings::FilesSettings;
 use crate::source::{Chunk, Source};
@@ -56,7 +56,9 @@ impl<'a> Writer<'a> {
         let mut tidied = Instant::now();
         // An earlier run may have committed between the start of the job and the claim.
         let progress = Progress::load(&job.node.state, &job.definition)?;
-        let mut source = Source::open(job, job.partitions.iter().map(|&it| (it, progress.position(it))).collect());
+        let positions = job.partitions.iter().map(|&it| (it, progress.position(it))).collect();
+        job.advance(&positions, Counts::default());
+        let mut source = Source::open(job, positions);
         while !job.is_ending() && self.stage.ledger()?.has_run(self.run) {
             let (pending, outcome) = self.gather(&mut source).await?;
             if !pending.positions.is_empty() && !self.flush(pending).await? {

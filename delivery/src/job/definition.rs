@@ -1,5 +1,7 @@
 //! A delivery as it is stored, under `delivery/NAME`. All else that belongs to it lies below `job/ID/`.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_client::host::{DELIVERY_GROUP_PREFIX, DeliveryHost, Owner};
@@ -32,6 +34,8 @@ pub(crate) struct Definition {
     pub(crate) round_ms: i64,
     /// The start of this round in each partition that the topic had then.
     pub(crate) start: Positions,
+    /// The partitions whose logs had lost delivered records at the start of this round.
+    pub(crate) cut: BTreeSet<i32>,
     /// The options with their secrets hidden.
     pub(crate) options: Options,
     /// The sealed values of the options that hold a secret.
@@ -58,6 +62,7 @@ impl Definition {
             round: 0,
             round_ms: created_ms,
             start: Positions::new(),
+            cut: BTreeSet::new(),
             options: Options::default(),
             sealed: Options::default(),
             is_paused: false,
@@ -98,6 +103,14 @@ impl Definition {
     /// The start of this round. A partition that was added later starts at 0.
     pub(crate) fn start_of(&self, partition: i32) -> Position {
         self.start.get(&partition).copied().unwrap_or_default()
+    }
+
+    /// The start for a target that an earlier round has filled up to `delivered`, in the same topic. A frozen node may have
+    /// committed after the start was chosen.
+    pub(crate) fn start_after(&self, delivered: &Positions) -> Positions {
+        let later =
+            delivered.iter().filter(|(at, it)| !self.cut.contains(at) && it.offset >= self.start_of(**at).offset);
+        self.start.iter().chain(later).map(|(&partition, &position)| (partition, position)).collect()
     }
 
     /// Whether the delivery exists, and is still in this round.
@@ -144,5 +157,17 @@ impl Definition {
     /// Binds a secret to its place, so that a copy in another delivery or option does not open.
     fn label(&self, option: &str) -> String {
         format!("delivery {} --{option}", self.id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_commit_moves_the_start_except_in_a_log_that_was_cut() {
+        let at = |offsets: &[i64]| (0..).zip(offsets.iter().map(|&offset| Position { offset, epoch: None })).collect();
+        let definition = Definition { start: at(&[5, 5, 5]), cut: [2].into(), ..Definition::sample("a", "b") };
+        assert_eq!(definition.start_after(&at(&[3, 8, 8, 1])), at(&[5, 8, 5, 1]));
     }
 }

@@ -30,11 +30,16 @@ impl Progress {
         Ok(Self::in_round(state.get(&definition.key(KEY))?, definition))
     }
 
+    /// As [`Self::load`], within an update.
+    pub(crate) fn read(transaction: &Transaction<'_>, definition: &Definition) -> Result<Self, Halt> {
+        Ok(Self::in_round(transaction.get(&definition.key(KEY))?, definition))
+    }
+
     /// Merges this into the stored progress, unless the delivery is gone.
     pub(crate) fn store(&self, transaction: &mut Transaction<'_>, definition: &Definition) -> Result<(), Halt> {
         let current = transaction.get::<Definition>(&Definition::key_of(&definition.name))?;
         let Some(current) = current.filter(|current| current.id == definition.id) else { return Ok(()) };
-        let mut stored = Self::in_round(transaction.get(&current.key(KEY))?, &current);
+        let mut stored = Self::read(transaction, &current)?;
         stored.merge(self);
         transaction.put(current.key(KEY), &stored);
         Ok(())

@@ -2,10 +2,13 @@
 //! caller may not describe is treated as absent.
 
 use std::fmt::Display;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde::Serialize;
+use tokio::time::timeout;
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_client::host::{Caller, Resource};
 use weir_insight::{MAX_QUESTION_BYTES, Question, Refused};
@@ -14,10 +17,13 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::board::{Board, Report};
 use super::{rules, survey};
-use crate::api::{Asked, Changed, Command, Description};
+use crate::api::{Asked, Changed, Command, Description, Obstacle};
 use crate::halt::Halt;
 use crate::job::{DEFINITIONS, Definition, Node};
 use crate::state::Transaction;
+
+/// Time for which a description waits for a state that is known to be away.
+const OUTAGE_WAIT: Duration = Duration::from_secs(4);
 
 /// Reads a command, and checks the right on the cluster.
 pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Command, Refused> {
@@ -89,11 +95,28 @@ impl Session {
     }
 
     async fn list(&self) -> Result<Vec<Description>, Refused> {
-        Ok(survey::describe(&self.node, &*self.caller, self.visible().await?).await?)
+        let outage = self.catch_up_or_outage().await?;
+        Ok(survey::describe(&self.node, &*self.caller, self.visible()?, outage).await?)
     }
 
     async fn describe(&self, name: &str) -> Result<Description, Refused> {
-        Ok(survey::describe(&self.node, &*self.caller, vec![self.find(name).await?]).await?.remove(0))
+        let outage = self.catch_up_or_outage().await?;
+        let found = self.known(name).map_err(|unknown| outage.clone().map_or(unknown, |it| it.halt.into()))?;
+        Ok(survey::describe(&self.node, &*self.caller, vec![found], outage).await?.remove(0))
+    }
+
+    /// A description is needed most while the state is away. This node's copy then serves, together with the cause.
+    async fn catch_up_or_outage(&self) -> Result<Option<Obstacle>, Halt> {
+        let mut catch_up = pin!(self.node.state.catch_up());
+        loop {
+            if let Ok(outcome) = timeout(OUTAGE_WAIT, &mut catch_up).await {
+                return outcome.map(|()| None);
+            }
+            let outage = self.board.obstacle.lock().clone();
+            if outage.is_some() && !self.visible()?.is_empty() {
+                return Ok(outage);
+            }
+        }
     }
 
     /// Resuming also ends a stop, and makes a delivery that waits try at once.
@@ -133,7 +156,12 @@ impl Session {
     }
 
     pub(super) async fn find(&self, name: &str) -> Result<Definition, Refused> {
-        let visible = self.visible().await?;
+        self.node.state.catch_up().await?;
+        self.known(name)
+    }
+
+    fn known(&self, name: &str) -> Result<Definition, Refused> {
+        let visible = self.visible()?;
         visible.iter().find(|definition| definition.name == name).cloned().ok_or_else(|| unknown(name, &visible))
     }
 
@@ -145,8 +173,7 @@ impl Session {
         Err(refused(ErrorCode::TopicAuthorizationFailed, message))
     }
 
-    async fn visible(&self) -> Result<Vec<Definition>, Halt> {
-        self.node.state.catch_up().await?;
+    fn visible(&self) -> Result<Vec<Definition>, Halt> {
         Ok(Definition::all(&self.node.state)?.into_iter().filter(|definition| self.sees(&definition.topic)).collect())
     }
 

@@ -15,8 +15,8 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
 use super::commands::{Session, failed, invalid, overtaken, refused, replace};
-use super::rules::{self, MAX_PARTITIONS};
-use super::{targets, topic};
+use super::rules::MAX_PARTITIONS;
+use super::{restart, targets, topic};
 use crate::api::{Alter, Changed, Create};
 use crate::job::{DEFINITIONS, Definition, Progress};
 use crate::position::Position;
@@ -89,28 +89,42 @@ impl Session {
         })?;
         let options = before.altered(set, unset).map_err(invalid)?;
         let settings = Settings::parse(name, &old.topic, &options).map_err(invalid)?;
-        let mut warning = None;
         if set.has("from") {
             new.round += 1;
             new.date_round(now_ms());
             self.fix_start(&mut new, settings.from).await?;
-            if writes_once(&old) {
-                warning =
-                    rules::check_restart(&old, &Progress::load(&self.node.state, &old)?, &new).map_err(invalid)?;
-            }
         }
         self.complete(&mut new, &options, &settings).await?;
+        let (must_not_repeat, mut note) = (set.has("from") && writes_once(&old) && old.topic_id == new.topic_id, None);
+        if must_not_repeat {
+            let delivered = targets::delivered(&self.node, &old, &settings).await?;
+            note = restart::fit(&self.patient_client(), &old, delivered, &mut new).await.map_err(invalid)?;
+        }
         let line = format!("altered delivery {name}: set {set:?}, unset {unset:?}");
-        self.change(&line, &|transaction| replace(transaction, Some(&old), &new)).await?;
+        self.change(&line, &|transaction| {
+            let mut new = new.clone();
+            // The earlier round may commit files until this update. A table makes the same check when it is claimed.
+            if must_not_repeat && options.kind() == Ok(Kind::Files) {
+                new.start = new.start_after(&Progress::read(transaction, &old)?.positions);
+            }
+            replace(transaction, Some(&old), &new)
+        })
+        .await?;
         let mut changed = self.settle(&new, true).await;
-        changed.notes.extend(warning);
+        changed.notes.extend(note);
         Ok(changed)
     }
 
+    fn patient_client(&self) -> Client {
+        Client::new(ClientConfig {
+            max_attempts: TOPIC_ATTEMPTS,
+            retry_for: Some(LEADER_TIMEOUT),
+            ..self.caller.client()
+        })
+    }
+
     async fn fix_start(&self, definition: &mut Definition, from: Start) -> Result<(), Refused> {
-        let config =
-            ClientConfig { max_attempts: TOPIC_ATTEMPTS, retry_for: Some(LEADER_TIMEOUT), ..self.caller.client() };
-        let (client, name) = (Client::new(config), definition.topic.as_str());
+        let (client, name) = (self.patient_client(), definition.topic.as_str());
         let _ = client.retry(|_| client.metadata_of(name)).await;
         let topic = topic::find(&client, name).await.map_err(|error| failed(reason(&error)))?;
         let topic = topic.filter(|topic| !topic.partitions.is_empty()).ok_or_else(|| {
@@ -129,6 +143,7 @@ impl Session {
         let offsets = resolve(&client, &partitions, position, Isolation::ReadCommitted).await.map_err(failed)?;
         let start = offsets.into_iter().map(|(it, offset)| (it.partition.get(), Position { offset, epoch: None }));
         definition.start = start.collect();
+        definition.cut.clear();
         definition.topic_id = topic.id.unwrap_or_default();
         definition.restores = self.node.host.restores();
         Ok(())

@@ -11,7 +11,7 @@
 //! | `supervisor` | a runner for each definition; the holds on retention |
 //! | `health` | troubles and metrics |
 //! | `survey` | asks all nodes: for descriptions, and whether they follow a change |
-//! | `rules` | the definitions and the new starts that are refused |
+//! | `rules`, `restart` | the definitions that are refused; a new start that repeats no record |
 //! | `commands`, `define`, `delete` | the commands and their rights; `create` and `alter`; `delete` |
 
 mod attempts;
@@ -21,6 +21,7 @@ mod define;
 mod delete;
 mod health;
 mod member;
+mod restart;
 mod rules;
 mod runner;
 mod supervisor;

@@ -1,9 +1,8 @@
-//! The definitions and the new starts that are refused. Pure.
+//! The definitions that are refused. Pure.
 
 use std::collections::BTreeSet;
 
-use crate::job::{Definition, Progress};
-use crate::position::Position;
+use crate::job::Definition;
 
 /// The most deliveries of a cluster. Each has a group, connections and a share of memory on every node.
 const MAX_DELIVERIES: usize = 200;
@@ -28,28 +27,6 @@ pub(super) fn check_among(new: &Definition, others: &[Definition]) -> Result<(),
         }
     }
     Ok(())
-}
-
-/// Checks the new start of a table or of files, which must not get a record twice. Returns a warning if they may.
-pub(super) fn check_restart(old: &Definition, progress: &Progress, new: &Definition) -> Result<Option<String>, String> {
-    if old.topic_id != new.topic_id {
-        return Ok(None);
-    }
-    if !old.is_paused && old.stop.is_none() {
-        return Err(format!(
-            "a running delivery could pass the new start: run `weir delivery pause {}` first",
-            old.name
-        ));
-    }
-    let goes_back = |(partition, start): &(&i32, &Position)| start.offset < progress.position(**partition).offset;
-    let Some((&partition, start)) = new.start.iter().find(goes_back) else { return Ok(None) };
-    let overlap =
-        format!("offsets {} to {} of partition {partition}", start.offset, progress.position(partition).offset - 1);
-    if old.stop.is_none() {
-        return Err(format!("--from goes back over {overlap}, and could write them twice: create another delivery"));
-    }
-    // In a log that was cut, these offsets may hold other records. Only the user can tell.
-    Ok(Some(format!("The delivery goes back over {overlap}. Records that it has written before will be there twice.")))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{FutureExt, maybe_done};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use weir_client::Client;
 use weir_client::timestamp::now_ms;
@@ -36,20 +36,18 @@ pub(super) struct Runner {
     node: Arc<Node>,
     slot: Arc<Slot>,
     client: Client,
-    /// Makes the checkpoint after a job wait for a regular one that is under way.
-    checkpoint_turn: Mutex<()>,
+    /// Asks for a checkpoint out of turn. It goes on if the asker gives up, so that no news is lost.
+    checkpoints: mpsc::Sender<oneshot::Sender<()>>,
 }
 
 impl Runner {
-    pub(super) fn new(node: Arc<Node>, slot: Arc<Slot>, client: Client) -> Self {
-        Self { node, slot, client, checkpoint_turn: Mutex::default() }
-    }
-
     /// Runs until the sender of `orders` is dropped.
-    pub(super) async fn run(self, orders: watch::Receiver<Definition>) {
+    pub(super) async fn run(node: Arc<Node>, slot: Arc<Slot>, client: Client, orders: watch::Receiver<Definition>) {
+        let (checkpoints, askers) = mpsc::channel(1);
+        let runner = Self { node, slot, client, checkpoints };
         tokio::select! {
-            () = self.follow(orders) => {}
-            () = self.keep_books() => {}
+            () = runner.follow(orders) => {}
+            () = runner.keep_books(askers) => {}
         }
     }
 
@@ -117,7 +115,8 @@ impl Runner {
             end.send_replace(true);
             let finish = async {
                 let _ = timeout(GRACE, work).await;
-                let _ = timeout(CHECKPOINT_TIMEOUT, self.checkpoint()).await;
+                let (asker, done) = oneshot::channel();
+                let _ = timeout(CHECKPOINT_TIMEOUT, self.checkpoints.send(asker).map(drop).then(|()| done)).await;
             };
             tokio::select! {
                 () = finish => {}
@@ -175,15 +174,18 @@ impl Runner {
         }
     }
 
-    /// Makes the regular checkpoints, and logs the beginning and the end of each wait. Never resolves.
-    async fn keep_books(&self) {
+    /// Makes the checkpoints, and logs the beginning and the end of each wait. Never resolves.
+    async fn keep_books(&self, mut askers: mpsc::Receiver<oneshot::Sender<()>>) {
         let (delivery, mut was_waiting) = (self.slot.view.lock().definition.name.clone(), false);
         // The runners of a node wake together and share a batch. Nodes take turns.
         let phase_ms = i64::from(self.node.host.node_id().0) * CHECKPOINT_INTERVAL_MS * 3 / 10;
         loop {
             let passed_ms = (now_ms() + phase_ms).rem_euclid(CHECKPOINT_INTERVAL_MS);
-            sleep(Duration::from_millis(CHECKPOINT_INTERVAL_MS.abs_diff(passed_ms))).await;
+            let asked = timeout(Duration::from_millis(CHECKPOINT_INTERVAL_MS.abs_diff(passed_ms)), askers.recv()).await;
             self.checkpoint().await;
+            if let Ok(Some(asker)) = asked {
+                let _ = asker.send(());
+            }
             let obstacle = self.slot.tally.lock().obstacles().pop();
             match &obstacle {
                 Some(obstacle) if !was_waiting => tracing::warn!(delivery, "a delivery waits: {}", obstacle.halt),
@@ -195,7 +197,6 @@ impl Runner {
     }
 
     async fn checkpoint(&self) {
-        let _turn = self.checkpoint_turn.lock().await;
         let Some(news) = self.slot.tally.lock().take_news() else { return };
         let definition = self.slot.view.lock().definition.clone();
         if self.node.state.update(|transaction| news.store(transaction, &definition)).await.is_err() {

@@ -87,7 +87,7 @@ impl Supervisor {
         let (order, orders) = watch::channel(definition.clone());
         board.slots.lock().insert(id, slot.clone());
         self.orders.insert(id, order);
-        let run = Runner::new(self.node.clone(), slot, self.client.clone()).run(orders);
+        let run = Runner::run(self.node.clone(), slot, self.client.clone(), orders);
         // After a panic the next review misses the slot, and starts another runner.
         self.runners.spawn(AssertUnwindSafe(run).catch_unwind().map(move |_| drop(board.slots.lock().remove(&id))));
     }

@@ -43,10 +43,12 @@ pub(super) async fn describe(
     node: &Node,
     caller: &dyn Caller,
     definitions: Vec<Definition>,
+    outage: Option<Obstacle>,
 ) -> Result<Vec<Description>, Halt> {
     let client = topic::quick_client(caller.client());
     let reports = reports(&client).await?;
-    let each = definitions.into_iter().map(|definition| describe_one(node, &client, &reports, definition));
+    let each =
+        definitions.into_iter().map(|definition| describe_one(node, &client, &reports, definition, outage.clone()));
     join_all(each).await.into_iter().collect()
 }
 
@@ -59,6 +61,7 @@ async fn describe_one(
     client: &Client,
     reports: &Answers<Vec<Report>>,
     definition: Definition,
+    outage: Option<Obstacle>,
 ) -> Result<Description, Halt> {
     let found = topic::find(client, &definition.topic).await?.filter(|topic| topic.id == Some(definition.topic_id));
     let indexes = Vec::from_iter(0..found.map_or(0, |topic| topic.partitions.len() as i32));
@@ -70,7 +73,7 @@ async fn describe_one(
         PartitionProgress { partition, node: None, offset, lag }
     };
     let mut partitions: Vec<_> = indexes.into_iter().map(progress_in).collect();
-    let mut obstacles = Vec::from_iter(definition.stop.clone());
+    let mut obstacles = Vec::from_iter(definition.stop.clone().into_iter().chain(outage));
     for (broker, reports) in &reports.answers {
         let Some(report) = reports.iter().find(|report| report.id == definition.id) else { continue };
         obstacles.extend_from_slice(&report.obstacles);

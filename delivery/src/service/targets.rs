@@ -5,7 +5,8 @@ use std::sync::Arc;
 use futures_util::future::{BoxFuture, FutureExt};
 
 use crate::halt::Halt;
-use crate::job::{Definition, Job, Node};
+use crate::job::{Definition, Job, Node, Progress};
+use crate::position::Positions;
 use crate::settings::{Settings, Target};
 use crate::{files, push, tables};
 
@@ -27,6 +28,18 @@ pub(super) fn check<'a>(
         Target::Table(_) => tables::check(node, definition, settings).boxed(),
         Target::Files(_) => files::check(node, definition, settings).boxed(),
         Target::Http(_) | Target::Lambda(_) | Target::Search(_) => push::check(node, settings).boxed(),
+    }
+}
+
+/// The ends of the records in the target. The stored progress of a table lags behind its commits.
+pub(super) async fn delivered(
+    node: &Arc<Node>,
+    definition: &Definition,
+    settings: &Settings,
+) -> Result<Positions, Halt> {
+    match settings.target {
+        Target::Table(_) => tables::positions(node, definition, settings).boxed().await,
+        _ => Ok(Progress::load(&node.state, definition)?.positions),
     }
 }
 

@@ -12,6 +12,7 @@ use super::fetch::{Found, Wanted};
 use super::leaders::Answer;
 use super::piece::Piece;
 use crate::halt::Halt;
+use crate::settings::Target;
 
 /// Bounds of the pause after a failure. It grows with the time for which the partition has failed.
 const MIN_PAUSE: Duration = Duration::from_millis(10);
@@ -44,10 +45,13 @@ impl Source {
                 let (topic, offset) = (&self.job.definition.topic, position.offset);
                 let cause =
                     format!("the log of {topic}-{partition} was cut before offset {offset}, up to which it was read");
-                return Err(Halt::stop(
-                    cause,
-                    format!("choose where to go on with {}", self.restart_command("TIME|end")),
-                ));
+                let next = match self.job.settings.target {
+                    Target::Table(_) | Target::Files(_) => {
+                        format!("go on at the cut with {}, which repeats no record", self.restart_command("beginning"))
+                    }
+                    _ => format!("choose where to go on with {}", self.restart_command("TIME|end")),
+                };
+                return Err(Halt::stop(cause, next));
             }
         }
         Ok(())

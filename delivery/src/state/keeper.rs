@@ -4,6 +4,9 @@
 //! Each batch sets the key `writer/NODE` to a random value. Once the log has grown, that key tells whether the batch is in
 //! it, even if the answer was lost and the batch has been compacted since.
 
+#[cfg(test)]
+mod tests;
+
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +19,7 @@ use weir_client::host::{DELIVERIES_TOPIC, DeliveryHost};
 use weir_client::{NewRecord, OffsetSpec};
 
 use super::entries::{Writes, encode};
-use super::log::{Cursor, Log, TOMBSTONE_LIFE, away};
+use super::log::{Cursor, Log, TOMBSTONE_LIFE, Topic, away};
 use super::transaction::{MAX_UPDATE_BYTES, Proposal, size_bytes};
 use super::{MAX_QUEUED, Replica};
 use crate::halt::Halt;
@@ -41,7 +44,7 @@ pub(super) enum Verdict {
 
 /// Runs until the state is dropped.
 pub(super) async fn run(host: Arc<dyn DeliveryHost>, replica: Arc<Replica>, mut queue: mpsc::Receiver<Request>) {
-    let (log, receipt_key) = (Log::new(&host.own_client()), format!("writer/{}", host.node_id()));
+    let (log, receipt_key) = (Topic::new(&host.own_client()), format!("writer/{}", host.node_id()));
     let mut keeper = Keeper { log: &log, replica, receipt_key, cursor: None, read_at: Instant::now() };
     let mut waiting = Vec::new();
     let mut news = pin!(wait_for_news(&*host, &log, None));
@@ -66,7 +69,7 @@ pub(super) async fn run(host: Arc<dyn DeliveryHost>, replica: Arc<Replica>, mut 
     }
 }
 
-async fn wait_for_news(host: &dyn DeliveryHost, log: &Log, known: Option<Cursor>) -> Option<Cursor> {
+async fn wait_for_news(host: &dyn DeliveryHost, log: &Topic, known: Option<Cursor>) -> Option<Cursor> {
     host.until_state_topic().await;
     match known {
         Some(cursor) if log.wait(cursor).await => {}
@@ -75,8 +78,8 @@ async fn wait_for_news(host: &dyn DeliveryHost, log: &Log, known: Option<Cursor>
     known
 }
 
-struct Keeper<'a> {
-    log: &'a Log,
+struct Keeper<'a, L> {
+    log: &'a L,
     replica: Arc<Replica>,
     receipt_key: String,
     /// The end of the records in the copy. `None` while there is no topic.
@@ -84,7 +87,7 @@ struct Keeper<'a> {
     read_at: Instant,
 }
 
-impl Keeper<'_> {
+impl<L: Log> Keeper<'_, L> {
     /// Returns the requests that need another round. A reply fails only if its caller has gone.
     async fn round(&mut self, requests: Vec<Request>) -> Vec<Request> {
         self.catch_up().await;
@@ -158,8 +161,10 @@ impl Keeper<'_> {
             }
         };
         let mut writes = Writes::new();
-        while cursor.position.offset < end {
-            let Some(records) = self.log.read(&mut cursor).await? else {
+        // Even at the end it takes a read to learn of a cut.
+        loop {
+            let offset = cursor.position.offset;
+            let Some((records, newest_end)) = self.log.read(&mut cursor).await? else {
                 tracing::warn!("{DELIVERIES_TOPIC} has lost records: this node reads it anew");
                 self.cursor = None;
                 return Err(away("it has lost records"));
@@ -168,6 +173,13 @@ impl Keeper<'_> {
                 let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned();
                 // A slice would keep the whole answer in memory.
                 writes.insert(key, record.value.as_deref().map(Bytes::copy_from_slice));
+            }
+            // A record beyond `end` may have made compaction remove one before it.
+            if cursor.position.offset >= end.max(newest_end) {
+                break;
+            }
+            if cursor.position.offset == offset {
+                return Err(away(format_args!("its leader sends nothing at offset {offset}")));
             }
         }
         self.publish(Some(cursor), writes, known.is_none());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use weir_admin::failure::reason;
 use weir_client::host::DELIVERIES_TOPIC;
-use weir_client::{AppendOutcome, Client, ClientConfig, ClientError, Isolation, NewRecord, OffsetSpec, visible};
+use weir_client::{Client, ClientConfig, ClientError, Isolation, NewRecord, OffsetSpec, visible};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
 use weir_protocol::messages::FetchRequest;
@@ -32,48 +32,32 @@ pub(super) struct Cursor {
     pub(super) position: Position,
 }
 
-pub(super) struct Log {
+/// The keeper's calls. Tests answer them with faults.
+pub(super) trait Log {
+    /// The topic's id by this node's metadata, unless it is absent.
+    async fn topic_id(&self) -> Result<Option<TopicId>, Halt>;
+
+    async fn offset(&self, spec: OffsetSpec) -> Result<i64, Halt>;
+
+    /// Returns some records and the log's end, and moves `cursor` behind the records. `None` if the log has lost records
+    /// before the cursor.
+    async fn read(&self, cursor: &mut Cursor) -> Result<Option<(Vec<Record>, i64)>, Halt>;
+
+    /// Appends one batch if the log ends at `end`, and waits for its replication.
+    async fn append(&self, end: Cursor, records: &[NewRecord]) -> Result<(), Halt>;
+}
+
+pub(super) struct Topic {
     partition: TopicPartition,
     client: Client,
     /// A broker answers the requests of a connection in order, so the fetch that waits has its own.
     waiter: Client,
 }
 
-impl Log {
+impl Topic {
     pub(super) fn new(config: &ClientConfig) -> Self {
         let client = Client::new(ClientConfig { request_timeout: REQUEST_TIMEOUT, max_attempts: 1, ..config.clone() });
         Self { partition: TopicPartition::new(DELIVERIES_TOPIC, 0), waiter: client.dedicated(), client }
-    }
-
-    /// The topic's id by this node's metadata, unless it is absent.
-    pub(super) async fn topic_id(&self) -> Result<Option<TopicId>, Halt> {
-        let metadata = self.client.refresh(Some(&[DELIVERIES_TOPIC]), false).await.map_err(failed)?;
-        let topic = metadata.topics.get(DELIVERIES_TOPIC);
-        topic.map(|topic| topic.id.ok_or_else(|| away(topic.error.name()))).transpose()
-    }
-
-    pub(super) async fn offset(&self, spec: OffsetSpec) -> Result<i64, Halt> {
-        let listed = self.client.list_offsets(&[(self.partition.clone(), spec)], Isolation::ReadUncommitted).await;
-        listed.map_err(failed)?.values().find_map(|listed| listed.offset).ok_or_else(incomplete)
-    }
-
-    /// Reads some records, and moves `cursor` behind them. Returns `None` if the log has lost records before the cursor.
-    pub(super) async fn read(&self, cursor: &mut Cursor) -> Result<Option<Vec<Record>>, Halt> {
-        let data = self.fetch(&self.client, *cursor, Duration::ZERO).await?;
-        match ErrorCode::from_code(data.error_code) {
-            ErrorCode::None if data.diverging_epoch.end_offset < 0 => {}
-            ErrorCode::None | ErrorCode::OffsetOutOfRange => return Ok(None),
-            code => return Err(away(code.name())),
-        }
-        let (bytes, offset) = (data.records.unwrap_or_default(), cursor.position.offset);
-        let found = visible(&bytes, offset, None, MAX_BATCH_BYTES).map_err(away)?;
-        if found.next_offset <= offset {
-            return Err(away(format_args!("its leader sends nothing at offset {offset}")));
-        }
-        let headers = batches(&bytes).map_while(Result::ok).map(|(header, _)| header);
-        let last = headers.take_while(|header| header.base_offset < found.next_offset).last();
-        cursor.position = Position { offset: found.next_offset, epoch: last.map(|it| it.partition_leader_epoch) };
-        Ok(Some(found.records))
     }
 
     /// Waits until the log grows beyond `cursor`, or for [`MAX_WAIT`]. Returns whether the leader has answered.
@@ -83,11 +67,6 @@ impl Log {
             self.waiter.invalidate(DELIVERIES_TOPIC);
         }
         is_answered
-    }
-
-    /// Appends one batch if the log ends at `end`, and waits for its replication.
-    pub(super) async fn append(&self, end: Cursor, records: &[NewRecord]) -> Result<AppendOutcome, Halt> {
-        self.client.append_at(&self.partition, end.topic_id, end.position.offset, records).await.map_err(failed)
     }
 
     async fn fetch(&self, client: &Client, from: Cursor, wait: Duration) -> Result<PartitionData, Halt> {
@@ -103,6 +82,45 @@ impl Log {
             .with_topics(vec![FetchTopic::default().with_topic_id(from.topic_id).with_partitions(vec![partition])]);
         let response = client.ask_broker(leader, &request).await.map_err(failed)?;
         response.responses.into_iter().flat_map(|topic| topic.partitions).next().ok_or_else(incomplete)
+    }
+}
+
+impl Log for Topic {
+    async fn topic_id(&self) -> Result<Option<TopicId>, Halt> {
+        let metadata = self.client.refresh(Some(&[DELIVERIES_TOPIC]), false).await.map_err(failed)?;
+        let topic = metadata.topics.get(DELIVERIES_TOPIC);
+        topic.map(|topic| topic.id.ok_or_else(|| away(topic.error.name()))).transpose()
+    }
+
+    async fn offset(&self, spec: OffsetSpec) -> Result<i64, Halt> {
+        let listed = self.client.list_offsets(&[(self.partition.clone(), spec)], Isolation::ReadUncommitted).await;
+        listed.map_err(failed)?.values().find_map(|listed| listed.offset).ok_or_else(incomplete)
+    }
+
+    async fn read(&self, cursor: &mut Cursor) -> Result<Option<(Vec<Record>, i64)>, Halt> {
+        let data = self.fetch(&self.client, *cursor, Duration::ZERO).await?;
+        match ErrorCode::from_code(data.error_code) {
+            ErrorCode::None if data.diverging_epoch.end_offset < 0 => {}
+            ErrorCode::None | ErrorCode::OffsetOutOfRange => return Ok(None),
+            code => return Err(away(code.name())),
+        }
+        let (bytes, offset) = (data.records.unwrap_or_default(), cursor.position.offset);
+        let found = visible(&bytes, offset, None, MAX_BATCH_BYTES).map_err(away)?;
+        if found.next_offset <= offset {
+            return Ok(Some((Vec::new(), data.high_watermark)));
+        }
+        let headers = batches(&bytes).map_while(Result::ok).map(|(header, _)| header);
+        let last = headers.take_while(|header| header.base_offset < found.next_offset).last();
+        cursor.position = Position { offset: found.next_offset, epoch: last.map(|it| it.partition_leader_epoch) };
+        Ok(Some((found.records, data.high_watermark)))
+    }
+
+    async fn append(&self, end: Cursor, records: &[NewRecord]) -> Result<(), Halt> {
+        self.client
+            .append_at(&self.partition, end.topic_id, end.position.offset, records)
+            .await
+            .map(drop)
+            .map_err(failed)
     }
 }
 

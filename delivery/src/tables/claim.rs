@@ -66,10 +66,7 @@ pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
     let table = Table::new(job, catalog, loaded)?;
     let take_over = |ledger: &mut Ledger| {
         let is_as_seen = (ledger.delivery, ledger.round) == (seen.delivery, seen.round);
-        let start = (ledger.topic_id == definition.topic_id).then(|| definition.start_after(&ledger.positions));
-        let start = start.filter(|_| ledger.is_restarted_by(definition));
         ledger.hand_to(definition);
-        ledger.positions.extend(start.unwrap_or_default());
         is_as_seen
     };
     let is_ours = seen.is_of(definition)

@@ -91,12 +91,14 @@ impl Ledger {
         self.delivery == definition.id && self.round < definition.round
     }
 
-    /// A new round begins at its start. Any other definition continues where the table ends, unless it starts later.
+    /// A definition continues where the table ends, unless it starts later, or its new round follows a lost log.
     pub(super) fn hand_to(&mut self, definition: &Definition) {
         let mut next = Self { fence: self.fence, ..Self::new(definition) };
         if !self.is_restarted_by(definition) {
             next.positions
                 .extend(self.positions.iter().filter(|(at, it)| it.offset >= definition.start_of(**at).offset));
+        } else if self.topic_id == definition.topic_id {
+            next.positions = definition.start_after(&self.positions);
         }
         *self = next;
     }
