@@ -94,11 +94,12 @@ def count(cluster, lake, s3, spark):
             assert "CommitFailedException" in str(error) or "ValidationException" in str(error)
 
     write()
-    shared = ["--topic", topic, "--table", "--interval", "1s"]
-    cluster.weir("delivery", "create", "orders", *shared)
-    cluster.weir("delivery", "create", "lake", *shared, "--table-name", "sales.orders", "--catalog", lake.url, *s3.options())
+    shared = ["--topic", topic, "--table", "--interval"]
+    cluster.weir("delivery", "create", "orders", *shared, "2s")
+    # Spark must finish a compaction between two of Weir's merges.
+    cluster.weir("delivery", "create", "lake", *shared, "5s", "--table-name", "sales.orders", "--catalog", lake.url, *s3.options())
     eventually(lambda: ["sales"] in spark("SHOW NAMESPACES IN lake") and spark("SHOW TABLES IN lake.sales"))
-    with meanwhile(write, 0.3), meanwhile(compact, 1):
+    with meanwhile(write, 0.7), meanwhile(compact, 1):
         for step, node in zip(FLUSH_STEPS, itertools.cycle(cluster.nodes.values())):
             node.kill()
             node.variables = {"WEIR_KILL_AT": f"table-{step}"}
