@@ -13,7 +13,7 @@ mod rule;
 
 use aws_lc_rs::{digest, hmac};
 
-pub(crate) use self::rewrite::Rewrite;
+pub(crate) use self::rewrite::{NAMES_BRANCH, Rewrite};
 pub use self::rule::Rule;
 
 const MAX_FIELDS: usize = 1000;

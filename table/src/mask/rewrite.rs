@@ -6,6 +6,7 @@ use weir_schema::limits::{MAX_JSON_BYTES, MAX_PAYLOAD_DEPTH};
 use super::{Mask, Rule};
 use crate::json::{Json, Kind};
 
+pub(crate) const NAMES_BRANCH: &str = "a path has the name of a branch of a union: name only the fields";
 const BROKEN_TEXT: &str = "it has a string that is not valid Unicode";
 
 /// The masking of one key, value or header. Its errors quote nothing of the record.
@@ -59,8 +60,8 @@ impl Rewrite<'_> {
             let is_branch = value.kind() == Kind::Object && unions.is_some_and(|schema| schema.has_branch(&name));
             let rule = match rule.field(&name) {
                 Rule::Omit => continue,
-                Rule::Keep if is_branch => rule,
-                _ if is_branch => return Err("a masked field has the name of a record in a union"),
+                Rule::Keep if is_branch && !means_branch(rule, &name, value) => rule,
+                _ if is_branch => return Err(NAMES_BRANCH),
                 rule => rule,
             };
             separate(out);
@@ -71,6 +72,12 @@ impl Rewrite<'_> {
         out.push(b'}');
         Ok(())
     }
+}
+
+/// Whether `rule` names a union's record as its column does, without the namespace. Avro's names need no escapes.
+fn means_branch(rule: &Rule, full_name: &str, record: Json<'_>) -> bool {
+    let name = full_name.rsplit('.').next().unwrap_or(full_name);
+    rule.may_mean_branch(name, record.members().map(|(field, _)| field.text().trim_matches('"')))
 }
 
 /// Writes a comma, unless an array or object has just begun.

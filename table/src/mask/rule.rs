@@ -1,5 +1,7 @@
 //! The paths of masked fields as a tree, and how names match.
 
+use weir_schema::Schema;
+
 /// The treatment of one value. Arrays and unions pass their rule on to their content, and null stays null.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Rule {
@@ -20,12 +22,34 @@ impl Rule {
         matches!(self, Self::Keep)
     }
 
-    /// The rule for a field, or for the value of a map's key. A name with dots counts as a path.
+    /// The rule for a field, or for the value of a map's key. A name with dots counts as a path too.
     pub fn field(&self, name: &str) -> &Self {
         let Self::Within(fields) = self else { return self };
-        let (first, rest) = name.split_once('.').map_or((name, None), |(first, rest)| (first, Some(rest)));
-        let Some((_, rule)) = fields.iter().find(|(known, _)| is_same(known, first)) else { return &Self::Keep };
-        rest.map_or(rule, |rest| rule.field(rest))
+        let find = |name| fields.iter().find(|(known, _)| is_same(known, name)).map_or(&Self::Keep, |(_, rule)| rule);
+        match (find(name), name.split_once('.').map_or(&Self::Keep, |(first, rest)| find(first).field(rest))) {
+            (rule, Self::Keep) | (Self::Keep, rule) => rule,
+            (Self::Hash, Self::Hash) => &Self::Hash,
+            _ => &Self::Omit,
+        }
+    }
+
+    /// Whether a path has the name of a union's branch, unless it ends at one of the branch's `fields` with that name.
+    pub(crate) fn may_mean_branch<'a>(&self, name: &str, mut fields: impl Iterator<Item = &'a str>) -> bool {
+        match self.field(name) {
+            Self::Keep => false,
+            Self::Omit | Self::Hash => !fields.any(|field| is_same(field, name)),
+            Self::Within(_) => true,
+        }
+    }
+
+    /// Whether a path, which continues `before`, has a record of a union in it with its namespace.
+    pub(crate) fn names_branch(&self, schema: &Schema, before: &[&str]) -> bool {
+        let Self::Within(fields) = self else { return false };
+        fields.iter().any(|(name, rule)| {
+            let path = [before, &[name.as_str()]].concat();
+            (0..before.len()).any(|start| schema.has_branch(&path[start..].join(".")))
+                || rule.names_branch(schema, &path)
+        })
     }
 
     /// Sets the rule at the end of `path`. Returns false if another rule covers that field, or a part of it.
@@ -43,10 +67,10 @@ impl Rule {
     }
 }
 
-/// Ignores case and inner underscores: SQL folds case, and Protobuf's JSON spells `user_id` as `userId`.
+/// Ignores case and inner signs: the column of `user-id` is `user_id`, which Protobuf's JSON spells `userId`.
 fn is_same(a: &str, b: &str) -> bool {
     fn letters(name: &str) -> impl Iterator<Item = char> {
-        name.chars().filter(|letter| *letter != '_').flat_map(char::to_lowercase)
+        name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase)
     }
-    a.starts_with('_') == b.starts_with('_') && letters(a).eq(letters(b))
+    a.starts_with(char::is_alphanumeric) == b.starts_with(char::is_alphanumeric) && letters(a).eq(letters(b))
 }

@@ -13,6 +13,9 @@ use crate::types::{Primitive, names};
 
 /// The most inferred fields of an inner object. One whose keys are data must not use up the columns of the whole table.
 const MAX_INNER_FIELDS: usize = 300;
+/// The start of a value from Kafka Connect's `JsonConverter`, and its field that describes the payload.
+const CONNECT_OPENING: &[u8] = br#"{"schema":{"type":"struct","fields":["#;
+const CONNECT_SCHEMA: &str = "schema";
 
 /// Reads an object into the outermost columns, or any value into the column of `field`.
 pub(super) fn read(
@@ -21,6 +24,10 @@ pub(super) fn read(
     field: Option<&str>,
     unescaped: &mut String,
 ) -> Result<(), BadRecord> {
+    let opening = json.iter().filter(|byte| !byte.is_ascii_whitespace()).take(CONNECT_OPENING.len());
+    if field.is_none() && opening.eq(CONNECT_OPENING) {
+        keep_connect_schema_as_text(row)?;
+    }
     let mut reader = Reader { row, scanner: Scanner::new(json, unescaped)? };
     match field {
         None => reader.object(ROW)?,
@@ -28,6 +35,16 @@ pub(super) fn read(
         Some(field) => reader.new_field(ROW, field)?,
     }
     reader.scanner.finish()
+}
+
+/// Such a schema lists defaults of all types under one name, which no inferred column could hold.
+fn keep_connect_schema_as_text(row: &mut Row<'_>) -> Result<(), BadRecord> {
+    let node = row.tree.child(ROW, CONNECT_SCHEMA).map_or_else(|| row.tree.add(ROW, CONNECT_SCHEMA, Kind::Text), Ok)?;
+    if row.tree[node].kind == Kind::Primitive(Primitive::String) {
+        row.tree.widen(node, Kind::Text);
+    }
+    row.follow_tree();
+    Ok(())
 }
 
 struct Reader<'a, 'r> {

@@ -7,7 +7,7 @@ use weir_schema::shape::{Form, ROOT, Shape, Wanted};
 use super::row::converts;
 use super::tree::{Kind, ROW, Tree, source_of};
 use crate::entry::BadRecord;
-use crate::mask::Rule;
+use crate::mask::{NAMES_BRANCH, Rule};
 use crate::types::{Primitive, names};
 
 /// The field for a value that has a schema, but is no record.
@@ -110,9 +110,10 @@ impl Binding<'_> {
         let Shape { form, children, .. } = &self.shapes[index];
         for &child in children {
             let name = &self.shapes[child].name;
+            let inner = || self.shapes[child].children.iter().map(|it| &*self.shapes[*it].name);
             let rule = match (form, rule) {
-                (Form::Union, Rule::Within(_)) if !rule.field(name).is_keep() => {
-                    self.targets[child] = unmaskable("a masked field has the name of a branch of a union");
+                (Form::Union, Rule::Within(_)) if rule.may_mean_branch(name, inner()) => {
+                    self.targets[child] = unmaskable(NAMES_BRANCH);
                     continue;
                 }
                 (Form::Union, _) => rule,

@@ -7,7 +7,7 @@ use weir_schema::{Format, Schema, Walker};
 use super::plan::{self, Target};
 use super::tree::Tree;
 use crate::entry::BadRecord;
-use crate::mask::Rule;
+use crate::mask::{NAMES_BRANCH, Rule};
 
 /// The most plans, and the most shapes in all of them. The oldest plans make room.
 const MAX_PLANS: usize = 256;
@@ -48,6 +48,9 @@ impl Plans {
         let Plan { walker, targets, .. } = &mut self.plans[place];
         let walker = walker.as_ref().map_err(Clone::clone)?;
         let targets = targets.get_or_insert_with(|| {
+            if rule.names_branch(schema, &[]) {
+                return Err(BadRecord(format!("the value cannot be masked: {NAMES_BRANCH}")));
+            }
             plan::bind(tree, walker.shapes(), rule, schema.format() == Format::Json)
                 .inspect(|_| self.unsettled = Some(place))
         });

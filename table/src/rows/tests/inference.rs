@@ -93,3 +93,13 @@ fn fields_never_share_a_column_and_keep_theirs_in_any_order() {
         members.reverse();
     }
 }
+
+#[test]
+fn the_schema_in_an_envelope_of_connect_is_text() {
+    let schema = r#"{"type": "struct", "fields": [{"field":"id","default":0},{"field":"snapshot","default":"false"}]}"#;
+    let mut table = Table::default();
+    for _ in 0..2 {
+        let rows = table.write_plain(&[&format!(r#"{{"schema":{schema},"payload":{{"id":1}}}}"#)]);
+        assert_eq!(rows, json!([{"schema": schema, "payload": {"id": 1}}]));
+    }
+}

@@ -84,3 +84,23 @@ fn keys_and_headers_are_masked() {
     let rows = masked("headers.token", "key").write_whole(&[entry]);
     assert_eq!((&rows[0][names::KEY], &rows[0][names::HEADERS]), (&json!(hash("k")), &json!([])));
 }
+
+#[test]
+fn the_name_of_a_column_masks_its_field() {
+    let value = r#"{"e-mail":1,"card no":2,"user.name":3,"@type":4,"type":"kept"}"#;
+    assert_eq!(masked("e_mail card_no user_name _type", "").write_plain(&[value]), json!([{"type": "kept"}]));
+}
+
+#[test]
+fn no_target_ignores_a_path_with_the_name_of_a_branch() {
+    let [mail, phone] = ["shop.Mail", "shop.Phone"].map(|name| avro_record(name, &[("mail", "string")]));
+    let entry = encoded(&avro(&[("f", &format!("[{mail},{phone}]"))]), r#"{"f":{"shop.Mail":{"mail":"secret"}}}"#);
+    for mode in [Mode::Auto, Mode::Json] {
+        for (path, is_taken) in [("f.mail", true), ("f.Mail.mail", false), ("f.shop.Mail.mail", false)] {
+            let mut table = Table { mode, ..masked("", path) };
+            let rows = table.write(std::slice::from_ref(&entry)).to_string();
+            table.assert_refused(if is_taken { &[] } else { &["name only the fields"] });
+            assert_eq!(rows.contains(&hash("secret")), is_taken, "{rows}");
+        }
+    }
+}
