@@ -71,19 +71,25 @@ impl Rule {
             return depth < MAX_DEPTH && items.any(|item| self.matches(Some(item), depth + 1));
         }
         match self {
-            Self::Fields(pattern) => {
-                pattern.holds(&|name, rule| rule.matches(json.and_then(|it| field(it, name)), depth))
-            }
+            Self::Fields(pattern) => pattern.holds(&|name, rule| rule.matches_field(json, name, depth)),
             Self::OneOf(_) => self.accepts(json.and_then(Scalar::of).as_ref()),
+        }
+    }
+
+    /// Judges a field of `outer`. Lambda takes a name with dots for a path too, which passes through arrays.
+    fn matches_field(&self, outer: Option<Json<'_>>, name: &str, depth: usize) -> bool {
+        let mut items = outer.into_iter().flat_map(Json::items).peekable();
+        if items.peek().is_some() {
+            return depth < MAX_DEPTH && items.any(|item| self.matches_field(Some(item), name, depth + 1));
+        }
+        let get = |name| outer?.get(name);
+        match (get(name), name.split_once('.')) {
+            (None, Some((first, rest))) => depth < MAX_DEPTH && self.matches_field(get(first), rest, depth + 1),
+            (field, _) => self.matches(field, depth),
         }
     }
 
     pub(super) fn accepts(&self, scalar: Option<&Scalar<'_>>) -> bool {
         matches!(self, Self::OneOf(comparisons) if comparisons.iter().any(|it| it.accepts(scalar)))
     }
-}
-
-/// Lambda takes a name with dots for a path too.
-fn field<'a>(object: Json<'a>, name: &str) -> Option<Json<'a>> {
-    object.get(name).or_else(|| name.contains('.').then(|| name.split('.').try_fold(object, Json::get))?)
 }

@@ -1,4 +1,4 @@
-//! Prepares records for a job's target, and performs the tasks of its lanes. It keeps no state.
+//! Prepares records for a job's target, and performs the tasks of its lanes.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use super::item::{Batch, Item, Stretch};
 use super::lane::{Done, Task};
 use super::outcome::Outcome;
 use super::search::Search;
+use super::witness::Witness;
 use crate::halt::Halt;
 use crate::job::Job;
 use crate::letters::{Letter, Letters};
@@ -25,6 +26,7 @@ pub(super) struct Courier {
     endpoint: Endpoint,
     api: Api,
     letters: Letters,
+    witness: Witness,
 }
 
 impl Courier {
@@ -34,7 +36,12 @@ impl Courier {
             Target::Search(settings) => Api::Search(Search::new(job, settings, &metadata)),
             _ => Api::Function(Function::new(job, &metadata)?),
         };
-        Ok(Self { endpoint: Endpoint::new(&job.node, &job.settings)?, api, letters: Letters::new(job) })
+        Ok(Self {
+            endpoint: Endpoint::new(&job.node, &job.settings)?,
+            api,
+            letters: Letters::new(job),
+            witness: Witness::default(),
+        })
     }
 
     pub(super) fn settings(&self) -> &CallSettings {
@@ -88,10 +95,15 @@ impl Courier {
             Api::Search(_) => Search::request(endpoint, batch),
         };
         let max_bytes = request.body.as_ref().map_or(0, Bytes::len) + spare_bytes;
+        let number = self.witness.on_call();
         match (endpoint.client.send_bounded(request, max_bytes).await, api) {
-            (Ok(response), Api::Function(function)) => Ok(function.outcome(endpoint, batch, &response)),
+            (answer, Api::Function(function)) => {
+                let outcome =
+                    answer.map_or_else(Outcome::from, |response| function.outcome(endpoint, batch, &response));
+                Ok(self.witness.judge(number, batch.offsets.len(), outcome))
+            }
             (Ok(response), Api::Search(search)) => search.outcome(endpoint, batch, &response).await,
-            (Err(unanswered), _) => Ok(unanswered.into()),
+            (Err(unanswered), Api::Search(_)) => Ok(unanswered.into()),
         }
     }
 }

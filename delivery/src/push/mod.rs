@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `item`, `outcome` | a record on its way; the meaning of an answer |
 //! | `lane` | the pure core: batches, retries, turns and memory |
+//! | `witness` | the difference between a slow handler and a record on which it hangs |
 //! | `endpoint` | the address and the login of a target |
 //! | `function`, `search` | requests and answers of handlers, and of `_bulk` |
 //! | `courier`, `driver` | the shell: one task; the loop of a job |
@@ -16,6 +17,7 @@ mod item;
 mod lane;
 mod outcome;
 mod search;
+mod witness;
 
 use std::sync::Arc;
 

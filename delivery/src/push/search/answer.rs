@@ -10,7 +10,10 @@ const ERRORS_OF_INDEX: [&str; 4] =
     ["index_closed_exception", "invalid_index_name_exception", "validation_exception", "index_creation_exception"];
 /// The same among the reasons of `illegal_argument_exception`.
 const REASONS_OF_INDEX: [&str; 5] =
-    ["no write index", "only write ops", "pipeline with id", "Validation Failed", "Document ID is not supported"];
+    ["no write index", REASON_OF_DATA_STREAM, "pipeline with id", "Validation Failed", "Document ID is not supported"];
+const REASON_OF_DATA_STREAM: &str = "only write ops";
+/// An ingest pipeline refuses a document with this error, under the status 500.
+const REFUSAL_OF_PIPELINE: &str = "fail_processor_exception";
 
 pub(super) struct Answer {
     pub(super) verdicts: Vec<Verdict>,
@@ -22,11 +25,18 @@ impl Answer {
     /// `None` unless `body` has a status for each of `records`.
     pub(super) fn read(body: &[u8], records: usize) -> Option<Self> {
         let mut answer = Self { verdicts: Vec::with_capacity(records), has_conflict: false };
+        let mut waiting = None;
         for item in Json::parse(body)?.get("items")?.items().take(records + 1) {
             let (action, result) = item.members().next()?;
             let status = result.get("status")?.text().parse().ok()?;
             answer.has_conflict |= status == 409;
-            answer.verdicts.push(verdict(&action.as_str()?, status, result.get("error")));
+            let action = action.as_str()?;
+            let verdict = verdict(&action, status, result.get("error"));
+            if matches!(verdict, Verdict::Later(_)) {
+                waiting.get_or_insert_with(|| verdict.clone());
+            }
+            // An index forgets a delete after a minute. An older document that waits longer would come back without it.
+            answer.verdicts.push(waiting.as_ref().filter(|_| action == "delete").cloned().unwrap_or(verdict));
         }
         (answer.verdicts.len() == records).then_some(answer)
     }
@@ -44,15 +54,19 @@ fn verdict(action: &str, status: u16, error: Option<Json<'_>>) -> Verdict {
     let text = |name| error.and_then(|error| error.get(name)?.as_str()).unwrap_or_default();
     let (kind, reason) = (text("type"), text("reason"));
     let of_index = REASONS_OF_INDEX.iter().find(|start| reason.starts_with(**start));
+    let is_bad = matches!(status, 400 | 413) || kind == REFUSAL_OF_PIPELINE;
     match status {
         200..300 | 409 => Verdict::Delivered,
         404 if action == "delete" => Verdict::Delivered,
-        400 | 413 if of_index.is_none() && !ERRORS_OF_INDEX.contains(&&*kind) => {
+        _ if is_bad && of_index.is_none() && !ERRORS_OF_INDEX.contains(&&*kind) => {
             Verdict::Refused(format!("the index refuses the document: {}", quote(&format!("{kind}: {reason}"))))
         }
         _ => {
             let detail = of_index.map_or_else(|| error_name(Some(&kind)), |start| format!(" ({start} ...)"));
-            let next = "check the index, the server's load and disks, and the rights of the login";
+            let next = match of_index {
+                Some(&REASON_OF_DATA_STREAM) => "a data stream needs a delivery with --id offset",
+                _ => "check the index, the server's load and disks, and the rights of the login",
+            };
             Verdict::Later(Halt::wait(format!("the index answers {status}{detail}"), next))
         }
     }
@@ -83,6 +97,18 @@ mod tests {
         assert_eq!((&*signs(&answer), answer.has_conflict), ("+++-.....+", true));
         answer.keep_order();
         assert_eq!(signs(&answer), "+++-......");
+    }
+
+    #[test]
+    fn a_delete_is_repeated_with_an_earlier_document_that_waits() {
+        let body = br#"{"items":[{"index":{"status":429}},{"index":{"status":201}},{"delete":{"status":404}}]}"#;
+        assert_eq!(signs(&Answer::read(body, 3).unwrap()), ".+.");
+    }
+
+    #[test]
+    fn a_pipelines_refusal_is_no_fault_of_the_server() {
+        let body = br#"{"items":[{"index":{"status":500,"error":{"type":"fail_processor_exception"}}},{"index":{"status":500}}]}"#;
+        assert_eq!(signs(&Answer::read(body, 2).unwrap()), "-.");
     }
 
     #[test]
