@@ -157,3 +157,12 @@ def test_a_topic_that_is_created_again_reaches_the_table_only_after_a_new_start(
     assert feed.total() == 2
     feed.command("alter", "--from", "beginning")
     feed.verify()
+
+
+def test_a_table_is_not_continued_with_another_hash(laptop):
+    feed = Feed(laptop)
+    feed.write()
+    feed.create()
+    feed.wait()
+    feed.command("delete", "--yes")
+    assert "another --hash" in feed.create("--hash=id", check=False).stderr

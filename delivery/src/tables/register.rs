@@ -2,6 +2,7 @@
 //!
 //! An entry outlives its delivery, and ends with a purge. It ties the table to one topic, whose ACLs guard its rows.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aws_lc_rs::digest::{SHA256, digest};
@@ -81,9 +82,11 @@ impl Registered {
                 // A user may have dropped that table since. If not, its ledger decides.
                 return Ok(next);
             }
+            let hashed = |of: &Definition| BTreeSet::from_iter(of.options.0.get("hash").cloned().unwrap_or_default());
             let obstacles = [
                 (is_purging, "is partly removed"),
                 (last.topic_id != definition.topic_id, OTHER_TOPIC),
+                (hashed(&last) != hashed(definition), "was made with another --hash, and a column keeps its type"),
                 (
                     ["to", "endpoint"].iter().any(|&it| last.options.0.get(it) != definition.options.0.get(it)),
                     "was made with another --to or --endpoint",
