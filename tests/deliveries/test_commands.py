@@ -1,6 +1,7 @@
 """`weir delivery` as a user types it."""
 
 import json
+from pathlib import Path
 
 import pytest
 from harness import PATIENCE_S, eventually, unique
@@ -99,3 +100,27 @@ def test_a_secret_comes_from_a_file_and_is_never_shown(laptop, endpoint):
     move = ["alter", name, "--http", f"{endpoint.url}/other"]
     assert "give --bearer-token-file again" in refusal(laptop, 1, *move)
     laptop.weir("delivery", *move, "--bearer-token-file", secret_file(laptop, secret))
+
+
+def test_a_secret_loses_what_an_editor_has_put_around_it(laptop, endpoint):
+    name = laptop.topic()
+    laptop.weir("delivery", "create", name, "--http", endpoint.url, "--bearer-token-file", "-", input="\ufeffhunter2 \r\n \r\n")
+    laptop.produce(name, ["a"])
+    assert eventually(lambda: endpoint.calls[0]).headers["Authorization"] == "Bearer hunter2"
+
+
+@pytest.mark.parametrize("mask", ["--omit", "--hash"])
+def test_a_further_mask_uncovers_no_field(laptop, endpoint, mask):
+    name = laptop.topic()
+    laptop.weir("delivery", "create", name, "--http", endpoint.url, mask, "card")
+    assert 'would uncover "card"' in refusal(laptop, 1, "alter", name, mask, "phone")
+    laptop.weir("delivery", "alter", name, mask, "card", mask, "phone")
+    laptop.weir("delivery", "alter", name, mask, "phone")
+
+
+def test_fields_of_csv_may_be_spelt_as_in_a_prefix(laptop):
+    name = laptop.topic()
+    laptop.produce(name, ['{"a": 1}', '{"a": 2, "value": {"a": 3}}', '{"a": 4, "value": {}}'])
+    laptop.weir("delivery", "create", name, "--files", "--file-format=csv", "--fields=a,value.a", "--interval=1s")
+    folder = Path(laptop.json("delivery", "describe", name)["place"].removeprefix("file://"))
+    eventually(lambda: {row for file in folder.rglob("*.csv") for row in file.read_bytes().split()[1:]} == {b"1,1", b"2,3", b"4,"})

@@ -54,8 +54,9 @@ pub(super) fn write_fields(
         names::TOMBSTONE => out.extend(record.value.is_none().to_string().bytes()),
         names::KEY => key.iter().for_each(|key| cell(key, out)),
         _ => {
-            let found =
-                value.and_then(|value| value.get(field).or_else(|| field.split('.').try_fold(value, Json::get)));
+            let find = |path: &str| value?.get(path).or_else(|| path.split('.').try_fold(value?, Json::get));
+            // Masks and `--prefix` spell a field as `value.total`.
+            let found = find(field).or_else(|| find(field.strip_prefix("value.")?).filter(|_| find("value").is_none()));
             match found.map(|json| (json.kind(), json)) {
                 None | Some((Kind::Null, _)) => {}
                 Some((Kind::Boolean | Kind::Number, json)) => json.write(out),

@@ -43,7 +43,7 @@ pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64
         severity: Severity::Note,
         what: format!("delivery {name} has set records aside in the last hour"),
         effect: format!("The target lacks them. Dead letters in all: {}.", progress.counts.dead_letters),
-        next: format!("read their causes in the headers of the topic {dead_letters}"),
+        next: format!("`weir consume {dead_letters} --from 1h -e --show headers` shows their causes"),
     });
     [stop, gap, letters].into_iter().flatten()
 }

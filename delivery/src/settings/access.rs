@@ -47,9 +47,9 @@ pub(super) const SECTION: Section = Section {
 pub struct Secret(String);
 
 impl Secret {
-    /// Reads the content of a secret's file, without the line break at its end.
+    /// Reads the content of a secret's file, without the white space and the byte order mark that editors leave.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let line = text.trim_end_matches(['\r', '\n']);
+        let line = text.trim_start_matches('\u{feff}').trim();
         if line.is_empty() || line.contains(char::is_control) {
             return Err("the file must hold one line of text".to_owned());
         }

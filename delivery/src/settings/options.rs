@@ -16,6 +16,7 @@ const MAX_BYTES: usize = 128 * 1024;
 /// Most values of one option.
 const MAX_VALUES: usize = 256;
 const HIDDEN: &str = "(hidden)";
+const MASKS: [&str; 2] = ["omit", "hash"];
 
 /// The values of the options that were given, by their names without dashes in front.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,7 +98,27 @@ impl Options {
                 ));
             }
         }
+        self.check_masks(&altered)?;
         Ok(altered)
+    }
+
+    /// A list replaces the stored one, so a user who means to add a mask would uncover the other fields.
+    fn check_masks(&self, altered: &Self) -> Result<(), String> {
+        let is_uncovered = |field: &&String| !MASKS.iter().any(|name| altered.all(name).contains(field));
+        for name in MASKS {
+            let has_new_field = altered.all(name).iter().any(|field| !self.all(name).contains(field));
+            if has_new_field && let Some(field) = self.all(name).iter().find(is_uncovered) {
+                return Err(format!(
+                    "--{name} replaces the whole list, and would uncover {field:?}: name the present fields too; a \
+                     later change that adds none may drop them"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn all(&self, name: &str) -> &[String] {
+        self.0.get(name).map(Vec::as_slice).unwrap_or_default()
     }
 
     /// Checks that each option exists, fits the target, and has as many values as it takes.

@@ -50,7 +50,7 @@ enum Action {
     Clean(clean::Arguments),
     /// Delete the records before a point in the log, whatever the topic's retention.
     Trim(trim::Arguments),
-    /// Send the dead letters of Spring or Kafka Connect back to the topic that they came from.
+    /// Send the dead letters of a delivery, Spring or Kafka Connect back to the topic that they came from.
     Redrive(redrive::Arguments),
     /// Delete topics and everything in them.
     #[command(alias = "rm")]

@@ -11,7 +11,7 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::Format;
 
-/// Send the dead letters of Spring or Kafka Connect back to the topic that they came from.
+/// Send the dead letters of a delivery, Spring or Kafka Connect back to the topic that they came from.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir topic redrive invoices-dlt --to invoices"])]
 pub(super) struct Arguments {

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use weir_delivery::api::{Description, Obstacle, PartitionProgress, Status};
+use weir_delivery::settings::{self, Takes};
 use weir_protocol::acl::Operation;
 
 use super::{can_change, find, home, status, target};
@@ -73,7 +74,9 @@ fn definition(visit: &Visit, delivery: &Description) -> Markup {
             (parts::fact("Acts for", text::name(&delivery.owner)))
             (parts::fact("Created", figures::time(delivery.created_ms)))
             @for (name, values) in delivery.options.0.iter().filter(|(_, values)| !values.is_empty()) {
-                (parts::fact(&format!("--{name}"), code(&values.join(", "))))
+                @let is_file = settings::flag(name).is_some_and(|flag| flag.takes == Takes::File);
+                @let shown = if is_file { "(given)".to_owned() } else { values.join(", ") };
+                (parts::fact(&format!("--{name}"), code(&shown)))
             }
         }
     }
