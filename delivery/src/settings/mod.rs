@@ -28,7 +28,7 @@ mod values;
 pub use access::{Aws, AwsKeys, Secret};
 pub use address::Address;
 pub use calls::{CallSettings, EventShape, HttpSettings, LambdaSettings, SchemaFormat};
-pub use files::{Compression, FileFormat, FilesSettings};
+pub use files::{Compression, FileFormat, FilesSettings, MAX_FOLDER_VALUE_BYTES};
 pub use flag::{Flag, Section, Takes};
 pub use kind::Kind;
 pub use options::{MAX_VALUE_BYTES, Options};
