@@ -99,7 +99,8 @@ type Place = (String, i32);
 fn offsets_of_groups(wire: &mut Wire) -> io::Result<Vec<(String, Place, i64)>> {
     let (listed, mut all) = (wire.call(&ListGroupsRequest::default(), LIST_GROUPS)?, Vec::new());
     check(listed.error_code)?;
-    for group in listed.groups {
+    // The group of a delivery only mirrors its positions, and does so in its own time.
+    for group in listed.groups.into_iter().filter(|group| !group.group_id.starts_with("__weir_delivery.")) {
         let ask = if group.protocol_type.as_str() == "share" { start_offsets } else { committed_offsets };
         let offsets = ask(wire, group.group_id.clone())?.into_iter();
         all.extend(offsets.map(|(place, offset)| (group.group_id.to_string(), place, offset)));

@@ -27,6 +27,8 @@ const SETTINGS: [&str; 4] = [
 /// Records leave the disk about two seconds after they were written.
 const TOPIC_CONFIGS: [(&str, &str); 3] =
     [("remote.storage.enable", "true"), ("local.retention.ms", "500"), ("segment.ms", "1500")];
+/// A restored cluster delivers nothing until it is told to.
+const EXPECTED_ERROR: &str = "a delivery stops: the cluster was restored";
 const MASTER_KEYS: usize = 3;
 /// How long a cluster may take to serve, on a machine that others use too.
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -73,6 +75,11 @@ impl Tiering {
         fs::create_dir_all(&tiering.bucket)?;
         fs::write(tiering.key_file(), [(); MASTER_KEYS].map(|()| new_master_key() + "\n").concat())?;
         Ok(tiering)
+    }
+
+    /// The directory that is the bucket.
+    pub fn bucket(&self) -> &Path {
+        &self.bucket
     }
 
     fn key_file(&self) -> PathBuf {
@@ -158,7 +165,9 @@ impl Tiering {
         let after = watch.wait_for(PATIENCE, || Contents::of(&restored.bootstrap()))?;
         verdict.check("a restore brings back topics, settings, records and offsets", &before.differences(&after));
         inspect(&restored, verdict);
-        verdict.check("no restored node has anything to complain of", &restored.complaints(&["panicked", " ERROR "])?);
+        let mut complaints = restored.complaints(&["panicked", " ERROR "])?;
+        complaints.retain(|line| !line.contains(EXPECTED_ERROR));
+        verdict.check("no restored node has anything to complain of", &complaints);
         dirs.extend(restored.lose()?.into_iter().chain([self.bucket.clone()]));
         verdict.check("no disk and no object shows a record", &files_with(&[RECORD_TEXT, METADATA_TEXT], &dirs)?);
         println!("{}: restored to {nodes} nodes and compared in {:.1?}", verdict.suite(), started.elapsed());

@@ -49,16 +49,21 @@ pub(crate) const KEYED_CONFIGS: [(&str, &str); 2] = [("segment.ms", "2000"), ("m
 const PACE: Duration = Duration::from_millis(20);
 
 impl Topic {
-    fn create(&self, cluster: &Cluster, configs: &[(&str, &str)]) -> Result<Load, AnyError> {
-        let load = Load {
-            bootstrap: cluster.bootstrap(),
+    /// The settings of its clients.
+    pub(crate) fn load(&self, bootstrap: String) -> Load {
+        Load {
+            bootstrap,
             topic: self.name.to_owned(),
             partitions: self.partitions,
             // A node that does not answer must not fill the queue, which would hold up the records for others.
             producer: vec![("queue.buffering.max.messages", "1000000".into()), ("request.timeout.ms", "1000".into())],
             pace: Some(PACE),
             settle: PATIENCE,
-        };
+        }
+    }
+
+    fn create(&self, cluster: &Cluster, configs: &[(&str, &str)]) -> Result<Load, AnyError> {
+        let load = self.load(cluster.bootstrap());
         let configs = [configs, &[("cleanup.policy", self.policy)]].concat();
         load.create_topic(i32::try_from(self.replicas.min(cluster.len()))?, &configs)?;
         cluster.watch().wait_until_whole(self.name, PATIENCE)?;

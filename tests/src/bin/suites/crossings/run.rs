@@ -14,6 +14,7 @@ use weir_tests::load::AnyError;
 use weir_tests::queue_load::QueueLoad;
 use weir_tests::verdict::Verdict;
 
+use crate::crossings::deliveries::Record;
 use crate::crossings::fleet::Fleet;
 use crate::crossings::operations::{Effect, Operation};
 use crate::crossings::schedule::{self, Start};
@@ -95,12 +96,13 @@ impl Run {
         stage.queue.iter().for_each(QueueLoad::wind_down);
         loads.map_or(Ok(()), |loads| loads.end(rounds, held(&stage.disaster).as_ref(), verdict))?;
         stage.queue.take().map_or(Ok(()), |queue| queue.end(verdict))?;
-        lose_and_restore(stage, verdict)
+        let delivered = checks::deliveries::at_end(&stage, verdict)?;
+        lose_and_restore(stage, delivered, verdict)
     }
 }
 
 /// Ends a cluster that has a bucket, and compares a restored one with it.
-fn lose_and_restore(mut stage: Stage, verdict: &mut Verdict) -> Result<(), AnyError> {
+fn lose_and_restore(mut stage: Stage, delivered: Vec<Record>, verdict: &mut Verdict) -> Result<(), AnyError> {
     // This waits for the writers' last transactions.
     stage.keyed.clear();
     let Some(tiering) = &stage.tiering else { return Ok(()) };
@@ -115,7 +117,10 @@ fn lose_and_restore(mut stage: Stage, verdict: &mut Verdict) -> Result<(), AnyEr
         }
         Ok(dirs)
     };
-    let inspect = |restored: &_, verdict: &mut _| checks::after_restore(&stage, restored, verdict);
+    let inspect = |restored: &_, verdict: &mut _| {
+        checks::after_restore(&stage, restored, verdict);
+        checks::deliveries::after_restore(&stage, restored, delivered, verdict);
+    };
     // One node comes back as three, and three as one.
     tiering.lose_restore_and_inspect(&stage.addresses()?.join(","), lose, 4 - stage.sites.len(), inspect, verdict)
 }

@@ -22,6 +22,7 @@ use weir_tests::transactions;
 
 use crate::crossings::PATIENCE;
 use crate::crossings::commands::Commands;
+use crate::crossings::deliveries::{Destinations, Target};
 use crate::crossings::fleet::Fleet;
 use crate::crossings::journal::Journal;
 use crate::crossings::loads::{self, Loads};
@@ -69,6 +70,7 @@ pub(crate) struct Stage {
     /// The records that were acknowledged over HTTP.
     pub(crate) notes: Mutex<Vec<Note>>,
     pub(crate) sites: Vec<Site>,
+    pub(crate) destinations: Destinations,
     pub(crate) watch: Watch,
     pub(crate) authority: Authority,
     pub(crate) commands: Commands,
@@ -113,6 +115,8 @@ impl Stage {
         settings.push(format!("min.insync.replicas={}", count.min(2)));
         let tiering = storage.tiering(dir)?;
         settings.extend(tiering.iter().flat_map(Tiering::settings));
+        let destinations = Destinations::new(dir, tiering.as_ref())?;
+        settings.extend(destinations.setting());
         let is_serverless = mode == Mode::Serverless;
         if is_serverless {
             settings.extend(Fleet::settings(dir));
@@ -149,6 +153,7 @@ impl Stage {
             registry,
             notes: Mutex::default(),
             sites,
+            destinations,
             watch,
             authority,
             commands,
@@ -159,6 +164,9 @@ impl Stage {
             fleet,
             disaster,
         };
+        for target in Target::ALL {
+            stage.insist(&stage.destinations.create(target, target.lasting()))?;
+        }
         if let Some(fleet) = &stage.fleet {
             stage.insist(&fleet.usual_bounds())?;
         }

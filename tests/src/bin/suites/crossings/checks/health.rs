@@ -47,7 +47,7 @@ fn all_serve(stage: &Stage, first_ends: &mut HashMap<(String, i32), Option<i64>>
             let first_end = first_ends.entry(key.clone()).or_insert(Some(offsets.high_watermark)).unwrap_or_default();
             let mut wire = Wire::connect_within(&leader.address, ANSWER_PATIENCE)?;
             if topic == PLAIN.name && state.partition >= stage.plain_partitions {
-                write(&mut wire, state.partition)?;
+                write(&mut wire, state.partition, b"probe")?;
             } else if [NOTES.name, SCHEMAS_TOPIC].contains(&topic.as_str()) {
                 stage.write_note()?;
             }
@@ -63,10 +63,12 @@ fn all_serve(stage: &Stage, first_ends: &mut HashMap<(String, i32), Option<i64>>
     require(failures.is_empty(), || failures.join("; "))
 }
 
-fn write(wire: &mut Wire, partition: i32) -> io::Result<()> {
+/// Writes a record to the plain topic, and returns its offset.
+pub(super) fn write(wire: &mut Wire, partition: i32, key: &[u8]) -> io::Result<i64> {
     let now_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
     let mut batch = BatchBuilder::new(Codec::None);
-    batch.append(now_ms, Some(b"probe"), Some(b"probe"), &[]).map_err(io::Error::other)?;
-    let code = wire.produce(PLAIN.name, partition, batch.build().map_err(io::Error::other)?.freeze())?.error_code;
-    require(code == 0, || format!("a write is answered with error {code}"))
+    batch.append(now_ms, Some(key), Some(b"probe"), &[]).map_err(io::Error::other)?;
+    let answer = wire.produce(PLAIN.name, partition, batch.build().map_err(io::Error::other)?.freeze())?;
+    require(answer.error_code == 0, || format!("a write is answered with error {}", answer.error_code))?;
+    Ok(answer.base_offset)
 }

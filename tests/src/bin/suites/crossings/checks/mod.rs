@@ -2,6 +2,7 @@
 //!
 //! No rule has a deadline but [`PATIENCE`](crate::crossings::PATIENCE).
 
+pub(crate) mod deliveries;
 mod health;
 mod idle;
 mod replicas;

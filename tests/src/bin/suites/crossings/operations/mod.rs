@@ -9,6 +9,7 @@ mod cleaning;
 mod configs;
 mod console;
 mod deletion;
+mod deliveries;
 mod drain;
 mod http;
 mod kill;
@@ -111,6 +112,10 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     row("console-search", 1, 2, console::search),
     row("console-send-again", 1, 2, console::send_again),
     row("console-trim", 1, 1, console::trim),
+    row("delivery-pause", 1, 2, deliveries::pause),
+    row("delivery-alter", 1, 2, deliveries::alter),
+    row("delivery-recreate", 1, 1, deliveries::recreate),
+    row("delivery-taken-back", 1, 2, deliveries::taken_back),
     with_bucket("tiering-off", 2, bucket::off_and_on),
     with_bucket("stop-copying", 1, bucket::stop_copying),
     with_bucket("local-retention", 2, bucket::local_retention),

@@ -1,0 +1,78 @@
+//! Operations on deliveries. The lasting ones are judged at the end of the cluster's life.
+
+use std::io;
+
+use rand::Rng;
+use rand::rngs::StdRng;
+
+use super::queues::kill_midway;
+use super::{Outcome, effect, linger, one_of};
+use crate::crossings::PATIENCE;
+use crate::crossings::deliveries::{Target, rules};
+use crate::crossings::stage::{Stage, eventually, require};
+
+/// Options that change the work of a delivery, and not its records.
+const OPTIONS: [(Target, &str, &str); 5] = [
+    (Target::Table, "keep-snapshots", "1s"),
+    (Target::Files, "file-size", "2KiB"),
+    (Target::Files, "prefix", "{partition}"),
+    (Target::Http, "batch-records", "3"),
+    (Target::Http, "max-calls", "1"),
+];
+
+pub(super) fn pause(stage: &Stage, random: &mut StdRng) -> Outcome {
+    let target = one_of(random, Target::ALL);
+    let is_paused = stage.attempt(&format!("delivery pause {}", target.lasting()))?;
+    linger(random, 1_500);
+    revive(stage, target)?;
+    effect(is_paused)
+}
+
+/// Sets an option for a while. It does no harm if it stays.
+pub(super) fn alter(stage: &Stage, random: &mut StdRng) -> Outcome {
+    let (target, option, value) = one_of(random, OPTIONS);
+    let is_changed = stage.attempt(&format!("delivery alter {} --{option} {value}", target.lasting()))?;
+    linger(random, 2_500);
+    stage.attempt(&format!("delivery alter {} --unset {option}", target.lasting()))?;
+    effect(is_changed)
+}
+
+/// Deletes the delivery of the table. A new one continues where the table ends.
+pub(super) fn recreate(stage: &Stage, random: &mut StdRng) -> Outcome {
+    let is_deleted = stage.attempt(&format!("delivery delete {} --yes", Target::Table.lasting()))?;
+    linger(random, 1_000);
+    revive(stage, Target::Table)?;
+    effect(is_deleted)
+}
+
+/// Creates another delivery, and deletes it while it starts, catches up or runs.
+pub(super) fn taken_back(stage: &Stage, random: &mut StdRng) -> Outcome {
+    let (target, name) = (one_of(random, Target::ALL), format!("brief_{}", random.random::<u32>()));
+    let create = stage.destinations.create(target, &name);
+    kill_midway(stage, random, &create)?;
+    let is_created = stage.attempt(&create)?;
+    linger(random, 3_000);
+
+    let read = || stage.destinations.read(target, &name, stage.registry.any_node());
+    let broken = rules::disorder(target, &eventually(PATIENCE, read)?);
+    require(broken.is_empty(), || format!("{name}: {}", broken[0]))?;
+    let purges = target == Target::Table;
+    let delete = format!("delivery delete {name} --if-exists --yes{}", if purges { " --purge" } else { "" });
+    kill_midway(stage, random, &delete)?;
+    // A `create` that was killed or has given up may be carried out after the `delete`.
+    eventually(PATIENCE, || {
+        stage.insist(&delete)?;
+        require(!purges || read()?.is_empty(), || format!("the purged table {name} has rows"))
+    })?;
+    effect(is_created)
+}
+
+/// Lets a lasting delivery run, whether it was paused or deleted.
+fn revive(stage: &Stage, target: Target) -> io::Result<()> {
+    let name = target.lasting();
+    eventually(PATIENCE, || {
+        let runs = stage.attempt(&format!("delivery resume {name}"))?
+            || stage.attempt(&stage.destinations.create(target, name))?;
+        require(runs, || format!("the delivery {name} can be neither resumed nor created"))
+    })
+}
