@@ -14,8 +14,9 @@ use std::ops::Range;
 /// A field uses `words`, or `ends` with `data`, or as a list `ends` alone, or as a struct none of them.
 #[derive(Default)]
 pub(crate) struct Cells {
-    /// The runs of slots that are not null.
-    pub(super) filled: Vec<Range<u32>>,
+    /// The runs of slots that are not null. The last one stands apart, since each value reads and extends it.
+    earlier_runs: Vec<Range<u32>>,
+    last_run: Range<u32>,
     count: u32,
     /// Integers, or the bits of doubles. Narrower types are kept alike, so that a column can widen at any time.
     pub(super) words: Vec<i64>,
@@ -35,18 +36,23 @@ impl Cells {
     /// Whether `slot` or a later one is filled.
     #[inline]
     pub(crate) fn reaches(&self, slot: u32) -> bool {
-        self.filled.last().is_some_and(|run| run.end > slot)
+        self.last_run.end > slot
+    }
+
+    /// The runs of slots that are not null, in order. The first may be empty.
+    pub(super) fn runs(&self) -> impl Iterator<Item = Range<usize>> {
+        self.earlier_runs.iter().chain([&self.last_run]).map(|run| run.start as usize..run.end as usize)
     }
 
     /// Fills `slot` with a struct. Like the other methods that fill a slot, it returns the bytes that it has added.
     #[inline]
     pub(crate) fn fill(&mut self, slot: u32) -> usize {
         self.count += 1;
-        if let Some(run) = self.filled.last_mut().filter(|run| run.end == slot) {
-            run.end += 1;
+        if self.last_run.end == slot {
+            self.last_run.end += 1;
             return 0;
         }
-        self.filled.push(slot..slot + 1);
+        self.earlier_runs.push(std::mem::replace(&mut self.last_run, slot..slot + 1));
         size_of::<Range<u32>>()
     }
 
@@ -98,13 +104,14 @@ impl Cells {
 
     /// Empties `slot` and all later ones.
     pub(crate) fn truncate(&mut self, slot: u32) {
-        while let Some(run) = self.filled.pop_if(|run| run.end > slot) {
-            self.count -= run.end - run.start.max(slot);
-            self.filled.extend((run.start < slot).then_some(run.start..slot));
+        while self.reaches(slot) {
+            let Range { start, end } = self.last_run;
+            self.count -= end - start.max(slot);
+            self.last_run = if start < slot { start..slot } else { self.earlier_runs.pop().unwrap_or_default() };
         }
         let count = self.count as usize;
-        let runs = self.filled.len();
-        cut(&mut self.filled, runs);
+        let runs = self.earlier_runs.len();
+        cut(&mut self.earlier_runs, runs);
         cut(&mut self.words, count);
         cut(&mut self.ends, count);
         cut(&mut self.data, self.ends.last().map_or(0, |end| *end as usize));

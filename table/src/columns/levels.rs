@@ -1,7 +1,5 @@
 //! Definition and repetition levels (Melnik et al., "Dremel", 2010), computed from the outermost field inwards.
 
-use std::iter::repeat_n;
-
 use super::Cells;
 
 /// The levels of a path so far. The entries at `max_definition` are the slots of the next field, in order.
@@ -21,9 +19,11 @@ impl Levels {
     /// Raises the definition level of each slot that is filled.
     pub(super) fn enter_optional(&mut self, cells: &Cells) {
         let outer = self.max_definition;
-        let runs = cells.filled.iter().map(|run| run.start as usize..run.end as usize);
+        let runs = cells.runs();
         if self.slots == self.definitions.len() {
             runs.for_each(|run| self.definitions[run].fill(outer + 1));
+        } else if self.slots == cells.count() as usize {
+            self.definitions.iter_mut().for_each(|level| *level += i16::from(*level == outer));
         } else {
             let mut slots = self.definitions.iter_mut().filter(|level| **level == outer);
             let mut passed = 0;
@@ -47,18 +47,19 @@ impl Levels {
             return;
         }
         let room = self.definitions.len() + self.slots;
-        let (mut definitions, mut repetitions) = (Vec::with_capacity(room), Vec::with_capacity(room));
-        let mut lengths = (0..cells.count()).map(|index| cells.span(index).len());
+        // All entries begin as later items, so that each list takes one step whatever its length.
+        let (mut definitions, mut repetitions) = (vec![self.max_definition; room], vec![self.max_repetition; room]);
+        let (mut lengths, mut at) = ((0..cells.count()).map(|index| cells.span(index).len()), 0);
         for (&definition, &repetition) in self.definitions.iter().zip(&self.repetitions) {
             let items = if definition == outer { lengths.next().unwrap_or(0) } else { 0 };
-            repetitions.push(repetition);
+            repetitions[at] = repetition;
             if items == 0 {
-                definitions.push(definition);
-            } else {
-                definitions.extend(repeat_n(self.max_definition, items));
-                repetitions.extend(repeat_n(self.max_repetition, items - 1));
+                definitions[at] = definition;
             }
+            at += items.max(1);
         }
+        definitions.truncate(at);
+        repetitions.truncate(at);
         (self.definitions, self.repetitions) = (definitions, repetitions);
     }
 }

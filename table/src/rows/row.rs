@@ -112,7 +112,8 @@ impl<'a> Row<'a> {
     }
 
     /// Stores a value, if its column can hold it exactly. A decimal has the scale of its column.
-    #[inline]
+    // Most callers know the kind of their value, so only its branch remains.
+    #[inline(always)]
     pub(super) fn put(&mut self, node: usize, value: Value<'_>) -> Result<(), BadRecord> {
         let slot = self.clear(node);
         match self.tree[node]
@@ -177,7 +178,7 @@ pub(super) fn converts(has: Primitive, from: Primitive) -> bool {
     )
 }
 
-#[inline]
+#[inline(always)]
 fn store(cells: &mut Cells, slot: u32, primitive: Primitive, value: Value<'_>) -> Option<usize> {
     let word = match (value, primitive) {
         (Value::Text(bytes), Primitive::String | Primitive::Binary) | (Value::Bytes(bytes), Primitive::Binary) => {
@@ -209,6 +210,7 @@ fn store_fixed(cells: &mut Cells, slot: u32, primitive: Primitive, value: Value<
 }
 
 /// Empties the slots of `node` from `slot` on, with all that is inside them.
+#[cold]
 fn truncate(tree: &Tree, cells: &mut [Cells], node: usize, slot: u32) {
     if cells[node].reaches(slot) {
         cells[node].truncate(slot);

@@ -99,13 +99,14 @@ impl<'a> Scanner<'a> {
     }
 
     /// Takes a string, and returns its content.
-    #[inline]
+    #[inline(always)]
     pub(super) fn string(&mut self) -> Result<&str, BadRecord> {
         self.expect("\"")?;
         let plain = self.plain();
         if self.skip(b"\"") { Ok(plain) } else { self.escaped_string(plain) }
     }
 
+    #[cold]
     fn escaped_string(&mut self, start: &str) -> Result<&str, BadRecord> {
         start.clone_into(self.unescaped);
         while !self.skip(b"\"") {
@@ -118,15 +119,10 @@ impl<'a> Scanner<'a> {
     }
 
     /// Takes all up to a quote, a backslash or a control character.
-    #[inline]
+    #[inline(always)]
     fn plain(&mut self) -> &'a str {
-        let is_special = |byte: &u8| matches!(byte, b'"' | b'\\' | ..b' ');
         let rest = &self.text[self.at..];
-        // Without an early exit inside a block, the compiler tests all its bytes at once.
-        let blocks = rest.as_bytes().as_chunks::<16>().0.iter();
-        let skipped =
-            16 * blocks.take_while(|block| !block.iter().fold(false, |any, byte| any | is_special(byte))).count();
-        let length = rest.as_bytes()[skipped..].iter().position(is_special).map_or(rest.len(), |more| skipped + more);
+        let length = plain_length(rest.as_bytes());
         self.at += length;
         &rest[..length]
     }
@@ -174,7 +170,43 @@ impl<'a> Scanner<'a> {
     }
 }
 
+/// The number of bytes before the first special one. Eight are tested at once, as in "Hacker's Delight", section 6-1.
+#[inline]
+fn plain_length(text: &[u8]) -> usize {
+    let each = |byte| u64::from_le_bytes([byte; 8]);
+    // Marks the first byte below `limit` by its high bit. A borrow may also mark later bytes.
+    let below = |word: u64, limit| word.wrapping_sub(each(limit)) & !word & each(0x80);
+    let (words, tail) = text.as_chunks::<8>();
+    for (index, word) in words.iter().map(|word| u64::from_le_bytes(*word)).enumerate() {
+        let marks = below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1) | below(word, b' ');
+        if marks != 0 {
+            return 8 * index + marks.trailing_zeros() as usize / 8;
+        }
+    }
+    8 * words.len() + tail.iter().take_while(|byte| !is_special(**byte)).count()
+}
+
+fn is_special(byte: u8) -> bool {
+    matches!(byte, b'"' | b'\\' | ..b' ')
+}
+
 #[cold]
 fn invalid(at: usize) -> BadRecord {
     BadRecord(format!("the value is not valid JSON (at byte {at})"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plain_text_ends_at_its_first_special_byte() {
+        for (filler, byte) in (0..=u8::MAX).flat_map(|filler| (0..=u8::MAX).map(move |byte| (filler, byte))) {
+            for place in [0, 3, 7, 8, 17] {
+                let mut text = [filler; 19];
+                text[place] = byte;
+                assert_eq!(plain_length(&text), text.into_iter().position(is_special).unwrap_or(text.len()));
+            }
+        }
+    }
 }

@@ -38,6 +38,15 @@ impl Typed<'_, '_> {
         }
     }
 
+    fn masked_value(&mut self, shape: usize, value: Value<'_>) -> Result<(), BadPayload> {
+        let outcome = match (&self.targets[shape], value) {
+            (Target::Masked(node, rule), Value::Text(json)) => self.put_masked(*node, rule, json),
+            (Target::MaskedEntry(node), Value::Text(json)) => self.put_masked(*node, self.entry_rule, json),
+            _ => Err(self.row.misfit(self.node(shape)?)),
+        };
+        outcome.map_err(refused)
+    }
+
     fn put_masked(&mut self, node: usize, rule: &Rule, json: &[u8]) -> Result<(), BadRecord> {
         let json = self
             .rewrite
@@ -54,15 +63,12 @@ impl Sink for Typed<'_, '_> {
         self.targets[shape].wanted()
     }
 
-    #[inline]
+    #[inline(always)]
     fn value(&mut self, shape: usize, value: Value<'_>) -> Result<(), BadPayload> {
-        let outcome = match (&self.targets[shape], value) {
-            (Target::Column(node), _) => self.row.put(*node, value),
-            (Target::Masked(node, rule), Value::Text(json)) => self.put_masked(*node, rule, json),
-            (Target::MaskedEntry(node), Value::Text(json)) => self.put_masked(*node, self.entry_rule, json),
-            _ => Err(self.row.misfit(self.node(shape)?)),
-        };
-        outcome.map_err(refused)
+        match self.targets[shape] {
+            Target::Column(node) => self.row.put(node, value).map_err(refused),
+            _ => self.masked_value(shape, value),
+        }
     }
 
     fn begin(&mut self, shape: usize) -> Result<(), BadPayload> {
