@@ -45,6 +45,8 @@ pub const LEADER_INCARNATION_TAG: i32 = 10_000;
 
 /// The compacted topic with the state behind [`PrivateApi::Deliveries`]. Only nodes create and write it.
 pub const DELIVERIES_TOPIC: &str = "__weir_deliveries";
+/// The id of a delivery's group is this and the delivery's name. Users may only describe such a group.
+pub const DELIVERY_GROUP_PREFIX: &str = "__weir_delivery.";
 
 /// A tagged field of Produce that only Weir knows: the offset, as an int64, at which the log must end for the batch to be
 /// appended. If it ends elsewhere, the answer is OFFSET_OUT_OF_RANGE. The request names its topic by id.

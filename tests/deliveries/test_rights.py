@@ -248,3 +248,9 @@ def test_metrics_and_health_tell_of_an_endpoint_that_is_away(laptop, endpoint):
 def test_a_relative_directory_stops_the_start(new_cluster):
     with pytest.raises(RuntimeError, match=r"delivery\.directories.*absolute"):
         new_cluster(settings={"delivery.directories": "lake"})
+
+
+def test_a_wrong_proxy_stops_no_node_and_is_named_at_its_first_use(new_cluster, endpoint):
+    cluster = new_cluster(settings={"http.client.http.proxy": "me:hunter2@127.0.0.1:1"})
+    said = cluster.weir("delivery", "create", cluster.topic(), "--http", endpoint.url, check=False).stderr
+    assert "http.client.http.proxy" in said and "hunter2" not in said

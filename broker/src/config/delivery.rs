@@ -5,7 +5,6 @@ use std::path::{Component, PathBuf};
 use weir_client::host::DeliverySettings;
 
 use super::definition::list;
-use super::http_client::proxies;
 use super::{ConfigError, Settings, key};
 
 pub(crate) fn delivery_settings(settings: &Settings) -> Result<DeliverySettings, ConfigError> {
@@ -13,7 +12,6 @@ pub(crate) fn delivery_settings(settings: &Settings) -> Result<DeliverySettings,
         memory_bytes: settings.get(key!("delivery.memory.bytes")),
         allows_link_local: settings.flag(key!("delivery.allow.link.local")),
         directories: list(settings.text(key!("delivery.directories"))).map(directory).collect::<Result<_, _>>()?,
-        proxies: proxies(settings)?,
     })
 }
 

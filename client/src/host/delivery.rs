@@ -9,15 +9,13 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::{BrokerId, TopicId};
-pub use weir_protocol::private_api::DELIVERIES_TOPIC;
+pub use weir_protocol::private_api::{DELIVERIES_TOPIC, DELIVERY_GROUP_PREFIX};
 use weir_protocol::troubles::Trouble;
 
 use super::Caller;
 use crate::ClientConfig;
 use crate::http::Proxies;
 
-/// The id of a delivery's group is this and the delivery's name. Users may only describe such a group.
-pub const DELIVERY_GROUP_PREFIX: &str = "__weir_delivery.";
 /// The `client.id` under which a delivery acts for its owner, for quotas and the audit log.
 pub const DELIVERY_CLIENT_ID: &str = "weir-delivery";
 
@@ -31,6 +29,9 @@ pub trait DeliveryHost: Send + Sync + 'static {
 
     /// The settings, which are fixed while the node runs.
     fn settings(&self) -> &DeliverySettings;
+
+    /// The proxies. They are read at their first use, so a wrong one stops no node that calls nothing.
+    fn proxies(&self) -> Result<Proxies, String>;
 
     /// The number of times that the cluster was restored from a backup.
     fn restores(&self) -> u64;
@@ -79,8 +80,6 @@ pub struct DeliverySettings {
     pub allows_link_local: bool,
     /// `delivery.directories`: absolute paths.
     pub directories: Vec<PathBuf>,
-    /// The `http.client.*` keys.
-    pub proxies: Proxies,
 }
 
 /// The user with whose rights a delivery acts.

@@ -1,5 +1,7 @@
 //! The group coordinator's part of the broker's configuration, under Kafka's names and with Kafka's defaults.
 
+use weir_protocol::private_api::DELIVERY_GROUP_PREFIX;
+
 use super::consumer::assignor::Assignor;
 
 /// Limits and delays of the group coordinator; every field names its Kafka key.
@@ -34,9 +36,7 @@ pub struct GroupConfig {
     pub offers_streams: bool,
 }
 
-/// The beginning of the ids of the groups in which nodes divide deliveries. The settings for applications do not bind them.
-const DELIVERY_GROUP_PREFIX: &str = "__weir_delivery.";
-/// The initial delay of such a group. All nodes hear of a delivery at the same moment.
+/// The initial delay of a delivery's group. All nodes hear of a delivery at the same moment.
 const DELIVERY_DELAY_MS: i32 = 50;
 
 impl GroupConfig {
@@ -46,7 +46,7 @@ impl GroupConfig {
         i64::from(if is_delivery { DELIVERY_DELAY_MS } else { self.initial_rebalance_delay_ms.max(0) })
     }
 
-    /// The session timeouts that a member of a classic group may ask for.
+    /// The session timeouts that a member of a classic group may ask for. The bounds are for applications.
     pub(crate) fn session_timeouts_ms(&self, group: &str) -> std::ops::RangeInclusive<i32> {
         let is_delivery = group.starts_with(DELIVERY_GROUP_PREFIX);
         if is_delivery { 1..=i32::MAX } else { self.min_session_timeout_ms..=self.max_session_timeout_ms }

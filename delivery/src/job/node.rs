@@ -6,8 +6,10 @@ use std::sync::{Arc, OnceLock};
 use tokio::runtime::Handle;
 use weir_bucket::{BucketConfig, Folder};
 use weir_client::host::DeliveryHost;
+use weir_client::http::Proxies;
 
 use super::Schemas;
+use crate::halt::Halt;
 use crate::memory::Memory;
 use crate::state::State;
 
@@ -25,6 +27,10 @@ pub struct Node {
 }
 
 impl Node {
+    pub(crate) fn proxies(&self) -> Result<Proxies, Halt> {
+        self.host.proxies().map_err(|cause| Halt::wait(cause, "correct that key, and restart the node"))
+    }
+
     /// Kills a debug build whose variable `WEIR_KILL_AT` is `name`, for the tests of exactly once.
     pub(crate) fn step(&self, name: &str) {
         if cfg!(debug_assertions) && std::env::var("WEIR_KILL_AT").is_ok_and(|step| step == name) {

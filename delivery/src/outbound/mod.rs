@@ -89,9 +89,8 @@ impl From<Unanswered> for Halt {
 
 /// The bare client, for a caller that signs and streams its requests itself.
 pub(crate) fn client(node: &Node, ca_pem: Option<&str>, limits: Limits) -> Result<HttpClient, Halt> {
-    let settings = node.host.settings();
-    Ok(HttpClient::new(trust(ca_pem)?, settings.proxies.clone(), limits)
-        .refusing_link_local(!settings.allows_link_local)
+    Ok(HttpClient::new(trust(ca_pem)?, node.proxies()?, limits)
+        .refusing_link_local(!node.host.settings().allows_link_local)
         .connecting_within(MAX_CONNECT_TIME.min(limits.timeout / 2)))
 }
 

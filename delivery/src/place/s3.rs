@@ -16,7 +16,7 @@ const DEFAULT_REGION: &str = "us-east-1";
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn open(node: &Node, bucket: &str, prefix: &str, access: Access<'_>) -> Result<Folder, Halt> {
-    let config = config(own(node), access.aws, bucket, prefix, &node.host.settings().proxies)?;
+    let config = config(own(node), access.aws, bucket, prefix, &node.proxies()?)?;
     if access.aws.endpoint.is_none() {
         return Ok(Folder::open(&BucketConfig::S3(config.into()))?);
     }

@@ -11,11 +11,12 @@ mod secrets;
 mod state_topic;
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
 use weir_client::ClientConfig;
 use weir_client::host::{Caller, DELIVERY_CLIENT_ID, DeliveryHost, DeliveryService, DeliverySettings, Hold, Owner};
+use weir_client::http::Proxies;
 use weir_protocol::ids::BrokerId;
 
 use super::ServiceHost;
@@ -23,7 +24,7 @@ use super::visitor::{Validity, Visitor};
 use crate::broker::Broker;
 use crate::cluster::retention_holds::RetentionHolds;
 use crate::config::delivery::delivery_settings;
-use crate::config::{BrokerConfig, ConfigError, serverless};
+use crate::config::{BrokerConfig, ConfigError, http_client, serverless};
 use crate::deliveries::Deliveries;
 use crate::net::{ConnectionContext, User};
 use crate::peers::other_metadata_than;
@@ -54,13 +55,14 @@ pub(in crate::server) struct DeliveryNode {
     host: Arc<ServiceHost>,
     config: DeliveryConfig,
     keys: Keys,
+    proxies: OnceLock<Result<Proxies, String>>,
     holds: Arc<RetentionHolds>,
 }
 
 impl DeliveryNode {
     pub(in crate::server) fn new(host: Arc<ServiceHost>, config: DeliveryConfig, broker: &Broker) -> Self {
         let keys = Keys::new(host.node.clone(), config.home.join(KEY_FILE));
-        Self { host, config, keys, holds: broker.retention_holds.clone() }
+        Self { host, config, keys, proxies: OnceLock::new(), holds: broker.retention_holds.clone() }
     }
 
     /// Whether no other broker takes a share of a delivery, or will be started for one.
@@ -80,6 +82,11 @@ impl DeliveryHost for DeliveryNode {
 
     fn settings(&self) -> &DeliverySettings {
         &self.config.settings
+    }
+
+    fn proxies(&self) -> Result<Proxies, String> {
+        let read = || http_client::proxies(&self.host.node.settings).map_err(|error| error.to_string());
+        self.proxies.get_or_init(read).clone()
     }
 
     fn restores(&self) -> u64 {
