@@ -43,6 +43,7 @@ impl Session {
             let published =
                 async { files::forget(&self.node, definition, &definition.settings(&*self.node.host)?).await };
             notes.extend(published.await.err().map(|halt| format!("Its last files may be missing: {}.", halt.cause)));
+            notes.push("Its files stay. A new delivery writes their records again, unless it has --from.".to_owned());
         }
         let key = Definition::key_of(&definition.name);
         self.change(&format!("deleted delivery {}", definition.name), &|transaction| {

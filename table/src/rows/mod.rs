@@ -144,9 +144,8 @@ impl Rows {
 }
 
 fn filled(tree: &Tree, cells: &mut [Cells], node: usize) -> Filled {
-    let children = tree[node].children.iter().filter_map(|&child| {
-        (cells.get(child)?.count() > 0).then(|| (tree[child].source.clone(), filled(tree, cells, child)))
-    });
-    let children = children.collect();
+    let mut children = tree[node].children.clone();
+    children.retain(|&child| cells.get(child).is_some_and(|cells| cells.count() > 0));
+    let children = children.iter().map(|&child| (tree[child].source.clone(), filled(tree, cells, child))).collect();
     Filled::new(std::mem::take(&mut cells[node]), children)
 }

@@ -27,10 +27,8 @@ fn random_value(name: &str, depth: usize, random: &mut Rng) -> Value {
         }
         _ => {
             let names = &["s", "n", "lln", "o", "lo"][..if depth < 2 { 5 } else { 3 }];
-            names
-                .iter()
-                .filter_map(|name| random.bool().then(|| (*name, random_value(name, depth + 1, random))))
-                .collect()
+            let chosen: Vec<_> = names.iter().filter(|_| random.bool()).collect();
+            chosen.into_iter().map(|name| (*name, random_value(name, depth + 1, random))).collect()
         }
     }
 }
