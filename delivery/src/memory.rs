@@ -9,6 +9,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The unit of reservations, since a semaphore counts in 32 bits.
 const UNIT_BYTES: usize = 1 << 16;
+/// The memory that a buffered byte may take. Jobs count lengths, and a buffer grows by doubling.
+const MEMORY_PER_BYTE: usize = 2;
 
 /// The budget of one node.
 pub(crate) struct Memory {
@@ -23,7 +25,7 @@ impl Memory {
     pub(crate) fn new(bytes: usize) -> Self {
         let work_units = (bytes / 4 / UNIT_BYTES).clamp(1, u32::MAX as usize);
         let work = Arc::new(Semaphore::new(work_units));
-        Self { buffer_bytes: bytes - bytes / 4, weights: Arc::default(), work_units, work }
+        Self { buffer_bytes: (bytes - bytes / 4) / MEMORY_PER_BYTE, weights: Arc::default(), work_units, work }
     }
 
     /// Gives a job its share, in proportion to a positive `weight`. All other shares shrink.
@@ -76,7 +78,7 @@ mod tests {
 
     #[test]
     fn shares_follow_the_running_jobs() {
-        let memory = Memory::new(4000);
+        let memory = Memory::new(8000);
         let (small, large) = (memory.share(1), memory.share(2));
         assert_eq!((small.bytes(), large.bytes()), (1000, 2000));
         drop(large);
