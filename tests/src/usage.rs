@@ -81,6 +81,11 @@ pub fn resident_bytes(pid: u32) -> io::Result<f64> {
     status_bytes(pid, "VmRSS")
 }
 
+/// The same without the pages of code, which come in whenever the process does something for the first time (`RssAnon`).
+pub fn anonymous_bytes(pid: u32) -> io::Result<f64> {
+    status_bytes(pid, "RssAnon")
+}
+
 /// The largest resident memory that `pid` ever had, in bytes (`VmHWM`).
 pub fn peak_resident_bytes(pid: u32) -> io::Result<f64> {
     status_bytes(pid, "VmHWM")

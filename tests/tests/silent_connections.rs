@@ -74,7 +74,7 @@ fn ten_thousand_silent_connections_cost_little_and_others_are_served() {
     drop(warm);
     until("the first have gone", || weir.metric("weir_connections").expect("metrics") == 1.0);
     let pid = weir.process().pid();
-    let before = usage::resident_bytes(pid).expect("memory");
+    let before = usage::anonymous_bytes(pid).expect("memory");
 
     let mut silent = Vec::new();
     let mut slowest = Duration::ZERO;
@@ -90,7 +90,7 @@ fn ten_thousand_silent_connections_cost_little_and_others_are_served() {
     let asked = Instant::now();
     other.metadata().expect("others are served");
     let slowest = slowest.max(asked.elapsed());
-    let each = (usage::resident_bytes(pid).expect("memory") - before) / count as f64;
+    let each = (usage::anonymous_bytes(pid).expect("memory") - before) / count as f64;
     println!("{count} silent connections: {each:.0} bytes each, others waited {slowest:?} at most");
     assert!(each <= MAX_BYTES_EACH, "{each:.0} bytes each");
     assert!(slowest <= MAX_WAIT, "others waited {slowest:?}");

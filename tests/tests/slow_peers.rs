@@ -172,7 +172,8 @@ fn writers_that_claim_much_and_send_little_get_memory_for_what_they_sent() {
     // Fills the threads' own buffers first, which are not counted as the cost of a writer.
     drop((0..PEERS).map(|_| ground.wire().api_versions()).collect::<Vec<_>>());
     ground.others_are_served();
-    let before = ground.resident_bytes();
+    let pid = ground.weir.process().pid();
+    let before = usage::anonymous_bytes(pid).expect("memory");
     let mut slow: Vec<_> = (0..WRITERS).map(|_| ground.connect()).collect();
     for stream in &mut slow {
         stream.set_nodelay(true).expect("small packets");
@@ -184,7 +185,7 @@ fn writers_that_claim_much_and_send_little_get_memory_for_what_they_sent() {
     }
     let sent = (WRITERS * (4 + PIECES)) as f64;
     until("the bytes arrive", || ground.weir.metric("weir_network_received_bytes_total").expect("metrics") >= sent);
-    let each = (ground.resident_bytes() - before) / WRITERS as f64;
+    let each = (usage::anonymous_bytes(pid).expect("memory") - before) / WRITERS as f64;
     println!("{WRITERS} slow writers: {each:.0} bytes each");
     assert!(each <= MAX_BYTES_EACH, "{each:.0} bytes each");
     ground.stops_in_time();
