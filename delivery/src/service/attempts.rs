@@ -92,21 +92,25 @@ async fn contain(run: impl Future<Output = Result<(), Halt>>) -> Result<(), Halt
 
 /// Stops the delivery on all nodes, unless a user has changed it meanwhile.
 pub(super) async fn store_stop(node: &Node, definition: &Definition, halt: Halt) {
-    tracing::error!(delivery = definition.name, "a delivery stops: {halt}");
-    let stop = Some(Obstacle { halt, partitions: Vec::new(), since_ms: now_ms() });
+    let stop = Some(Obstacle { halt: halt.clone(), partitions: Vec::new(), since_ms: now_ms() });
     let (key, stopped) = (Definition::key_of(&definition.name), Definition { stop, ..definition.clone() });
     loop {
         let stored = node.state.update(|transaction| {
-            if transaction.get::<Definition>(&key)?.as_ref() == Some(definition) {
+            // An earlier attempt may have stored the stop, and lost its answer.
+            let applies = transaction.get::<Definition>(&key)?.is_some_and(|it| it == *definition || it == stopped);
+            if applies {
                 transaction.put(&key, &stopped);
             }
-            Ok(())
+            Ok(applies)
         });
-        if stored.await.is_ok() {
-            return;
+        match stored.await {
+            Ok(true) => break,
+            // A node may see the purge of a table before it hears that the delivery was deleted.
+            Ok(false) => return,
+            Err(_) => sleep(MAX_PAUSE).await,
         }
-        sleep(MAX_PAUSE).await;
     }
+    tracing::error!(delivery = definition.name, "a delivery stops: {halt}");
 }
 
 #[cfg(test)]
