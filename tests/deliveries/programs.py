@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -71,6 +72,8 @@ class S3(Program):
         keys = {"access_key": self.key_id, "secret_key": self.secret, "region": self.region}
         self.files = S3FileSystem(**keys, endpoint_override=self.url, allow_bucket_creation=True)
         self.files.create_dir(self.bucket)
+        # In its first 15 seconds the master makes only one volume. One write may pass, and the next waits for the others.
+        time.sleep(16)
         with self.files.open_output_stream(f"{self.bucket}/ready") as file:
             return file.write(b"yes")
 
