@@ -58,17 +58,27 @@ fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     };
     let mut sheet = Sheet::default();
     if cfg!(debug_assertions) {
-        sheet.note("This is not a release build: its figures say nothing.".to_owned());
+        sheet.note("Clients and bare loops are from the build of the tests.".to_owned());
     }
     let ran = scenario::run_all(&Bench { options, work_dir: work_dir.path() }, &mut sheet);
 
-    let table = report::table(&sheet);
-    println!("\n{table}");
+    let (table, summary) = (report::table(&sheet), report::summary::table(&sheet));
+    println!("\n{table}\n\n{}", summary.as_deref().unwrap_or_default());
     fs::create_dir_all(&options.output)?;
-    fs::write(options.output.join("bench.txt"), &table)?;
-    fs::write(options.output.join("bench.json"), serde_json::to_string_pretty(&report::json(&sheet))?)?;
-    fs::write(options.output.join("bench.svg"), report::svg(&sheet))?;
-    println!("\nwritten to {}: bench.txt, bench.json, bench.svg", options.output.display());
+    let files = [
+        ("bench.txt", Some(table)),
+        ("bench.json", Some(serde_json::to_string_pretty(&report::json(&sheet))?)),
+        ("bench.svg", Some(report::svg(&sheet))),
+        ("summary.md", summary),
+        ("summary.svg", report::summary::svg(&sheet)),
+        ("growth.svg", report::curves::svg(&sheet)),
+    ];
+    for (name, text) in files {
+        let Some(text) = text else { continue };
+        let path = options.output.join(name);
+        fs::write(&path, text)?;
+        println!("written: {}", path.display());
+    }
     println!("bench: {ran} passed, {} failed", sheet.failures().len());
     Ok(if sheet.failures().is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -5,13 +5,18 @@ use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 
+use crate::load::shapes::Name;
+
 /// Weir, Apache Kafka and bare loops under the same load, in one table.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "bench")]
 pub(crate) struct Options {
-    /// The scenarios to run; all of them when none is named.
+    /// The scenarios to run; without one, `idle`, `loads` and one load of `loads-replicated`, in ten minutes.
     #[arg(value_enum)]
     pub(crate) scenarios: Vec<Scenario>,
+    /// Run only these loads in the scenarios `loads`, `loads-secured` and `loads-replicated`.
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "LOAD")]
+    pub(crate) only: Vec<Name>,
     /// Use small sizes, one repetition and no Apache Kafka: this checks that everything runs, not what it costs.
     #[arg(long)]
     pub(crate) quick: bool,
@@ -78,7 +83,7 @@ pub(crate) struct Options {
     /// Where the brokers keep their data during the run (default: a temporary directory of its own, removed at the end).
     #[arg(long)]
     pub(crate) work_dir: Option<PathBuf>,
-    /// Directory for `bench.json`, `bench.txt` and `bench.svg`.
+    /// Directory for the tables, the charts and `bench.json`.
     #[arg(long, default_value = "target/bench")]
     pub(crate) output: PathBuf,
 }
@@ -86,6 +91,24 @@ pub(crate) struct Options {
 /// One part of the benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Scenario {
+    /// Every scenario: more than an hour.
+    All,
+    /// Eight loads of real clusters, at one node in plaintext.
+    Loads,
+    /// The same with TLS and a login.
+    LoadsSecured,
+    /// The same at three nodes with three replicas.
+    LoadsReplicated,
+    /// The next four together.
+    Growth,
+    /// 10 to 100,000 partitions: CPU, memory, stop and start.
+    GrowthPartitions,
+    /// 10 to 10,000 partitions with three replicas: CPU and memory.
+    GrowthReplicas,
+    /// 10 to 20,000 connections: CPU and memory.
+    GrowthConnections,
+    /// 1 to 100 readers: CPU and memory.
+    GrowthReaders,
     /// Start with a new and with an existing data directory, stop, memory and CPU while idle.
     Idle,
     /// Produce with 64 KiB and 16 KiB batches, consume, and the memory that is held afterwards.
@@ -209,10 +232,24 @@ pub(crate) enum Scenario {
 impl Options {
     /// Whether a scenario is to be run.
     pub(crate) fn asks_for(&self, scenario: Scenario) -> bool {
-        use Scenario::{BesideTable, Calls, Deliveries, TableCpu, TableDay, TableDelay};
-        let is_of_deliveries = matches!(scenario, TableDelay | TableCpu | TableDay | BesideTable | Calls);
+        use Scenario as S;
+        let family = match scenario {
+            S::TableDelay | S::TableCpu | S::TableDay | S::BesideTable | S::Calls => S::Deliveries,
+            S::GrowthPartitions | S::GrowthReplicas | S::GrowthConnections | S::GrowthReaders => S::Growth,
+            _ => scenario,
+        };
+        let is_named = self.scenarios.iter().any(|it| [scenario, family, S::All].contains(it));
+        is_named || self.is_short() && matches!(scenario, S::Idle | S::Loads | S::LoadsReplicated)
+    }
+
+    /// Whether no scenario is named, so that only those of the README run.
+    pub(crate) fn is_short(&self) -> bool {
         self.scenarios.is_empty()
-            || self.scenarios.iter().any(|it| *it == scenario || *it == Deliveries && is_of_deliveries)
+    }
+
+    /// Whether a load is to be run.
+    pub(crate) fn asks_for_load(&self, name: Name) -> bool {
+        self.only.is_empty() || self.only.contains(&name)
     }
 
     /// Whether Apache Kafka takes part.
@@ -222,7 +259,12 @@ impl Options {
 
     /// How often each figure is measured.
     pub(crate) fn repeat(&self) -> usize {
-        self.repeat.unwrap_or(if self.quick { 1 } else { 3 }).max(1)
+        self.repeat_or(3)
+    }
+
+    /// The same, for a scenario with another default.
+    pub(crate) fn repeat_or(&self, default: usize) -> usize {
+        self.repeat.unwrap_or(if self.quick { 1 } else { default }).max(1)
     }
 
     /// Bytes of values in one throughput measurement.

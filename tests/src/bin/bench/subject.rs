@@ -171,7 +171,7 @@ impl Subject {
 
     /// A load that does this work on this broker.
     pub(crate) fn load(&mut self, work: Work) -> Load {
-        Load { bootstrap: self.bootstrap(), broker_pids: vec![self.pid()], work }
+        Load::new(self.bootstrap(), vec![self.pid()], work)
     }
 
     /// Stops it as an operator does, and returns how long that took.

@@ -9,7 +9,7 @@ use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{Message, Offset, TopicPartitionList};
 
 use super::produce::{Acknowledged, POLL_EVERY};
-use super::{Both, Guarantee, Load, LoadRun, PARTITIONS, PATIENCE, VALUE_BYTES, client_config};
+use super::{Both, Guarantee, Load, LoadRun, PARTITIONS, PATIENCE, VALUE_BYTES};
 
 /// `commit.interval.ms` of Kafka Streams with exactly-once processing.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(100);
@@ -30,7 +30,7 @@ pub(super) fn run(
     records: u64,
     guarantee: Guarantee,
 ) -> Result<LoadRun, Box<dyn Error>> {
-    let pipeline = Pipeline::connect(&load.bootstrap, to, guarantee)?;
+    let pipeline = Pipeline::connect(load, to, guarantee)?;
     let mut assignment = TopicPartitionList::new();
     for partition in 0..PARTITIONS {
         assignment.add_partition_offset(from, i32::try_from(partition)?, Offset::Beginning)?;
@@ -56,15 +56,15 @@ pub(super) fn run(
 }
 
 impl<'a> Pipeline<'a> {
-    fn connect(bootstrap: &str, to: &'a str, guarantee: Guarantee) -> Result<Self, Box<dyn Error>> {
+    fn connect(load: &Load, to: &'a str, guarantee: Guarantee) -> Result<Self, Box<dyn Error>> {
         let is_transactional = guarantee == Guarantee::ExactlyOnce;
-        let consumer = client_config(bootstrap)
+        let consumer = load.client_config()
             .set("group.id", to)
             .set("enable.auto.commit", "false")
             .set("isolation.level", if is_transactional { "read_committed" } else { "read_uncommitted" })
             .set("fetch.queue.backoff.ms", "5")
             .create()?;
-        let mut config = client_config(bootstrap);
+        let mut config = load.client_config();
         // The queue has room for all that one interval can copy.
         config.set("enable.idempotence", "true").set("queue.buffering.max.messages", "1000000");
         if is_transactional {

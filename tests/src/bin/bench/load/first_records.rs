@@ -7,7 +7,7 @@ use std::time::Instant;
 use rdkafka::ClientContext;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
 
-use super::{Both, Load, LoadRun, PATIENCE, client_config};
+use super::{Both, Load, LoadRun, PATIENCE};
 use weir_tests::wire::{NewTopic, Wire};
 
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ impl ProducerContext for Acknowledged {
 pub(super) fn run(load: &Load, prefix: &str, topics: u32, partitions: u32) -> Result<LoadRun, Box<dyn Error>> {
     let mut wire = Wire::connect(&load.bootstrap)?;
     let producer: ThreadedProducer<Acknowledged> =
-        client_config(&load.bootstrap).set("acks", "all").create_with_context(Acknowledged::default())?;
+        load.client_config().set("acks", "all").create_with_context(Acknowledged::default())?;
     // The client is connected before the measurement begins, as an application's is.
     producer.client().fetch_metadata(None, PATIENCE)?;
     let names: Vec<String> = (0..topics).map(|topic| format!("{prefix}{topic}")).collect();

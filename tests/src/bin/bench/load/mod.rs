@@ -11,20 +11,26 @@ mod first_records;
 mod paced;
 mod produce;
 pub(crate) mod queue;
+pub(crate) mod shapes;
+mod traffic;
+pub(crate) mod values;
 
 use std::error::Error;
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rand::RngCore;
 use rdkafka::ClientConfig;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
 
 use crate::child::{self, ChildProcess};
 use crate::latencies::Percentiles;
-use weir_tests::usage;
+use shapes::Traffic;
+use values::Values;
+use weir_tests::usage::{self, CpuWatch};
+
+pub(crate) use consume::QUEUE_BACKOFF;
 
 /// The child's role that makes load.
 pub(crate) const ROLE: &str = "load";
@@ -34,8 +40,8 @@ pub(crate) const VALUE_BYTES: usize = 1024;
 pub(crate) const PARTITIONS: u32 = 4;
 /// How long a client waits for one step before it abandons the run.
 const PATIENCE: Duration = Duration::from_secs(120);
-/// Number of different values that a client sends in turn.
-const VALUES: usize = 256;
+/// The error of a difference between two readings of CPU time in ticks.
+const TICKS_ERROR_SECONDS: f64 = 0.02;
 
 /// Work for a client, and the broker that it uses.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -44,6 +50,21 @@ pub(crate) struct Load {
     /// Every process whose CPU time counts as the broker's.
     pub(crate) broker_pids: Vec<u32>,
     pub(crate) work: Work,
+    /// Further settings of librdkafka.
+    pub(crate) settings: Vec<(String, String)>,
+}
+
+impl Load {
+    pub(crate) fn new(bootstrap: String, broker_pids: Vec<u32>, work: Work) -> Load {
+        Load { bootstrap, broker_pids, work, settings: Vec::new() }
+    }
+
+    /// The settings of its librdkafka clients.
+    fn client_config(&self) -> ClientConfig {
+        let mut config: ClientConfig = self.settings.iter().cloned().collect();
+        config.set("bootstrap.servers", &self.bootstrap).set("socket.nagle.disable", "true");
+        config
+    }
 }
 
 /// Kinds of work.
@@ -51,6 +72,8 @@ pub(crate) struct Load {
 pub(crate) enum Work {
     /// Produce as fast as possible, acks=all, batches of about this size.
     Produce { topic: String, partitions: u32, batch_bytes: u32, bytes: u64 },
+    /// Produce, and read along if the traffic has readers.
+    Traffic { topic: String, traffic: Traffic },
     /// Consume as fast as possible, from the beginning.
     Consume { topic: String, partitions: u32, bytes: u64, passes: u32 },
     /// Consume so many records from the beginning, produce them to another topic, and commit their offsets.
@@ -116,6 +139,11 @@ impl LoadRun {
         self.broker_cpu_seconds * 1e9 / self.bytes as f64
     }
 
+    /// Broker CPU in percent of one core.
+    pub(crate) fn percent_of_a_core(&self) -> f64 {
+        self.broker_cpu_seconds * 100.0 / self.seconds
+    }
+
     /// Number of records.
     pub(crate) fn records(&self) -> f64 {
         self.bytes as f64 / VALUE_BYTES as f64
@@ -139,6 +167,7 @@ pub(crate) fn work(task: &str) -> Result<(), Box<dyn Error>> {
         Work::Produce { topic, partitions, batch_bytes, bytes } => {
             produce::run(&load, topic, *partitions, *batch_bytes, *bytes)?
         }
+        Work::Traffic { topic, traffic } => traffic::run(&load, topic, traffic)?,
         Work::Consume { topic, partitions, bytes, passes } => {
             consume::run(&load, topic, (*partitions, *passes), *bytes)?
         }
@@ -174,22 +203,28 @@ pub(crate) fn work(task: &str) -> Result<(), Box<dyn Error>> {
 /// CPU time of broker and client at one moment.
 #[derive(Debug)]
 struct Both {
-    broker: f64,
+    /// Each broker's time in ticks, and its stopwatch.
+    brokers: Vec<(f64, CpuWatch)>,
     client: f64,
 }
 
 impl Both {
     fn now(broker_pids: &[u32]) -> io::Result<Both> {
-        let broker = broker_pids.iter().copied().map(usage::cpu_seconds).sum::<io::Result<f64>>()?;
-        Ok(Both { broker, client: usage::cpu_seconds(std::process::id())? })
+        let brokers = broker_pids.iter().map(|pid| Ok((usage::cpu_seconds(*pid)?, CpuWatch::start(*pid)?)));
+        Ok(Both { brokers: brokers.collect::<io::Result<_>>()?, client: usage::cpu_seconds(std::process::id())? })
     }
 
     /// CPU time used since then, for a run of `seconds` that moved `bytes`.
-    fn until_now(&self, broker_pids: &[u32], seconds: f64, bytes: u64) -> io::Result<LoadRun> {
-        let now = Both::now(broker_pids)?;
+    fn until_now(self, broker_pids: &[u32], seconds: f64, bytes: u64) -> io::Result<LoadRun> {
+        let mut broker_cpu_seconds = 0.0;
+        for (pid, (before, mut watch)) in broker_pids.iter().zip(self.brokers) {
+            // The stopwatch is exact, but only the ticks include threads that have ended.
+            let in_ticks = usage::cpu_seconds(*pid)? - before;
+            broker_cpu_seconds += watch.lap()?.as_secs_f64().max(in_ticks - TICKS_ERROR_SECONDS);
+        }
         Ok(LoadRun {
-            broker_cpu_seconds: now.broker - self.broker,
-            client_cpu_seconds: now.client - self.client,
+            broker_cpu_seconds,
+            client_cpu_seconds: usage::cpu_seconds(std::process::id())? - self.client,
             seconds,
             bytes,
             acknowledgement: None,
@@ -198,20 +233,7 @@ impl Both {
     }
 }
 
-/// Settings of every librdkafka client of the benchmark.
-fn client_config(bootstrap: &str) -> ClientConfig {
-    let mut config = ClientConfig::new();
-    config.set("bootstrap.servers", bootstrap).set("socket.nagle.disable", "true");
-    config
-}
-
 /// Random values, sent in turn.
 fn values() -> Vec<Vec<u8>> {
-    let mut random = rand::rng();
-    let mut value = || {
-        let mut value = vec![0; VALUE_BYTES];
-        random.fill_bytes(&mut value);
-        value
-    };
-    (0..VALUES).map(|_| value()).collect()
+    Values::Random(VALUE_BYTES).make()
 }

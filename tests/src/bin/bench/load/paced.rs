@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rdkafka::consumer::{BaseConsumer, Consumer};
+use rdkafka::consumer::BaseConsumer;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
-use rdkafka::{ClientContext, Message, Offset, TopicPartitionList};
+use rdkafka::{ClientContext, Message};
 
-use super::{Both, Load, LoadRun, PATIENCE, VALUE_BYTES, client_config, values};
+use super::{Both, Load, LoadRun, PATIENCE, VALUE_BYTES, values};
 use crate::latencies::Latencies;
 use crate::pace::{Pace, WARM_UP_SECONDS};
 
@@ -55,9 +55,10 @@ pub(super) fn run(
     let records = warm_up + seconds * rate;
     let context = Acknowledgements { epoch, latencies: Mutex::new(Latencies::new()?), failed: AtomicU64::new(0) };
     let producer: ThreadedProducer<Acknowledgements> =
-        client_config(&load.bootstrap).set("acks", "all").set("linger.ms", "0").create_with_context(context)?;
+        load.client_config().set("acks", "all").set("linger.ms", "0").create_with_context(context)?;
     producer.client().fetch_metadata(Some(topic), PATIENCE)?;
-    let consumer = consumed_at.map(|bootstrap| consumer(bootstrap, topic, partitions)).transpose()?;
+    let consumer = consumed_at.map(|bootstrap| Load { bootstrap: bootstrap.to_owned(), ..load.clone() });
+    let consumer = consumer.map(|there| super::consume::assigned(&there, topic, partitions)).transpose()?;
     let consuming = consumer.map(|consumer| thread::spawn(move || consume(&consumer, epoch, warm_up, records)));
 
     let values = values();
@@ -91,17 +92,6 @@ pub(super) fn run(
         run.end_to_end = Some(consuming.join().map_err(|_| "the consumer panicked")??.percentiles());
     }
     Ok(run)
-}
-
-fn consumer(bootstrap: &str, topic: &str, partitions: u32) -> Result<BaseConsumer, Box<dyn Error>> {
-    let consumer: BaseConsumer =
-        client_config(bootstrap).set("group.id", "bench").set("enable.auto.commit", "false").create()?;
-    let mut assignment = TopicPartitionList::new();
-    for partition in 0..partitions {
-        assignment.add_partition_offset(topic, i32::try_from(partition)?, Offset::Beginning)?;
-    }
-    consumer.assign(&assignment)?;
-    Ok(consumer)
 }
 
 fn consume(consumer: &BaseConsumer, epoch: Instant, warm_up: u64, records: u64) -> io::Result<Latencies> {

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use rdkafka::ClientContext;
-use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::producer::{BaseProducer, BaseRecord, DeliveryResult, Producer, ProducerContext};
 
-use super::{Both, Load, LoadRun, PATIENCE, VALUE_BYTES, client_config, values};
+use super::{Both, Load, LoadRun, PATIENCE, VALUE_BYTES, values};
 
 /// How long the client gathers a batch: long enough that batches are full.
 const LINGER_MS: &str = "20";
@@ -51,7 +51,7 @@ pub(super) fn run(
     batch_bytes: u32,
     bytes: u64,
 ) -> Result<LoadRun, Box<dyn Error>> {
-    let producer: BaseProducer<Acknowledged> = client_config(&load.bootstrap)
+    let producer: BaseProducer<Acknowledged> = load.client_config()
         .set("acks", "all")
         .set("batch.size", batch_bytes.to_string())
         .set("linger.ms", LINGER_MS)
@@ -65,14 +65,7 @@ pub(super) fn run(
     for index in 0..records {
         let partition = i32::try_from(index % u64::from(partitions))?;
         let value = &values[(index / 7) as usize % values.len()];
-        let mut record = BaseRecord::<(), [u8]>::to(topic).partition(partition).payload(value);
-        while let Err((error, again)) = producer.send(record) {
-            if error != KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull) {
-                return Err(error.into());
-            }
-            producer.poll(Duration::from_millis(10));
-            record = again;
-        }
+        send(&producer, BaseRecord::to(topic).partition(partition).payload(&value[..]))?;
         if index % POLL_EVERY == 0 {
             producer.poll(Duration::ZERO);
         }
@@ -82,4 +75,16 @@ pub(super) fn run(
     let run = before.until_now(&load.broker_pids, seconds, records * VALUE_BYTES as u64)?;
     producer.context().expect(records)?;
     Ok(run)
+}
+
+/// Hands a record to the client, and waits for room in its queue.
+pub(super) fn send(producer: &BaseProducer<Acknowledged>, mut record: BaseRecord<'_, [u8], [u8]>) -> KafkaResult<()> {
+    while let Err((error, again)) = producer.send(record) {
+        if error != KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull) {
+            return Err(error);
+        }
+        producer.poll(Duration::from_millis(10));
+        record = again;
+    }
+    Ok(())
 }

@@ -4,6 +4,7 @@
 //! it only makes the system calls (and the checksum) that no broker can do without.
 
 mod answer;
+mod decompress;
 mod decrypt;
 mod poll;
 pub(crate) mod ranged_gets;
@@ -33,6 +34,8 @@ pub(crate) const DRIVE: &str = "drive-loop";
 pub(crate) enum Loop {
     /// Receive a frame, CRC-32C over it, write it to one of four files.
     Receive { frame_bytes: usize, total_bytes: u64 },
+    /// The same for frames of JSON in LZ4, which are also decompressed.
+    Decompress { total_bytes: u64 },
     /// Send a file to a socket in pieces of the size of a fetch.
     SendFile { piece_bytes: usize, total_bytes: u64 },
     /// The same, but each piece is read, decrypted and sent.
@@ -96,7 +99,8 @@ pub(crate) fn serve(task: &str) -> Result<(), Box<dyn Error>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     child::say(&listener.local_addr()?.port())?;
     match task.this {
-        Loop::Receive { frame_bytes, .. } => receive::serve(&listener, &task.dir, frame_bytes)?,
+        Loop::Receive { frame_bytes, .. } => receive::serve(&listener, &task.dir, frame_bytes, |_| Ok(()))?,
+        Loop::Decompress { .. } => decompress::serve(&listener, &task.dir)?,
         Loop::SendFile { piece_bytes, total_bytes } => {
             send_file::serve(&listener, &task.dir, piece_bytes, total_bytes, send_file::send)?
         }
@@ -119,6 +123,7 @@ pub(crate) fn drive(task: &str) -> Result<(), Box<dyn Error>> {
         Loop::Receive { frame_bytes, total_bytes } => {
             receive::drive(task.port, task.loop_pid, frame_bytes, total_bytes)?
         }
+        Loop::Decompress { total_bytes } => decompress::drive(task.port, task.loop_pid, total_bytes)?,
         Loop::SendFile { piece_bytes, total_bytes } | Loop::Decrypt { piece_bytes, total_bytes } => {
             send_file::drive(task.port, task.loop_pid, piece_bytes, total_bytes)?
         }

@@ -21,7 +21,8 @@ const FILES: usize = 4;
 const BEFORE_CHECKSUM: usize = 21;
 const LENGTH: usize = 4;
 
-pub(super) fn serve(listener: &TcpListener, dir: &Path, frame_bytes: usize) -> io::Result<()> {
+/// `inspect` gets each frame before it is written.
+pub(super) fn serve(listener: &TcpListener, dir: &Path, frame_bytes: usize, mut inspect: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
     let mut files = Vec::with_capacity(FILES);
     for index in 0..FILES {
         files.push(File::create(dir.join(format!("{index}.log")))?);
@@ -41,6 +42,7 @@ pub(super) fn serve(listener: &TcpListener, dir: &Path, frame_bytes: usize) -> i
         }
         let frame = &buffer[LENGTH..];
         black_box(weir_protocol::crc::crc32c(&frame[BEFORE_CHECKSUM..]));
+        inspect(frame)?;
         files[turn % FILES].write_all(frame)?;
         turn += 1;
         filled = 0;
@@ -50,11 +52,15 @@ pub(super) fn serve(listener: &TcpListener, dir: &Path, frame_bytes: usize) -> i
 }
 
 pub(super) fn drive(port: u16, loop_pid: u32, frame_bytes: usize, total_bytes: u64) -> io::Result<LoopRun> {
-    let frame_length = u32::try_from(frame_bytes).map_err(io::Error::other)?;
-    let mut frame = vec![0; LENGTH + frame_bytes];
-    rand::rng().fill_bytes(&mut frame);
-    frame[..LENGTH].copy_from_slice(&frame_length.to_be_bytes());
-    let frames = total_bytes / u64::from(frame_length);
+    let mut content = vec![0; frame_bytes];
+    rand::rng().fill_bytes(&mut content);
+    send(port, loop_pid, &content, total_bytes / frame_bytes as u64)
+}
+
+/// Sends so many frames with this content.
+pub(super) fn send(port: u16, loop_pid: u32, content: &[u8], frames: u64) -> io::Result<LoopRun> {
+    let frame_length = u32::try_from(content.len()).map_err(io::Error::other)?;
+    let frame = [&frame_length.to_be_bytes(), content].concat();
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     let cpu_before = usage::cpu_seconds(loop_pid)?;
     let started = Instant::now();

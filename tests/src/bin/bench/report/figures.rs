@@ -1,5 +1,9 @@
 //! Every figure that the benchmark takes, with its unit: the table's rows, in their order.
 
+use std::sync::LazyLock;
+
+use crate::load::shapes::{Name, SHAPES, Setup, Shape};
+
 /// Which of two samples of a figure is the better one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Better {
@@ -8,7 +12,7 @@ pub(crate) enum Better {
 }
 
 /// One row.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Figure {
     pub(crate) key: &'static str,
     pub(crate) title: &'static str,
@@ -38,7 +42,40 @@ const PER_CPU_SECOND: &str = "1/CPU-s";
 const OF_A_CORE: &str = "% of a core";
 
 /// The rows.
-pub(crate) static FIGURES: &[Figure] = &[
+pub(crate) static FIGURES: LazyLock<Vec<Figure>> = LazyLock::new(|| {
+    let loads = Setup::ALL.into_iter().flat_map(|setup| SHAPES.iter().flat_map(move |shape| of_load(setup, shape)));
+    loads.chain(OTHERS.iter().copied()).collect()
+});
+
+/// The rows of a load. Their baseline is the same load at one node in plaintext.
+fn of_load(setup: Setup, shape: &Shape) -> Vec<Figure> {
+    let row = |better, figure, title: &str, unit| Figure {
+        key: setup.key(shape.name, figure).leak(),
+        title: if title.starts_with(' ') { title.to_owned() } else { [setup.prefix(), title].concat() }.leak(),
+        unit,
+        better,
+        baseline: (setup != Setup::Plain).then(|| &*Setup::Plain.key(shape.name, figure).leak()),
+    };
+    let mut rows = match shape.traffic.per_second {
+        Some(_) => vec![row(Better::Less, "cpu", shape.title, OF_A_CORE)],
+        None => vec![row(Better::Less, "cpu", shape.title, CPU_PER_GB), row(Better::More, "rate", "  the same", MB_PER_SECOND)],
+    };
+    if shape.name == Name::OneByOne {
+        rows.push(row(Better::Less, "p99", "  acknowledgement p99", "ms"));
+    }
+    if let Some(title) = shape.consumed {
+        rows.extend([
+            row(Better::Less, "consume.cpu", title, CPU_PER_GB),
+            row(Better::Less, "consume.client", "  CPU of the consumer", CPU_PER_GB),
+            row(Better::More, "consume.rate", "  its rate", MB_PER_SECOND),
+            row(Better::More, "consume.default", "  its rate with the default fetch.queue.backoff.ms", MB_PER_SECOND),
+        ]);
+    }
+    rows
+}
+
+static OTHERS: &[Figure] = &[
+    less_is_better("loads.memory", "memory after those loads, without the idle partitions", "MB"),
     less_is_better("start.new", "start to first metadata answer, new data directory", "ms"),
     less_is_better("start.existing", "the same, existing data directory", "ms"),
     less_is_better("stop", "stop (SIGTERM)", "ms"),

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::curves::CURVES;
 use super::{FIGURES, Measured, Sheet};
 
 /// The whole sheet.
@@ -17,5 +18,13 @@ pub(crate) fn json(sheet: &Sheet) -> Value {
             "baseline": figure.baseline,
         })
     });
-    json!({ "figures": figures.collect::<Vec<_>>(), "failures": sheet.failures(), "notes": sheet.notes() })
+    let curves = CURVES
+        .iter()
+        .map(|curve| json!({ "key": curve.key, "title": curve.title, "of": curve.of, "weir": sheet.points(curve.key) }));
+    json!({
+        "figures": figures.collect::<Vec<_>>(),
+        "curves": curves.collect::<Vec<_>>(),
+        "failures": sheet.failures(),
+        "notes": sheet.notes(),
+    })
 }

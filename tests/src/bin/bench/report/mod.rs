@@ -1,9 +1,11 @@
-//! The results of a run: a sheet of figures with every sample, and its forms as table, JSON and plot.
+//! The results of a run: a sheet of figures with every sample, and its forms as tables, JSON and plots.
 
+pub(crate) mod curves;
 mod figures;
 mod json;
 mod plot;
 mod sheet;
+pub(crate) mod summary;
 mod table;
 
 pub(crate) use figures::{Better, FIGURES, Figure};

@@ -21,11 +21,8 @@ pub(crate) fn svg(sheet: &Sheet) -> String {
     let rows: Vec<_> = FIGURES.iter().filter_map(|figure| Some((figure, comparison(sheet, figure)?))).collect();
     let height = TOP + ROW * rows.len() as f64 + 20.0;
     let width = LABELS + PLOT + RIGHT;
-    let mut svg = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" font-family=\"sans-serif\" font-size=\"12\">\n\
-         <rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n\
-         <text x=\"10\" y=\"22\" font-size=\"15\">Weir's figures, as multiples of Apache Kafka's, of a baseline, or of the bare loop's</text>\n"
-    );
+    let title = "Weir's figures, as multiples of Apache Kafka's, of a baseline, or of the bare loop's";
+    let mut svg = canvas(width, height, title);
     for tick in TICKS {
         let (x, stroke) = (position(tick), if tick == 1.0 { "black" } else { "#ccc" });
         let _ = writeln!(
@@ -41,6 +38,15 @@ pub(crate) fn svg(sheet: &Sheet) -> String {
     }
     svg.push_str("</svg>\n");
     svg
+}
+
+/// The beginning of an SVG with this title.
+pub(super) fn canvas(width: f64, height: f64, title: &str) -> String {
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" font-family=\"sans-serif\" font-size=\"12\">\n\
+         <rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n\
+         <text x=\"10\" y=\"22\" font-size=\"15\">{title}</text>\n"
+    )
 }
 
 /// The ratio of Weir's figure to the most telling other one, and the name of that one.

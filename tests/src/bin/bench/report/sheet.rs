@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::curves::CURVES;
 use super::{Better, FIGURES, Figure};
 
 /// Subject of a measurement.
@@ -31,6 +32,7 @@ impl Measured {
 #[derive(Debug, Default)]
 pub(crate) struct Sheet {
     samples: BTreeMap<(&'static str, Measured), Vec<f64>>,
+    points: BTreeMap<&'static str, Vec<(u32, f64)>>,
     failures: Vec<String>,
     notes: Vec<String>,
 }
@@ -45,6 +47,21 @@ impl Sheet {
         let figure = figure.unwrap_or_else(|| panic!("no figure {key}"));
         println!("  {:<13} {:<65} {:>10} {}", measured.name(), figure.title.trim_start(), number(sample), figure.unit);
         self.samples.entry((figure.key, measured)).or_default().push(sample);
+    }
+
+    /// Adds the next point of one of Weir's curves.
+    ///
+    /// # Panics
+    /// When there is no such curve.
+    pub(crate) fn add_point(&mut self, key: &str, size: u32, value: f64) {
+        let curve = CURVES.iter().find(|curve| curve.key == key).unwrap_or_else(|| panic!("no curve {key}"));
+        println!("  {size:>7} {:<31} {:<39} {:>10}", curve.of, curve.title, number(value));
+        self.points.entry(curve.key).or_default().push((size, value));
+    }
+
+    /// The points of a curve, from the smallest size on.
+    pub(crate) fn points(&self, key: &str) -> &[(u32, f64)] {
+        self.points.get(key).map_or(&[], Vec::as_slice)
     }
 
     /// Notes that something could not be measured, and why.

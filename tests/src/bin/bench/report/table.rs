@@ -5,7 +5,7 @@ use comfy_table::{CellAlignment, Table, presets};
 use super::sheet::number;
 use super::{FIGURES, Figure, Measured, Sheet};
 
-/// The table, followed by the figures that could not be measured and the notes.
+/// The table, followed by the curves, the figures that could not be measured and the notes.
 pub(crate) fn table(sheet: &Sheet) -> String {
     let mut table = Table::new();
     table.load_style(presets::ASCII_MARKDOWN);
@@ -28,6 +28,7 @@ pub(crate) fn table(sheet: &Sheet) -> String {
     }
     let mut text = table.to_string();
     text.push('\n');
+    text.push_str(&super::curves::lines(sheet));
     for line in sheet.failures().iter().chain(sheet.notes()) {
         text.push_str(&format!("\n{line}"));
     }

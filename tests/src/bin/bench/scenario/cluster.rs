@@ -18,13 +18,13 @@ use weir_tests::usage;
 const NODES: usize = 3;
 const REPLICAS: i32 = 3;
 /// How many times each record is received and written, and how many times it is sent on to a follower.
-const RECEIVED: f64 = 3.0;
-const SENT: f64 = 2.0;
+pub(super) const RECEIVED: f64 = 3.0;
+pub(super) const SENT: f64 = 2.0;
 /// Batch sizes with the keys of their figures.
 const BATCHES: [(u32, &str, &str); 2] =
     [(64 << 10, "cluster.64k.cpu", "cluster.64k.rate"), (16 << 10, "cluster.16k.cpu", "cluster.16k.rate")];
 /// The most bytes of a partition that a follower fetches at once (`replica.fetch.max.bytes`).
-const FETCH_BYTES: usize = 1 << 20;
+pub(super) const FETCH_BYTES: usize = 1 << 20;
 const RECORDS_PER_SECOND: u64 = 1000;
 const MANY_PARTITIONS: i32 = 10_000;
 /// How long the cluster rests before its idle CPU is measured, and how long the measurement takes.
@@ -136,7 +136,7 @@ fn paced(bench: &Bench<'_>, cluster: &Cluster, round: usize, measured: Measured,
         seconds,
         consumed: false,
     })?;
-    sheet.add("cluster.paced.cpu", measured, run.broker_cpu_seconds * 100.0 / run.seconds);
+    sheet.add("cluster.paced.cpu", measured, run.percent_of_a_core());
     if let Some(latency) = run.acknowledgement {
         sheet.add("cluster.paced.ack.p50", measured, latency.p50);
         sheet.add("cluster.paced.ack.p99", measured, latency.p99);
@@ -147,7 +147,7 @@ fn paced(bench: &Bench<'_>, cluster: &Cluster, round: usize, measured: Measured,
 /// Runs a load on a new topic, and counts the CPU time of every node.
 pub(super) fn run(cluster: &Cluster, topic: String, work: impl FnOnce(String) -> Work) -> io::Result<LoadRun> {
     create(cluster, &topic, i32::try_from(PARTITIONS).map_err(io::Error::other)?)?;
-    load::run(&Load { bootstrap: cluster.bootstrap(), broker_pids: cluster.pids(), work: work(topic) })
+    load::run(&Load::new(cluster.bootstrap(), cluster.pids(), work(topic)))
 }
 
 /// Creates a topic and waits until all its partitions have leaders and all replicas are in sync.

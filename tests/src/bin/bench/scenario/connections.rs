@@ -24,10 +24,10 @@ pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) 
         return Err(io::Error::other(format!("{connections} connections need {needed} file handles (ulimit -Hn)")));
     }
     let mut subject = Subject::start(measured, bench.work_dir, &[])?;
-    open(&subject, 10)?;
+    open(&subject.bootstrap(), 10)?;
     thread::sleep(SETTLE);
     let before = subject.resident_bytes()?;
-    let opened = open(&subject, connections)?;
+    let opened = open(&subject.bootstrap(), connections)?;
     thread::sleep(SETTLE);
     let grown = subject.resident_bytes()? - before;
     // The connections had to stay open until the memory was read.
@@ -37,9 +37,9 @@ pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) 
     subject.discard()
 }
 
-fn open(subject: &Subject, count: u32) -> io::Result<Vec<Wire>> {
+pub(super) fn open(bootstrap: &str, count: u32) -> io::Result<Vec<Wire>> {
     let connect = |_| {
-        let mut wire = subject.wire()?;
+        let mut wire = Wire::connect(bootstrap)?;
         wire.api_versions()?;
         Ok(wire)
     };

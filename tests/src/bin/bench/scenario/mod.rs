@@ -14,9 +14,11 @@ mod failover;
 mod fsync;
 mod full_load;
 mod groups;
+mod growth;
 mod handshakes;
 mod idle;
 mod link;
+mod loads;
 mod paced;
 mod partitions;
 mod queues;
@@ -48,8 +50,16 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 57] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 64] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
+    // These three measure both brokers in turns.
+    (Scenario::Loads, "loads", loads::plain, false),
+    (Scenario::LoadsSecured, "loads with TLS and a login", loads::secured, false),
+    (Scenario::LoadsReplicated, "loads with three replicas", loads::replicated, false),
+    (Scenario::GrowthPartitions, "more and more partitions", growth::partitions, false),
+    (Scenario::GrowthReplicas, "more and more partitions at three nodes", growth::replicas, false),
+    (Scenario::GrowthConnections, "more and more connections", growth::connections, false),
+    (Scenario::GrowthReaders, "more and more readers", growth::readers, false),
     (Scenario::Throughput, "produce and consume", throughput::measure, true),
     (Scenario::Paced, "1,000 records/s one at a time", paced::measure, true),
     (Scenario::Tls, "produce and fetch over TLS", tls::measure, true),

@@ -23,7 +23,7 @@ pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) 
     for round in 0..bench.options.repeat() {
         add_loop(bench, seconds, sheet)?;
         let run = run(&mut subject, &format!("paced-{round}"), seconds)?;
-        sheet.add("paced.cpu", measured, run.broker_cpu_seconds * 100.0 / run.seconds);
+        sheet.add("paced.cpu", measured, run.percent_of_a_core());
         add_latencies(run.acknowledgement, run.end_to_end, measured, sheet);
     }
     add_loop(bench, seconds, sheet)?;

@@ -116,7 +116,7 @@ fn produce(topic: &str, partitions: std::ops::Range<u32>, batch: &Bytes) -> Prod
 
 /// Waits until every partition returns the end offset that was acknowledged. Any other end is an error at once: records
 /// are lost.
-fn wait_until_serving(wire: &mut Wire, topics: &[Filled], expected: i64) -> io::Result<()> {
+pub(super) fn wait_until_serving(wire: &mut Wire, topics: &[Filled], expected: i64) -> io::Result<()> {
     let deadline = Instant::now() + PATIENCE;
     for (topic, partitions) in topics {
         let partition =

@@ -24,7 +24,7 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
     output_of(&mut weir::command(&bootstrap, &format!("topic create {TOPIC} -p 1 -r 1{configs}")))?;
     watch.wait_until_whole(TOPIC, PATIENCE)?;
     let work = Work::Produce { topic: TOPIC.to_owned(), partitions: 1, batch_bytes: BATCH_BYTES, bytes };
-    load::run(&Load { bootstrap: bootstrap.clone(), broker_pids: cluster.pids(), work })?;
+    load::run(&Load::new(bootstrap.clone(), cluster.pids(), work))?;
     wait_until_uploaded(&bootstrap, TOPIC, [0])?;
     Partition::new(&bootstrap, TOPIC, 0).wait_until_only_in_bucket()?;
 

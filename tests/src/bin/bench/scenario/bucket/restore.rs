@@ -38,5 +38,5 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
 /// Writes to the partitions in turn.
 fn produce(cluster: &Cluster, bytes: u64) -> io::Result<()> {
     let work = Work::Produce { topic: TOPIC.to_owned(), partitions: PARTITIONS, batch_bytes: BATCH_BYTES, bytes };
-    load::run(&Load { bootstrap: cluster.bootstrap(), broker_pids: cluster.pids(), work }).map(drop)
+    load::run(&Load::new(cluster.bootstrap(), cluster.pids(), work)).map(drop)
 }

@@ -72,7 +72,7 @@ fn create_queue(runtime: &Runtime, cluster: &Cluster, name: &str, leader: usize)
     }
     let watch = cluster.watch();
     watch.wait_until_whole(name, PATIENCE)?;
-    load::run(&Load { bootstrap, broker_pids: cluster.pids(), work: fill(name, 1, BACKLOG_BYTES) })?;
+    load::run(&Load::new(bootstrap, cluster.pids(), fill(name, 1, BACKLOG_BYTES)))?;
     match watch.partitions(name)?.as_slice() {
         [partition] if partition.leader == leader_id => Ok(()),
         partitions => Err(io::Error::other(format!("node {leader_id} does not lead {name}: {partitions:?}"))),

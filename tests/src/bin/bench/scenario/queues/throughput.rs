@@ -15,7 +15,7 @@ const CONSUMERS: usize = 4;
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let dir = tempfile::Builder::new().prefix("queue-").tempdir_in(bench.work_dir)?;
     let cluster = start(dir.path(), measured)?;
-    let run = |work| load::run(&Load { bootstrap: cluster.bootstrap(), broker_pids: cluster.pids(), work });
+    let run = |work| load::run(&Load::new(cluster.bootstrap(), cluster.pids(), work));
     let bytes = bench.options.throughput_bytes();
     // Rounds that let the JVMs compile the code that the measurement runs.
     let warm_up_bytes =

@@ -96,7 +96,7 @@ fn step(bench: &Bench<'_>, bytes: u64, settings: &[&str]) -> io::Result<Outcome>
         configs: &[],
     }])?;
     let work = Work::Produce { topic: TOPIC.to_owned(), partitions: PARTITIONS, batch_bytes: 64 << 10, bytes };
-    load::run(&Load { bootstrap: bootstrap.clone(), broker_pids: vec![cluster.weir.process().pid()], work })?;
+    load::run(&Load::new(bootstrap.clone(), vec![cluster.weir.process().pid()], work))?;
     // The cluster must forget the load that filled it.
     thread::sleep(Duration::from_secs(31));
     cluster.scaling.wait_for(PATIENCE, |_| cluster.weir.metric("weir_bucket_pending_bytes").unwrap_or(0.0) == 0.0)?;
