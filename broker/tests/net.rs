@@ -7,7 +7,12 @@ use std::time::{Duration, Instant};
 
 use weir_broker::net::{ConnectionLimits, ListenerConfig, ListenerSecurity, NetworkConfig, SHUTDOWN_BOUND};
 
-use crate::net_support::{FILE_BYTES, Server, frame, is_closed, listener, read_frame, request};
+use crate::net_support::{
+    FILE_BYTES, Server, answers_requests_in_pieces, frame, is_closed, listener, read_frame, request,
+};
+
+/// The most bytes of an incomplete request that stay in the socket until more follow.
+const UNREAD_BYTES: u64 = 32 * 1024;
 
 #[test]
 fn answers_leave_in_request_order_although_they_ripen_out_of_order() {
@@ -48,6 +53,12 @@ fn requests_in_flight_are_bounded_and_flow_again() {
         assert_eq!(read_frame(&mut client), n.to_string().as_bytes());
     }
     writing.join().unwrap();
+}
+
+#[test]
+fn the_end_of_a_large_request_and_a_small_one_after_it_are_not_waited_for() {
+    let server = Server::start();
+    answers_requests_in_pieces(&mut server.connect());
 }
 
 #[test]
@@ -495,10 +506,10 @@ fn requests_that_together_exceed_the_memory_for_requests_are_answered_one_after_
     let big = frame(&[&b"echo "[..], &[5; 1_000_000]].concat());
     let mut clients: Vec<_> = (0..5).map(|_| server.connect()).collect();
     // Each request has begun before any can end.
-    for client in &mut clients {
+    for (begun, client) in (0..).zip(&mut clients) {
         client.write_all(&big[..60_000]).unwrap();
+        server.received((begun + 1) * (60_000 - UNREAD_BYTES));
     }
-    server.received(300_000);
     let mut small = server.connect();
     small.write_all(&request("echo small")).unwrap();
     assert_eq!(read_frame(&mut small), b"small");
@@ -537,14 +548,16 @@ fn a_request_that_waited_for_memory_may_take_its_time_once_there_is_some() {
     let big = frame(&[&b"echo "[..], &[5; 1_000_000]].concat());
     let [mut first, mut second] = [server.connect(), server.connect()];
     first.write_all(&big[..500_000]).unwrap();
-    server.received(500_000);
-    // Only the length of this request is received.
+    server.received(500_000 - UNREAD_BYTES);
     second.write_all(&big[..4]).unwrap();
-    server.received(500_004);
+    // By its answer, the thread has received that length, for which there is no memory.
+    let mut third = server.connect();
+    third.write_all(&request("echo small")).unwrap();
+    assert_eq!(read_frame(&mut third), b"small");
     second.write_all(&big[4..100_000]).unwrap();
     first.write_all(&big[500_000..]).unwrap();
     assert_eq!(read_frame(&mut first).len(), 1_000_000);
-    server.received(1_100_000);
+    server.received(1_100_000 - UNREAD_BYTES);
     // The connection stays open for longer than a request may wait for memory.
     let patience = second.read_timeout().unwrap();
     second.set_read_timeout(Some(memory_stall_timeout + memory_stall_timeout / 4)).unwrap();

@@ -17,7 +17,7 @@ use rustls::{
 };
 use weir_broker::net::{ClientAuth, ListenerSecurity, NetworkConfig, TlsServerConfig};
 
-use crate::net_support::{Server, frame, is_closed, read_frame, request};
+use crate::net_support::{Server, answers_requests_in_pieces, frame, is_closed, read_frame, request};
 
 type TlsStream = StreamOwned<ClientConnection, TcpStream>;
 
@@ -326,4 +326,11 @@ fn a_key_that_has_encrypted_all_it_may_ends_the_connection_between_two_answers()
     assert!(ended.is_ok(), "it says goodbye: {ended:?}");
     assert_eq!(server.handler.seen().len(), answered, "whatever was taken is answered");
     assert!(answered > 100, "{answered}");
+}
+
+#[test]
+fn the_end_of_a_large_request_and_a_small_one_after_it_are_not_waited_for() {
+    let authority = Authority::new();
+    let server = authority.serve(ClientAuth::None);
+    answers_requests_in_pieces(&mut authority.connect(&server, &TLS13, false));
 }

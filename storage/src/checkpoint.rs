@@ -95,14 +95,14 @@ pub fn read<T: CheckpointEntry>(path: &Path) -> Result<Vec<T>, CheckpointError> 
     bytes.map_or(Ok(Vec::new()), |bytes| decode(path, &bytes))
 }
 
-/// Fails if the file exists and is empty.
-pub(crate) fn refuse_empty(path: &Path) -> Result<(), CheckpointError> {
-    match if_there(fs::metadata(path)) {
-        Ok(Some(metadata)) if metadata.len() == 0 => {
+/// Like [`read`], but fails if the file exists and is empty.
+pub(crate) fn read_unless_empty<T: CheckpointEntry>(path: &Path) -> Result<Vec<T>, CheckpointError> {
+    match if_there(fs::read(path)).map_err(|source| CheckpointError::Io { path: path.to_owned(), source })? {
+        None => Ok(Vec::new()),
+        Some(bytes) if bytes.is_empty() => {
             Err(CheckpointError::Malformed { path: path.to_owned(), line: 1, content: String::new() })
         }
-        Ok(_) => Ok(()),
-        Err(source) => Err(CheckpointError::Io { path: path.to_owned(), source }),
+        Some(bytes) => decode(path, &bytes),
     }
 }
 

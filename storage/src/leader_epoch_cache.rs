@@ -55,8 +55,7 @@ impl LeaderEpochCache {
     /// torn it, so it does not mean that there are no epochs.
     pub fn load(dir: &Path) -> Result<Self, CheckpointError> {
         let mut cache = Self::default();
-        checkpoint::refuse_empty(&dir.join(LEADER_EPOCH_FILE))?;
-        for entry in checkpoint::read::<EpochEntry>(&dir.join(LEADER_EPOCH_FILE))? {
+        for entry in checkpoint::read_unless_empty::<EpochEntry>(&dir.join(LEADER_EPOCH_FILE))? {
             cache.assign(entry.epoch, entry.start_offset);
         }
         cache.entries.shrink_to_fit();

@@ -8,6 +8,7 @@ mod compaction;
 mod controller_nodes;
 mod delete_records;
 mod fetch_min_bytes;
+mod fetch_sessions;
 mod floor_plan;
 mod foreign_directories;
 mod frozen_disk;

@@ -3,6 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::time::Instant;
 
+use super::fetch::Watched;
 use crate::metering::clients::Activity;
 use crate::metering::quota::ConnectionAccounts;
 use crate::metering::telemetry::Instance;
@@ -31,6 +32,8 @@ pub struct ConnectionState {
     pub(super) has_asked_for_metadata: Cell<bool>,
     /// The number of the broker's last roll call when a follower's fetch was last answered here.
     pub(super) roll_call: Cell<u64>,
+    /// The partitions that its last fetch has watched. The next one takes them.
+    pub(super) watched: RefCell<Option<Box<Watched>>>,
     /// Whether a share session may end with this connection.
     pub(super) has_share_session: Cell<bool>,
     /// The client instance, while a subscription asks it for metrics.
@@ -57,6 +60,7 @@ impl WithSession for ConnectionState {
             can_use_address_again: OnceCell::new(),
             has_asked_for_metadata: Cell::new(false),
             roll_call: Cell::new(0),
+            watched: RefCell::new(None),
             has_share_session: Cell::new(false),
             telemetry: RefCell::new(None),
         }

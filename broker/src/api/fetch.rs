@@ -1,12 +1,13 @@
 //! Fetch (1): returns slices of segment files, at once or as soon as there are enough bytes (KIP-74, KIP-227, KIP-516).
 //!
-//! The ordered stage updates the session and reads all partitions once. If that finds fewer than `min_bytes`, the
-//! request watches its partitions in the purgatory and reads again whenever one of them grows. A read finds where the
-//! records are; the network sends them from the file. The first read of a follower's fetch also tells the leader the
-//! follower's progress. Records that are only in the bucket come from the cache of `tiering`.
+//! The ordered stage updates the session and reads its partitions once. If that finds fewer than `min_bytes`, the
+//! request waits in the purgatory, and reads each partition again that grows (`watched`). A read finds where the records
+//! are; the network sends them from the file. The first read of a follower's fetch also tells the leader the follower's
+//! progress. Records that are only in the bucket come from the cache of `tiering`.
 
 mod answer;
 mod read_partitions;
+mod watched;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -18,15 +19,16 @@ use weir_protocol::messages::FetchRequest;
 
 use super::call::Call;
 use crate::metering::quota::ClientAccounts;
-use crate::net::alarm::Alarm;
 use crate::net::{Dispatch, Response};
 use crate::partition::decide::{NO_RECORDS, RollCall};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, SessionRequest};
-use crate::partition::purgatory::{Wake, Watch};
-use crate::partition::{Isolation, PartitionKey, Reader};
+use crate::partition::purgatory::Wake;
+use crate::partition::{Isolation, Reader};
 use crate::security::{Operation, Resource};
 use answer::{answer, refuse};
-use read_partitions::{FetchResults, read_partitions};
+use read_partitions::{FetchResults, read_again, read_first};
+use watched::MAX_REST;
+pub(super) use watched::Watched;
 
 /// First version that names topics by id (KIP-516).
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 13;
@@ -120,7 +122,13 @@ impl FetchParams {
 pub(super) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let params = FetchParams::new(&call, &request);
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
-    let session = session_request(&call, request, params.by_id);
+    let mut session = session_request(&call, request, params.by_id);
+    let (local, now, epoch) = (call.node.partitions.local(), Instant::now(), session.epoch);
+    let (purgatory, max_rest) =
+        if params.is_follower() { (local.appended(), MAX_REST.min(max_wait)) } else { (local.committed(), MAX_REST) };
+    let mut watched = Watched::resume(call.connection.state.watched.take(), purgatory, now);
+    let (rest_ends, notified) = (watched.on_request(&session, max_rest, now), watched.take_notified());
+    session.woken = rest_ends.map(|_| notified);
     let is_broker = params.is_follower() && call.allows(Operation::ClusterAction, Resource::Cluster);
     let sessions = if is_broker { &call.node.follower_sessions } else { &call.node.sessions };
     let plan = match sessions.begin(session, call.now_ms(), || fastrand::i32(..)) {
@@ -128,74 +136,97 @@ pub(super) fn handle(call: Call, request: FetchRequest) -> Dispatch {
         Err(code) => return Dispatch::Ready(refuse(&call, code)),
     };
     let waits_for_presence = params.waits_for_presence(&call);
-    let results = read_partitions(&call, &plan, &params, true);
+    let results = read_first(&call, &plan, &params);
     let is_enough = results.is_enough(&params) && !waits_for_presence;
     let max_wait = match call.node.tiering.get() {
         Some(tiering) if results.awaits_bucket && results.bytes == 0 => max_wait.max(tiering.fetch_wait()),
         _ => max_wait,
     };
-    if is_enough || max_wait.is_zero() || plan.partitions.is_empty() {
-        return Dispatch::Ready(answer(&call, &plan, &params, results));
+    let has_partitions = !plan.partitions.is_empty() || plan.incremental.is_some();
+    // The leader hears of each replica as often as if none rested.
+    let deadline = rest_ends.filter(|_| params.is_follower()).unwrap_or(now + max_wait);
+    let fetch = Fetch { call, params, plan, epoch, is_whole: rest_ends.is_none(), watched, results };
+    if is_enough || max_wait.is_zero() || !has_partitions {
+        return Dispatch::Ready(fetch.answer());
     }
-    let deadline = Instant::now() + max_wait;
-    Dispatch::Waiting(Box::pin(wait(call, plan, params, deadline)))
+    Dispatch::Waiting(Box::pin(fetch.wait(deadline)))
 }
 
-/// Waits until there is enough to send, or until the deadline.
-async fn wait(call: Call, plan: FetchPlan, params: FetchParams, deadline: Instant) -> Response {
-    let image = call.image();
-    // New records need not wake a follower that has no room for them.
-    let watched = plan.partitions.iter().filter(|wanted| params.takes_records(wanted));
-    let keys = watched.filter_map(|wanted| {
-        let id = if params.by_id { wanted.topic_id } else { image.topic_id(&wanted.topic)? };
-        Some((id, wanted.partition))
-    });
-    let local = call.node.partitions.local();
-    let purgatory = if params.is_follower() { local.appended() } else { local.committed() };
-    let mut watch = purgatory.watch(keys, Some(deadline));
-    drop(image);
-    watch.swap_alarm(call.connection.alarm.take());
-    let results = read_until_enough(&call, &plan, &params, &mut watch, deadline).await;
-    call.connection.alarm.replace(watch.swap_alarm(Alarm::default()));
-    drop(watch);
-    answer(&call, &plan, &params, results)
+/// A request that has been read at least once.
+struct Fetch {
+    call: Call,
+    params: FetchParams,
+    plan: FetchPlan,
+    /// Its epoch in its session.
+    epoch: i32,
+    /// Whether the plan has all partitions of the fetcher.
+    is_whole: bool,
+    watched: Box<Watched>,
+    results: FetchResults,
 }
 
-/// Reads again and again until there is enough to send, or until the deadline.
-async fn read_until_enough(
-    call: &Call,
-    plan: &FetchPlan,
-    params: &FetchParams,
-    watch: &mut Watch<PartitionKey>,
-    deadline: Instant,
-) -> FetchResults {
-    // The time at which a follower is sent news without records.
-    let mut news_at: Option<Instant> = None;
-    loop {
-        if params.waits_for_presence(call) {
-            // If it is still uncertain at the deadline, the read finds no partition that this broker leads.
-            let _ = tokio::time::timeout_at(deadline, call.node.lifecycle.presence().until_certain()).await;
+impl Fetch {
+    /// Reads again and again until there is enough to send, or until the deadline.
+    async fn wait(mut self, deadline: Instant) -> Response {
+        // The time at which a follower is sent news without records.
+        let mut news_at: Option<Instant> = None;
+        // A read without presence has found nothing but errors.
+        let mut is_stale = self.results.is_enough(&self.params);
+        loop {
+            if self.params.waits_for_presence(&self.call) {
+                // If it is still uncertain at the deadline, the read finds no partition that this broker leads.
+                let _ = tokio::time::timeout_at(deadline, self.call.node.lifecycle.presence().until_certain()).await;
+            }
+            if std::mem::replace(&mut is_stale, true) {
+                self.read_again();
+            }
+            let (results, now) = (&self.results, Instant::now());
+            let is_time = news_at.is_some_and(|at| now >= at);
+            if results.is_enough(&self.params) || (results.has_news && is_time) {
+                break;
+            }
+            news_at = match results.has_news || results.is_unsettled {
+                true if is_time => Some(now + NEWS_DELAY),
+                true => news_at.or(Some(now + NEWS_DELAY)),
+                false => None,
+            };
+            let bucket_at = results.awaits_bucket.then(|| now + BUCKET_RECHECK);
+            let next_read_at =
+                [news_at, results.held_back_until, bucket_at].into_iter().flatten().fold(deadline, Instant::min);
+            self.watch();
+            match self.watched.wake(next_read_at).await {
+                Wake::Notified => {}
+                Wake::Deadline if Instant::now() < deadline => {}
+                Wake::Deadline | Wake::Closed | Wake::Full => break self.read_again(),
+            }
         }
-        let results = read_partitions(call, plan, params, false);
-        let now = Instant::now();
-        let is_time = news_at.is_some_and(|at| now >= at);
-        if results.is_enough(params) || (results.has_news && is_time) {
-            return results;
+        self.answer()
+    }
+
+    /// Watches the partitions that could be read. New records need not wake a follower that has no room for them.
+    fn watch(&mut self) {
+        let read = self.plan.partitions.iter().zip(&self.results.partitions);
+        let keys = read.filter(|(wanted, _)| self.params.takes_records(wanted)).filter_map(|(_, result)| result.key());
+        if self.is_whole { self.watched.set(keys) } else { self.watched.add(keys) }
+    }
+
+    fn read_again(&mut self) {
+        let notified = self.watched.take_notified();
+        if let Some(session) = &self.plan.incremental {
+            self.plan.partitions.extend(session.lock().wake(&notified));
         }
-        news_at = match results.has_news || results.is_unsettled {
-            true if is_time => Some(now + NEWS_DELAY),
-            true => news_at.or(Some(now + NEWS_DELAY)),
-            false => None,
-        };
-        let bucket_at = results.awaits_bucket.then(|| now + BUCKET_RECHECK);
-        let next_read_at =
-            [news_at, results.held_back_until, bucket_at].into_iter().flatten().fold(deadline, Instant::min);
-        watch.set_deadline(next_read_at);
-        match watch.wake().await {
-            Wake::Notified => {}
-            Wake::Deadline if Instant::now() < deadline => {}
-            Wake::Deadline | Wake::Closed | Wake::Full => return read_partitions(call, plan, params, false),
+        let earlier = std::mem::take(&mut self.results.partitions);
+        self.results = read_again(&self.call, &self.plan, &self.params, earlier, &notified);
+    }
+
+    fn answer(mut self) -> Response {
+        let in_session = self.plan.incremental.is_some() || self.plan.started.is_some();
+        if in_session {
+            self.watch();
         }
+        let session = in_session.then_some((self.plan.session_id, self.epoch));
+        self.call.connection.state.watched.replace(self.watched.after(session));
+        answer(&self.call, &self.plan, &self.params, self.results)
     }
 }
 
@@ -221,14 +252,22 @@ fn session_request(call: &Call, request: FetchRequest, uses_topic_ids: bool) -> 
         forgotten.extend(topic.partitions.iter().map(|&index| (name.clone(), topic.topic_id, PartitionIndex(index))));
     }
     let (session_id, epoch) = (request.session_id, request.session_epoch);
-    SessionRequest { owner: call.principal().clone(), session_id, epoch, uses_topic_ids, partitions, forgotten }
+    SessionRequest {
+        owner: call.principal().clone(),
+        session_id,
+        epoch,
+        uses_topic_ids,
+        partitions,
+        forgotten,
+        woken: None,
+    }
 }
 
 /// The topic name to keep in the session, shared with the metadata if the topic is known. If ids identify topics, the
 /// name is left out, so that a session's keys do not depend on whether the id is known yet.
 fn name_of(image: &weir_controller::image::MetadataImage, name: &str, by_id: bool) -> Arc<str> {
     match image.topic_by_name(name) {
-        _ if by_id => Arc::from(""),
+        _ if by_id => Arc::default(),
         Some(topic) => topic.name.clone(),
         None => Arc::from(name),
     }

@@ -23,6 +23,7 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("metrics.detail", "(none)", "Weir's own: how many metrics there are"),
     ("node.id", "(required)", "a single node runs without a file"),
     ("num.network.threads", "3", "network threads also handle requests"),
+    ("num.recovery.threads.per.data.dir", "2", "they mostly wait for the disk"),
     ("process.roles", "(required)", "a single node runs without a file"),
     ("queued.max.request.bytes", "-1 (no limit)", "-1 means 1 GiB"),
     ("replica.lag.time.max.ms", "30000", "a replica that lags leaves the in-sync replicas sooner"),

@@ -1,6 +1,6 @@
 //! The connection that a request came over, as handlers see it.
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, OnceCell};
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::rc::Rc;
@@ -8,8 +8,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use rustls::pki_types::CertificateDer;
-
-use super::alarm::Alarm;
 
 /// Kafka's `SecurityProtocol`, as `listener.security.protocol.map` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -93,8 +91,6 @@ pub struct ConnectionContext {
     pub(crate) certificate_name: Option<String>,
     /// The client, if it is inside this process.
     pub(crate) in_process: Option<Box<InProcessClient>>,
-    /// The timer that the connection's waiting requests use, one after the other.
-    pub alarm: RefCell<Alarm>,
     /// Whether a [`Hold`] exists.
     pub(super) is_held: Cell<bool>,
     /// The end of the last mute by [`ConnectionContext::mute_until`].
@@ -156,7 +152,6 @@ impl ConnectionContext {
             peer_certificates: Vec::new(),
             certificate_name: None,
             in_process: None,
-            alarm: RefCell::default(),
             is_held: Cell::new(false),
             muted_until: Cell::new(None),
         }

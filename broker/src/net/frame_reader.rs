@@ -108,6 +108,11 @@ impl FrameReader {
         self.prefix_bytes > 0
     }
 
+    /// Number of bytes that the incomplete frame lacks; 0 until its length is known.
+    pub(super) fn missing_bytes(&self) -> usize {
+        self.length - self.body.len()
+    }
+
     #[cfg(test)]
     fn held_bytes(&self) -> usize {
         self.body.capacity()

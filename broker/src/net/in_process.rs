@@ -4,7 +4,7 @@
 //! the node can still write when its other clients are gone. The listeners' limits on connections do not apply, and
 //! their counters leave these connections out.
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, OnceCell};
 use std::future::poll_fn;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -159,7 +159,6 @@ pub(super) async fn serve<H: Handler>(paired: Paired, thread: Rc<ThreadShared>, 
         peer_certificates: Vec::new(),
         certificate_name: None,
         in_process: Some(Box::new(client)),
-        alarm: RefCell::default(),
         is_held: Cell::new(false),
         muted_until: Cell::new(None),
     };

@@ -245,7 +245,6 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         peer_certificates: transport.peer_certificates(),
         certificate_name,
         in_process: None,
-        alarm: RefCell::default(),
         is_held: Cell::new(false),
         muted_until: Cell::new(None),
     };

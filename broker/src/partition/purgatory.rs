@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 use std::task::{Context, Poll, Waker};
 
+use ahash::AHashSet;
 use parking_lot::Mutex;
 use slab::Slab;
 use tokio::time::Instant;
@@ -57,17 +58,26 @@ pub struct Purgatory<K> {
 struct Shard<K> {
     /// Number of registrations in `parked`, which `notify` reads without the lock.
     count: AtomicUsize,
-    parked: Mutex<HashMap<K, Slab<Arc<Sleeper>>, ahash::RandomState>>,
+    parked: Mutex<HashMap<K, Slab<Arc<Sleeper<K>>>, ahash::RandomState>>,
 }
 
 /// The part of a watch that notifiers use.
-#[derive(Debug, Default)]
-struct Sleeper {
+#[derive(Debug)]
+struct Sleeper<K> {
     notified: AtomicBool,
     waker: Mutex<Option<Waker>>,
+    /// The keys that were notified, if the watch asks for them.
+    keys: Option<Mutex<AHashSet<K>>>,
 }
 
-impl Sleeper {
+impl<K: Hash + Eq + Clone> Sleeper<K> {
+    fn notify(&self, key: &K) {
+        if let Some(keys) = &self.keys {
+            keys.lock().insert(key.clone());
+        }
+        self.wake();
+    }
+
     fn wake(&self) {
         if !self.notified.swap(true, Ordering::AcqRel)
             && let Some(waker) = self.waker.lock().take()
@@ -98,25 +108,20 @@ impl<K: Hash + Eq + Clone> Purgatory<K> {
 
     /// Watches `keys` until the watch is dropped. Look at their state after this returns, never before.
     pub fn watch(self: &Arc<Self>, keys: impl IntoIterator<Item = K>, deadline: Option<Instant>) -> Watch<K> {
-        let sleeper = Arc::new(Sleeper::default());
-        let mut registrations = Vec::new();
-        let mut full = false;
-        for key in keys {
-            if self.watched_keys.fetch_add(1, Ordering::Relaxed) >= MAX_WATCHED_KEYS {
-                self.watched_keys.fetch_sub(1, Ordering::Relaxed);
-                full = true;
-                break;
-            }
-            let shard = self.shard(&key);
-            let mut parked = shard.parked.lock();
-            let slot = parked.entry(key.clone()).or_default().insert(Arc::clone(&sleeper));
-            shard.count.fetch_add(1, Ordering::Relaxed);
-            drop(parked);
-            registrations.push((key, slot));
-        }
-        // Pairs with the fence in `notify`: the caller's look at the state comes after the counts are visible.
-        fence(Ordering::SeqCst);
-        Watch { purgatory: Arc::clone(self), sleeper, registrations, deadline, alarm: Alarm::default(), full }
+        let mut watch = self.empty_watch(None, deadline);
+        watch.register(keys);
+        watch
+    }
+
+    /// A watch without keys yet, which tells which of them were notified: see [`Watch::add`].
+    pub fn watch_each(self: &Arc<Self>) -> Watch<K> {
+        self.empty_watch(Some(Mutex::default()), None)
+    }
+
+    fn empty_watch(self: &Arc<Self>, keys: Option<Mutex<AHashSet<K>>>, deadline: Option<Instant>) -> Watch<K> {
+        let sleeper = Arc::new(Sleeper { notified: AtomicBool::new(false), waker: Mutex::new(None), keys });
+        let (registrations, alarm) = (Vec::new(), Alarm::default());
+        Watch { purgatory: Arc::clone(self), sleeper, registrations, deadline, alarm, full: false }
     }
 
     /// Wakes every operation that watches `key`, and returns their number. Call it after the change is visible, and
@@ -131,7 +136,7 @@ impl<K: Hash + Eq + Clone> Purgatory<K> {
         }
         let parked = shard.parked.lock();
         let Some(sleepers) = parked.get(key) else { return 0 };
-        sleepers.iter().for_each(|(_, sleeper)| sleeper.wake());
+        sleepers.iter().for_each(|(_, sleeper)| sleeper.notify(key));
         sleepers.len()
     }
 
@@ -154,6 +159,18 @@ impl<K: Hash + Eq + Clone> Purgatory<K> {
         &self.shards[(self.hasher.hash_one(key) >> 32) as usize % SHARDS]
     }
 
+    /// Returns the sleeper's slot under the key; `None` if too many keys are watched.
+    fn enter(&self, key: &K, sleeper: &Arc<Sleeper<K>>) -> Option<usize> {
+        if self.watched_keys.fetch_add(1, Ordering::Relaxed) >= MAX_WATCHED_KEYS {
+            self.watched_keys.fetch_sub(1, Ordering::Relaxed);
+            return None;
+        }
+        let shard = self.shard(key);
+        let mut parked = shard.parked.lock();
+        shard.count.fetch_add(1, Ordering::Relaxed);
+        Some(parked.entry(key.clone()).or_default().insert(Arc::clone(sleeper)))
+    }
+
     fn leave(&self, key: &K, slot: usize) {
         let shard = self.shard(key);
         let mut parked = shard.parked.lock();
@@ -173,7 +190,7 @@ impl<K: Hash + Eq + Clone> Purgatory<K> {
 #[derive(Debug)]
 pub struct Watch<K: Hash + Eq + Clone> {
     purgatory: Arc<Purgatory<K>>,
-    sleeper: Arc<Sleeper>,
+    sleeper: Arc<Sleeper<K>>,
     registrations: Vec<(K, usize)>,
     deadline: Option<Instant>,
     alarm: Alarm,
@@ -186,9 +203,48 @@ impl<K: Hash + Eq + Clone> Watch<K> {
         self.deadline = Some(deadline);
     }
 
-    /// Exchanges the alarm that signals the deadline: one that an earlier watch left armed is cheaper than a new one.
-    pub fn swap_alarm(&mut self, alarm: Alarm) -> Alarm {
-        std::mem::replace(&mut self.alarm, alarm)
+    /// Watches further keys. They count as notified, so that they are looked at after they are watched.
+    pub fn add(&mut self, keys: impl IntoIterator<Item = K>) {
+        let known = self.registrations.len();
+        self.register(keys);
+        self.registrations[known..].iter().for_each(|(key, _)| self.sleeper.notify(key));
+    }
+
+    fn register(&mut self, keys: impl IntoIterator<Item = K>) {
+        for key in keys {
+            let Some(slot) = self.purgatory.enter(&key, &self.sleeper) else {
+                self.full = true;
+                break;
+            };
+            self.registrations.push((key, slot));
+        }
+        // Pairs with the fence in `notify`: the caller's look at the state comes after the counts are visible.
+        fence(Ordering::SeqCst);
+    }
+
+    /// Goes on to watch only the keys that are to be kept.
+    pub fn retain(&mut self, is_kept: impl Fn(&K) -> bool) {
+        for (key, slot) in self.registrations.extract_if(.., |(key, _)| !is_kept(key)) {
+            self.purgatory.leave(&key, slot);
+        }
+    }
+
+    /// The keys that were notified since the last call, if this watch is from [`Purgatory::watch_each`]. Their
+    /// notifications wake it no more.
+    pub fn take_notified(&mut self) -> AHashSet<K> {
+        // In this order, a key that is notified meanwhile is returned now, or wakes the watch.
+        self.take_notification();
+        self.sleeper.keys.as_ref().map(|keys| std::mem::take(&mut *keys.lock())).unwrap_or_default()
+    }
+
+    /// Whether some of its keys are not watched, because the purgatory was full.
+    pub fn is_full(&self) -> bool {
+        self.full
+    }
+
+    /// Whether it is a watch of this purgatory.
+    pub fn is_in(&self, purgatory: &Arc<Purgatory<K>>) -> bool {
+        Arc::ptr_eq(&self.purgatory, purgatory)
     }
 
     /// Sleeps until a key is notified or the wait is over. A notification since the last wake counts.
@@ -235,9 +291,7 @@ impl<K: Hash + Eq + Clone> Watch<K> {
 
 impl<K: Hash + Eq + Clone> Drop for Watch<K> {
     fn drop(&mut self) {
-        for (key, slot) in &self.registrations {
-            self.purgatory.leave(key, *slot);
-        }
+        self.retain(|_| false);
     }
 }
 
@@ -267,6 +321,19 @@ mod tests {
             assert_eq!(poll(&mut watch), Poll::Ready(Wake::Notified));
             assert_eq!(poll(&mut watch), Poll::Pending);
         }
+    }
+
+    #[test]
+    fn a_watch_of_each_key_tells_the_new_and_the_notified_ones_once() {
+        let purgatory = Arc::new(Purgatory::new());
+        let mut watch = purgatory.watch_each();
+        watch.add([1, 2, 3]);
+        assert_eq!(poll(&mut watch), Poll::Ready(Wake::Notified));
+        assert_eq!(watch.take_notified(), AHashSet::from([1, 2, 3]));
+        watch.retain(|key| *key != 3);
+        assert_eq!([2, 2, 3].map(|key| purgatory.notify(&key)), [1, 1, 0]);
+        assert_eq!(watch.take_notified(), AHashSet::from([2]));
+        assert_eq!((poll(&mut watch), purgatory.watched_keys()), (Poll::Pending, 2));
     }
 
     #[test]

@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::{Arc, mpsc};
 
+use ahash::AHashMap;
+use parking_lot::Mutex;
 use weir_protocol::ids::{TopicId, TopicPartition};
 use weir_storage::manager::Assignment;
 
@@ -42,21 +44,24 @@ pub(super) fn end_doubt(broker: &Broker) {
 
 fn load(broker: &Broker) {
     let image = broker.image();
+    // The partitions of a topic share its settings.
+    let configs = Mutex::new(AHashMap::new());
     let assign = |partition: &TopicPartition, topic_id: Option<TopicId>| {
         let known = image.topic_by_name(&partition.topic);
         let known = known.filter(|topic| topic_id.is_none_or(|id| id == topic.id));
         let registration = known.and_then(|topic| topic.partition(partition.partition));
         match (known, registration) {
             (Some(topic), Some(registration)) if registration.replicas.contains(&broker.id()) => {
-                let config = topic_config(broker.id(), broker.settings(), &image, &partition.topic);
+                let of_topic = || Arc::new(topic_config(broker.id(), broker.settings(), &image, &partition.topic).log);
+                let config = Arc::clone(configs.lock().entry(topic.id).or_insert_with(of_topic));
                 if is_outdated(broker.id(), registration) {
-                    if config.log.cleanup.compact {
+                    if config.cleanup.compact {
                         return Assignment::Stray;
                     }
                     // The topic may have been compacted in the meantime.
                     broker.logs.doubt_logs();
                 }
-                Assignment::Ours { topic_id: topic.id, config: Arc::new(config.log) }
+                Assignment::Ours { topic_id: topic.id, config }
             }
             _ => Assignment::Stray,
         }

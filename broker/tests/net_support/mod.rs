@@ -368,3 +368,17 @@ pub fn resident_bytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/statm").unwrap();
     status.split(' ').nth(1).unwrap().parse::<u64>().unwrap() * 4096
 }
+
+/// Sends large requests with a pause before their last bytes, each followed by a small one, and expects every answer.
+pub fn answers_requests_in_pieces(client: &mut (impl Read + std::io::Write)) {
+    let big = frame(&[&b"echo "[..], &[5; 100_000]].concat());
+    for last_bytes in [1, 4095, 4096, 16_384, 32_768, 32_769, 99_000] {
+        let (most, last) = big.split_at(big.len() - last_bytes);
+        client.write_all(most).unwrap();
+        std::thread::sleep(Duration::from_millis(10));
+        client.write_all(last).unwrap();
+        assert_eq!(read_frame(client).len(), 100_000);
+        client.write_all(&request("echo small")).unwrap();
+        assert_eq!(read_frame(client), b"small");
+    }
+}

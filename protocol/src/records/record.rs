@@ -101,7 +101,7 @@ pub struct RecordView<'a> {
 
 impl<'a> RecordView<'a> {
     /// Takes a record from the front of `input` and checks all of it.
-    #[inline]
+    #[inline(always)]
     pub(super) fn take(input: &mut &'a [u8]) -> Result<RecordView<'a>, &'static str> {
         let length = varint::take_i32(input).ok_or("length")?;
         let length = usize::try_from(length).map_err(|_| "length")?;
@@ -178,7 +178,7 @@ impl<'a> RecordView<'a> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn take_nullable<'a>(input: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     match varint::take_i32(input)? {
         -1 => Some(None),
@@ -280,7 +280,7 @@ impl Walk {
     }
 
     /// The next record. `rest` holds the bytes not yet walked.
-    #[inline]
+    #[inline(always)]
     pub(super) fn next<'a>(&mut self, rest: &mut &'a [u8]) -> Option<Result<RecordView<'a>, RecordError>> {
         let too_many = self.index == 0 && (self.records_count as usize) > rest.len() / MIN_RECORD_BYTES;
         let index = match self.begin(rest.is_empty() || too_many)? {

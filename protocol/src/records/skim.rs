@@ -22,6 +22,7 @@ pub struct SkimmedRecord {
 }
 
 impl SkimmedRecord {
+    #[inline]
     pub(super) fn of(view: &RecordView<'_>, header: &BatchHeader) -> Self {
         Self {
             offset_delta: view.offset_delta,

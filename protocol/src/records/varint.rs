@@ -4,7 +4,7 @@ pub(super) const MAX_BYTES_32: usize = 5;
 pub(super) const MAX_BYTES_64: usize = 10;
 
 /// Takes an `i32` from the front of `input`; `None` if it is cut off or longer than five bytes.
-#[inline]
+#[inline(always)]
 pub(super) fn take_i32(input: &mut &[u8]) -> Option<i32> {
     let raw = take(input, MAX_BYTES_32)?;
     // Kafka ignores the bits beyond 32 of a fifth byte. Here they are refused, because only a broken writer sets them.
@@ -13,24 +13,26 @@ pub(super) fn take_i32(input: &mut &[u8]) -> Option<i32> {
 }
 
 /// Takes an `i64` from the front of `input`; `None` if it is cut off or longer than ten bytes.
-#[inline]
+#[inline(always)]
 pub(super) fn take_i64(input: &mut &[u8]) -> Option<i64> {
     let raw = take(input, MAX_BYTES_64)?;
     Some((raw >> 1) as i64 ^ -((raw & 1) as i64))
 }
 
-#[inline]
+#[inline(always)]
 fn take(input: &mut &[u8], max_bytes: usize) -> Option<u64> {
-    if let Some((&byte, rest)) = input.split_first()
-        && byte < 0x80
-    {
-        *input = rest;
-        return Some(u64::from(byte));
-    }
-    take_long(input, max_bytes)
+    // Nearly all numbers in records have one byte or two.
+    let (value, rest) = match *input {
+        [first @ ..0x80, rest @ ..] => (u64::from(*first), rest),
+        [first, second @ ..0x80, rest @ ..] => (u64::from(first & 0x7f) | u64::from(*second) << 7, rest),
+        long => take_long(long, max_bytes)?,
+    };
+    *input = rest;
+    Some(value)
 }
 
-fn take_long(input: &mut &[u8], max_bytes: usize) -> Option<u64> {
+/// Returns the rest instead of changing the caller's slice, which can so stay in registers.
+fn take_long(input: &[u8], max_bytes: usize) -> Option<(u64, &[u8])> {
     let mut value = 0u64;
     for (index, &byte) in input.iter().take(max_bytes).enumerate() {
         let bits = u64::from(byte & 0x7f);
@@ -39,8 +41,7 @@ fn take_long(input: &mut &[u8], max_bytes: usize) -> Option<u64> {
         }
         value |= bits << (7 * index);
         if byte < 0x80 {
-            *input = &input[index + 1..];
-            return Some(value);
+            return Some((value, &input[index + 1..]));
         }
     }
     None

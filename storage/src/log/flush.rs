@@ -79,7 +79,7 @@ impl Log {
     /// producer snapshot and the leader epochs. The log takes no appends afterwards. After an error, a second call does
     /// what is left to do.
     pub fn close(&self) -> Result<(), StorageError> {
-        self.complete_files(Durability::OwnFsync)?;
+        self.complete_files(Durability::OwnFsync, true)?;
         self.flush(Offset(i64::MAX))?;
         self.close_handles();
         Ok(())
@@ -94,7 +94,17 @@ impl Log {
 
     /// First half of closing many logs, otherwise like [`Self::begin_flush`]. The log takes no appends afterwards.
     pub fn begin_close(&self) -> Result<Option<PendingFlush>, StorageError> {
-        self.complete_files(Durability::FileSystemSync)?;
+        self.begin_close_with(true)
+    }
+
+    /// The same, but a log that is shorter than one index interval gets no index files. They would be half of the files
+    /// that its close creates, and a start reads all of such a log anyway.
+    pub(crate) fn begin_close_sparingly(&self) -> Result<Option<PendingFlush>, StorageError> {
+        self.begin_close_with(false)
+    }
+
+    fn begin_close_with(&self, always_index: bool) -> Result<Option<PendingFlush>, StorageError> {
+        self.complete_files(Durability::FileSystemSync, always_index)?;
         let pending = self.begin_flush();
         self.close_handles();
         pending
@@ -111,7 +121,7 @@ impl Log {
 
     /// Stops appends, and completes the files that a clean stop leaves. Does nothing if the partition was deleted or
     /// moved away.
-    fn complete_files(&self, durability: Durability) -> Result<(), StorageError> {
+    fn complete_files(&self, durability: Durability, always_index: bool) -> Result<(), StorageError> {
         let _segments = self.lock_segments()?;
         let mut state = self.state.lock();
         if state.abandoned {
@@ -121,8 +131,14 @@ impl Log {
         self.mend(&mut state)?;
         // An earlier attempt may have written files that it could not sync.
         let is_repeated = std::mem::replace(&mut state.closed, true);
-        let super::state::State { active, dir, producers, epochs, log_end, .. } = &mut *state;
-        active.complete_indexes(dir).map_err(|error| self.fail("index write", error))?;
+        let super::state::State { active, sealed, dir, producers, epochs, log_end, .. } = &mut *state;
+        if always_index
+            || !sealed.is_empty()
+            || active.offset_index.tail.len() > 0
+            || active.transaction_index.is_some()
+        {
+            active.complete_indexes(dir).map_err(|error| self.fail("index write", error))?;
+        }
         producers.set_end_offset(*log_end);
         let snapshot_taken = producers.take_snapshot(dir).map_err(|error| self.fail("producer snapshot", error))?;
         let epochs_replaced =

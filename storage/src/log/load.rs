@@ -142,11 +142,11 @@ impl Log {
     /// Opens the log in an existing folder. The high watermark begins at the log start; the caller raises it to the
     /// checkpointed value.
     pub fn open(how: LogLoad) -> Result<Self, LoadError> {
-        Self::open_with(how, DeletedFiles::Remove)
+        Self::open_with(how, &|| DeletedFiles::Remove)
     }
 
-    /// [`Self::open`], with a choice about the files of deleted segments.
-    pub(crate) fn open_with(how: LogLoad, deleted: DeletedFiles) -> Result<Self, LoadError> {
+    /// [`Self::open`], with a choice about the files of deleted segments, which is made only if there are any.
+    pub(crate) fn open_with(how: LogLoad, deleted: &dyn Fn() -> DeletedFiles) -> Result<Self, LoadError> {
         let recovery_point = how.recovery_point.unwrap_or(Offset(0));
         let state = load_state(&how, deleted)?;
         let LogLoad { topic_partition, topic_id, context, config, producer_id_expiration_ms, .. } = how;
@@ -158,14 +158,14 @@ impl Log {
 }
 
 /// Loads the state of a log from its folder.
-pub(super) fn load_state(how: &LogLoad, deleted: DeletedFiles) -> Result<State, LoadError> {
+pub(super) fn load_state(how: &LogLoad, deleted: &dyn Fn() -> DeletedFiles) -> Result<State, LoadError> {
     let recovery_point = how.recovery_point.unwrap_or(Offset(0));
     Loader { how, deleted, recovery_point, epochs_lost: false }.run()
 }
 
 struct Loader<'a> {
     how: &'a LogLoad,
-    deleted: DeletedFiles,
+    deleted: &'a dyn Fn() -> DeletedFiles,
     recovery_point: Offset,
     /// The leader epoch checkpoint could not be read, so the epochs are taken from every batch's header.
     epochs_lost: bool,
@@ -224,7 +224,7 @@ impl Loader<'_> {
                 swapped = true;
             } else if name.ends_with(CLEANED_SUFFIX) {
                 cleaned.push(entry.path());
-            } else if name.ends_with(DELETED_SUFFIX) && self.deleted == DeletedFiles::Queue {
+            } else if name.ends_with(DELETED_SUFFIX) && (self.deleted)() == DeletedFiles::Queue {
                 queued.push(entry.path());
             } else if name.ends_with(DELETED_SUFFIX) || name.ends_with(".tmp") {
                 remove(&entry.path())?;

@@ -147,7 +147,7 @@ impl Log {
             producer_id_expiration_ms: self.producer_id_expiration_ms.load(Ordering::Relaxed),
             now_ms: torn.now_ms,
         };
-        let loaded = load_state(&how, DeletedFiles::Remove);
+        let loaded = load_state(&how, &|| DeletedFiles::Remove);
         let loaded = loaded.map_err(|error| self.fail("reading a log again", error.into()))?;
         let (high_watermark, generation) = (state.high_watermark, state.generation.wrapping_add(1));
         **state = State { generation, closed: state.closed, abandoned: state.abandoned, ..loaded };

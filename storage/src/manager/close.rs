@@ -59,7 +59,8 @@ fn write_down_directory(shared: &Shared, directory: &Arc<Directory>, broker_epoc
 /// Closes every log with one sync of the file system, which also covers the producer snapshots of logs without
 /// unflushed records.
 fn close_together(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) -> io::Result<()> {
-    let pending = in_parallel(shared, logs, |part| bulk_flush::hand_over(part, Log::begin_close))?;
+    let begin = if logs.len() >= MANY_LOGS { Log::begin_close_sparingly } else { Log::begin_close };
+    let pending = in_parallel(shared, logs, |part| bulk_flush::hand_over(part, begin))?;
     bulk_flush::finish(directory, pending.into_iter().flatten().collect())
 }
 

@@ -326,7 +326,7 @@ fn try_load(
         producer_id_expiration_ms: shared.producer_id_expiration_ms.load(Ordering::Relaxed),
         now_ms: shared.now_ms(),
     };
-    let log = Arc::new(Log::open_with(how, deleted_files(shared, directory))?);
+    let log = Arc::new(Log::open_with(how, &|| deleted_files(shared, directory))?);
     if let Some(high_watermark) = offsets.high_watermark {
         log.set_high_watermark(high_watermark);
     }
@@ -355,6 +355,9 @@ fn deleted_files(shared: &Shared, directory: &Directory) -> DeletedFiles {
 /// Removes the folder's `moved-from` file, once the directory that it names is available: that directory has no folder
 /// of the partition any more.
 fn forget_move(shared: &Shared, dir: &Path) -> io::Result<()> {
+    if shared.directories.len() == 1 {
+        return Ok(());
+    }
     let from = futures::moved_from(dir);
     match shared.directories.iter().find(|directory| Some(directory.id) == from) {
         Some(from) if from.context.is_available() => futures::clear_moved_from(dir),

@@ -70,6 +70,29 @@ fn a_clean_stop_of_many_logs_writes_down_all_of_them() {
 }
 
 #[test]
+fn a_clean_stop_of_hundreds_of_logs_gives_the_tiny_ones_no_index_and_they_lack_nothing() {
+    let node = Node::new(1);
+    let has_index = |index: i32| node.path(0).join(format!("t-{index}/00000000000000000000.index")).exists();
+    let mut manager = node.start();
+    append_times(&create(&manager, &partition("t", 300)), 10, 2000);
+    for sequence in 0..2 {
+        for index in 0..300 {
+            append_sequence(&create(&manager, &partition("t", index)), sequence);
+        }
+        manager.close(true, BrokerEpoch(1));
+        drop(manager);
+        assert_eq!((has_index(0), has_index(300)), (false, true));
+        manager = node.start();
+        assert_eq!(manager.last_stop(), LastStop::Clean(Some(BrokerEpoch(1))));
+        for index in 0..300 {
+            let log = manager.get(&partition("t", index)).unwrap();
+            assert_eq!(log.recovery_point(), Offset(i64::from(sequence) + 1));
+            assert_eq!(append_sequence(&log, sequence), Offset(sequence.into()), "it is known as a duplicate");
+        }
+    }
+}
+
+#[test]
 fn a_stop_before_the_load_leaves_checkpoints_and_marker_alone() {
     let node = Node::new(1);
     let manager = node.start();

@@ -67,15 +67,17 @@ fn with_results(
     }
     let mut records = Vec::new();
     let mut leaders = Vec::new();
+    let mut session = plan.incremental.as_ref().or(plan.started.as_ref()).map(|session| session.lock());
+    // Only a partition that the next request reads answers a roll call.
+    let may_rest = params.by_id && !params.is_called(call);
     for (wanted, result) in plan.partitions.iter().zip(results.partitions) {
-        let session_answer = result.session_answer();
-        if let Some(session) = &plan.started {
-            session.lock().must_answer(wanted, session_answer);
-        }
-        if let Some(session) = &plan.incremental
-            && !session.lock().must_answer(wanted, session_answer)
-        {
-            continue;
+        if let Some(session) = &mut session {
+            if may_rest && result.is_at_end(wanted, params) {
+                session.rest(wanted);
+            }
+            if !session.must_answer(wanted, result.session_answer()) && plan.incremental.is_some() {
+                continue;
+            }
         }
         let (data, slice) = partition_data(call, wanted, result, params, &mut leaders);
         let is_same_topic = |topic: &&mut FetchableTopicResponse| {
@@ -92,6 +94,9 @@ fn with_results(
             }
         }
         records.push(slice);
+    }
+    if let Some(mut session) = session {
+        session.shrink();
     }
     if call.version() >= FIRST_VERSION_WITH_ENDPOINTS && !leaders.is_empty() {
         response.node_endpoints = node_endpoints!(fetch_response, call, &leaders);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ahash::AHashSet;
 use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
@@ -13,7 +14,7 @@ use crate::api::call::Call;
 use crate::api::limiting::LimitedRead;
 use crate::partition::decide::{EpochEnd, FollowerFetch};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
-use crate::partition::{Partition, PartitionError, Placement, Read, ReadFailure, ReplicaSide};
+use crate::partition::{Partition, PartitionError, PartitionKey, Placement, Read, ReadFailure, Reader, ReplicaSide};
 use crate::security::{Operation, Resource};
 use crate::tiering::{BucketRead, Wanted};
 
@@ -63,6 +64,27 @@ pub(super) enum PartitionResult {
 }
 
 impl PartitionResult {
+    /// The key under which the partition's next change is notified, if it was read.
+    pub(super) fn key(&self) -> Option<PartitionKey> {
+        match self {
+            PartitionResult::Read(partition, _) | PartitionResult::FromBucket(partition, ..) => Some(partition.key()),
+            _ => None,
+        }
+    }
+
+    /// Whether the fetcher has all records, so that no read finds any before the partition is notified. For a follower
+    /// they must be committed too: a new high watermark does not wake it.
+    pub(super) fn is_at_end(&self, wanted: &FetchPartition, params: &FetchParams) -> bool {
+        let PartitionResult::Read(_, read) = self else { return false };
+        let end = match params.reader {
+            Reader::Follower if read.high_watermark < read.log_end_offset => return false,
+            Reader::Follower => read.log_end_offset,
+            reader if reader.sees_aborted() => read.last_stable_offset,
+            Reader::Consumer { .. } => read.high_watermark,
+        };
+        wanted.fetch_offset >= end && read.slice.is_none() && params.takes_records(wanted)
+    }
+
     /// The part of the result that a session remembers.
     pub(super) fn session_answer(&self) -> PartitionAnswer {
         let (high_watermark, log_start_offset) = match self {
@@ -97,8 +119,34 @@ impl PartitionResult {
     }
 }
 
-/// Reads all partitions. The first read of a follower's request also records the follower's progress.
-pub(super) fn read_partitions(call: &Call, plan: &FetchPlan, params: &FetchParams, is_first: bool) -> FetchResults {
+/// Reads all partitions, and records a follower's progress.
+pub(super) fn read_first(call: &Call, plan: &FetchPlan, params: &FetchParams) -> FetchResults {
+    read_partitions(call, plan, params, true, std::iter::empty())
+}
+
+/// Reads the partitions for which the `earlier` results may no longer hold.
+pub(super) fn read_again(
+    call: &Call,
+    plan: &FetchPlan,
+    params: &FetchParams,
+    earlier: Vec<PartitionResult>,
+    notified: &AHashSet<PartitionKey>,
+) -> FetchResults {
+    let unchanged = earlier.into_iter().zip(&plan.partitions).map(|(result, wanted)| {
+        let holds = result.is_at_end(wanted, params) && result.key().is_some_and(|key| !notified.contains(&key));
+        holds.then_some(result)
+    });
+    read_partitions(call, plan, params, false, unchanged)
+}
+
+/// `unchanged` has the results that need no read, in the order of the plan.
+fn read_partitions(
+    call: &Call,
+    plan: &FetchPlan,
+    params: &FetchParams,
+    is_first: bool,
+    mut unchanged: impl Iterator<Item = Option<PartitionResult>>,
+) -> FetchResults {
     let image = call.image();
     let mut results = FetchResults {
         partitions: Vec::with_capacity(plan.partitions.len()),
@@ -116,24 +164,24 @@ pub(super) fn read_partitions(call: &Call, plan: &FetchPlan, params: &FetchParam
     for wanted in &plan.partitions {
         let left = params.max_bytes.saturating_sub(results.bytes);
         let max_bytes = (wanted.max_bytes.max(0) as usize).min(left) as u32;
-        let partition = match find(call, &image, wanted, params) {
-            Ok(_) if waits_for_presence => Err(failed(ErrorCode::NotLeaderOrFollower)),
-            found => found,
-        };
         let takes_records = params.takes_records(wanted);
         let mut throttling = Throttling::None;
-        let result = partition
-            .and_then(|partition| {
-                throttling = Throttling::of(call, &partition, params);
-                let (max_bytes, min_one) = match throttling {
-                    Throttling::HeldBack(_) | Throttling::InDebt(_) => (0, false),
-                    Throttling::Limited(limit) => (max_bytes.min(limit), results.bytes == 0),
-                    _ if !takes_records => (0, false),
-                    Throttling::None | Throttling::Counted => (max_bytes, results.bytes == 0),
-                };
-                read_partition(call, partition, &image, wanted, params, (max_bytes, min_one, is_first))
-            })
-            .unwrap_or_else(PartitionResult::Failed);
+        let read = || {
+            let partition = find(call, &image, wanted, params)?;
+            if waits_for_presence {
+                return Err(failed(ErrorCode::NotLeaderOrFollower));
+            }
+            throttling = Throttling::of(call, &partition, params);
+            let (max_bytes, min_one) = match throttling {
+                Throttling::HeldBack(_) | Throttling::InDebt(_) => (0, false),
+                Throttling::Limited(limit) => (max_bytes.min(limit), results.bytes == 0),
+                _ if !takes_records => (0, false),
+                Throttling::None | Throttling::Counted => (max_bytes, results.bytes == 0),
+            };
+            read_partition(call, partition, &image, wanted, params, (max_bytes, min_one, is_first))
+        };
+        let known = unchanged.next().flatten().filter(|_| !waits_for_presence);
+        let result = known.map_or_else(read, Ok).unwrap_or_else(PartitionResult::Failed);
         match throttling {
             Throttling::HeldBack(until) => {
                 results.held_back_until = Some(results.held_back_until.map_or(until, |earliest| earliest.min(until)));

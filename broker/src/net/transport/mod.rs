@@ -3,6 +3,7 @@
 //! A transport receives into the connection's [`FrameReader`] and sends from its [`Outbox`]; it holds no request and
 //! decides nothing. Each call does a bounded amount of work.
 
+mod low_water;
 mod plaintext;
 mod tls;
 

@@ -17,6 +17,7 @@ use super::super::open_sockets::OpenSocket;
 use super::super::outbox::Outbox;
 use super::super::response::{Chunk, FileSlice};
 use super::super::scratch::{self, PLAINTEXT_OUT_BYTES};
+use super::low_water::LowWater;
 use super::{Received, SEND_TURN_BYTES, known_room};
 
 /// The most chunks of memory in one system call.
@@ -31,11 +32,12 @@ pub(in super::super) struct PlaintextTransport {
     _socket: OpenSocket,
     stream: TcpStream,
     warmth: Warmth,
+    low_water: LowWater,
 }
 
 impl PlaintextTransport {
     pub(in super::super) fn new(stream: TcpStream, socket: OpenSocket) -> PlaintextTransport {
-        PlaintextTransport { _socket: socket, stream, warmth: Warmth::default() }
+        PlaintextTransport { _socket: socket, stream, warmth: Warmth::default(), low_water: LowWater::default() }
     }
 
     pub(super) fn stream(&self) -> &TcpStream {
@@ -47,13 +49,21 @@ impl PlaintextTransport {
         context: &mut Context<'_>,
         reader: &mut FrameReader,
     ) -> Poll<io::Result<Received>> {
+        let received = self.poll_wanted(context, reader);
+        if received.is_pending() {
+            self.low_water.wait_for(&self.stream, reader.missing_bytes())?;
+        }
+        received
+    }
+
+    fn poll_wanted(&mut self, context: &mut Context<'_>, reader: &mut FrameReader) -> Poll<io::Result<Received>> {
         let received = match reader.want() {
             None => {
                 reader.memory().wait(context.waker());
                 // Memory that was returned between the check and the wait has woken no task.
                 match reader.want() {
                     None => return Poll::Ready(Ok(Received::NoMemory)),
-                    Some(_) => return self.poll_receive(context, reader),
+                    Some(_) => return self.poll_wanted(context, reader),
                 }
             }
             Some(Want::Scratch) => ready!(scratch::receive(|buffer| self.poll_feed(context, buffer, reader)))?,

@@ -198,7 +198,12 @@ impl Gathered {
         transactions(encoder, broker)?;
         let local = broker.partitions.local();
         let watched = local.committed().watched_keys() + local.appended().watched_keys();
-        gauge(encoder, "purgatory_watched", "Partitions watched by waiting requests.", watched)
+        gauge(
+            encoder,
+            "purgatory_watched",
+            "Partitions watched by waiting requests and by connections that fetch.",
+            watched,
+        )
     }
 
     fn replication(&self, encoder: &mut DescriptorEncoder<'_>) -> std::fmt::Result {

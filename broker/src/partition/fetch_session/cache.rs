@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ahash::AHashSet;
 use parking_lot::Mutex;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicId};
@@ -9,6 +10,7 @@ use weir_protocol::ids::{PartitionIndex, TopicId};
 use super::session::{FetchPartition, FetchSession, next_epoch};
 use super::slots::Slots;
 use super::{FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION};
+use crate::partition::PartitionKey;
 use crate::security::Principal;
 
 /// The part of a Fetch request that concerns its session.
@@ -26,6 +28,8 @@ pub struct SessionRequest {
     pub partitions: Vec<FetchPartition>,
     /// The partitions to remove from the session.
     pub forgotten: Vec<(Arc<str>, TopicId, PartitionIndex)>,
+    /// The partitions whose rest ends; `None` for all.
+    pub woken: Option<AHashSet<PartitionKey>>,
 }
 
 /// The partitions to fetch, and the session of the response.
@@ -38,7 +42,7 @@ pub struct FetchPlan {
     pub incremental: Option<Arc<Mutex<FetchSession>>>,
     /// The session that begins with this response.
     pub started: Option<Arc<Mutex<FetchSession>>>,
-    /// All partitions to fetch, in order.
+    /// The partitions to fetch, in order: all but those that rest.
     pub partitions: Vec<FetchPartition>,
 }
 
@@ -122,7 +126,7 @@ impl FetchSessionCache {
 
     fn resume(sessions: &mut Slots, request: SessionRequest, now_ms: i64) -> Result<FetchPlan, ErrorCode> {
         let session = Self::find(sessions, &request).ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        let partitions = {
+        let (partitions, size) = {
             let mut held = session.lock();
             if held.epoch != request.epoch {
                 return Err(ErrorCode::InvalidFetchSessionEpoch);
@@ -136,13 +140,17 @@ impl FetchSessionCache {
             for (topic, topic_id, partition) in &request.forgotten {
                 held.forget(topic, *topic_id, *partition);
             }
-            held.wanted()
+            match &request.woken {
+                Some(keys) => drop(held.wake(keys)),
+                None => held.wake_all(),
+            }
+            (held.wanted(), held.len())
         };
-        if partitions.is_empty() {
+        if size == 0 {
             sessions.remove(request.session_id);
             return Ok(FetchPlan { session_id: NO_SESSION, incremental: None, started: None, partitions });
         }
-        sessions.on_use(request.session_id, partitions.len(), now_ms);
+        sessions.on_use(request.session_id, size, now_ms);
         Ok(FetchPlan { session_id: request.session_id, incremental: Some(session), started: None, partitions })
     }
 }
@@ -175,6 +183,7 @@ mod tests {
             uses_topic_ids: false,
             partitions,
             forgotten: vec![],
+            woken: None,
         }
     }
 
@@ -186,6 +195,26 @@ mod tests {
             log_start_offset: Offset(0),
             has_news: false,
         }
+    }
+
+    #[test]
+    fn a_resting_partition_is_left_out_until_it_is_woken_or_named() {
+        let by_id = |index| FetchPartition { topic: Arc::default(), ..partition(index, 0) };
+        let cache = FetchSessionCache::new(1);
+        let next = |id, epoch, named: &[i32], woken: Option<&[i32]>| {
+            let woken = woken.map(|all| all.iter().map(|index| (TopicId::nil(), PartitionIndex(*index))).collect());
+            let named = named.iter().copied().map(by_id).collect();
+            let plan =
+                cache.begin(SessionRequest { uses_topic_ids: true, woken, ..request(id, epoch, named) }, 0, || 7);
+            let plan = plan.unwrap();
+            let session = plan.incremental.as_ref().or(plan.started.as_ref()).unwrap();
+            plan.partitions.iter().for_each(|asked| session.lock().rest(asked));
+            indexes(&plan)
+        };
+        assert_eq!(next(0, 0, &[0, 1, 2, 3], None), [0, 1, 2, 3]);
+        assert_eq!(next(7, 1, &[], Some(&[])), [0; 0]);
+        assert_eq!(next(7, 2, &[3], Some(&[1, 9])), [1, 3]);
+        assert_eq!(next(7, 3, &[], None), [0, 1, 2, 3]);
     }
 
     fn started(slots: usize) -> FetchSessionCache {

@@ -1,12 +1,13 @@
 //! One session: its partitions in the order of service, and the last answer for each.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
+use ahash::{AHashMap, AHashSet};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use super::INITIAL_EPOCH;
+use crate::partition::PartitionKey;
 use crate::security::Principal;
 
 /// One partition in a fetch request.
@@ -64,7 +65,9 @@ pub struct FetchSession {
     pub(super) uses_topic_ids: bool,
     pub(super) epoch: i32,
     pub(super) last_used_ms: i64,
-    partitions: HashMap<Key, Cached>,
+    partitions: AHashMap<Key, Cached>,
+    /// The partitions that do not rest.
+    awake: AHashSet<Key>,
     next_turn: u64,
 }
 
@@ -75,7 +78,8 @@ impl FetchSession {
             uses_topic_ids,
             epoch: next_epoch(INITIAL_EPOCH),
             last_used_ms: now_ms,
-            partitions: HashMap::new(),
+            partitions: AHashMap::new(),
+            awake: AHashSet::new(),
             next_turn: 0,
         };
         session.update(partitions);
@@ -85,6 +89,7 @@ impl FetchSession {
     /// Adds or changes the partitions of an incremental request.
     pub(super) fn update(&mut self, partitions: Vec<FetchPartition>) {
         for asked in partitions {
+            self.awake.insert(key(&asked));
             match self.partitions.get_mut(&key(&asked)) {
                 Some(cached) => cached.asked = asked,
                 None => {
@@ -98,14 +103,46 @@ impl FetchSession {
 
     /// Drops partitions that the fetcher no longer wants.
     pub(super) fn forget(&mut self, topic: &Arc<str>, topic_id: TopicId, partition: PartitionIndex) {
-        self.partitions.remove(&(topic_id, topic.clone(), partition));
+        let key = (topic_id, topic.clone(), partition);
+        self.partitions.remove(&key);
+        self.awake.remove(&key);
     }
 
-    /// All partitions of the session, in the order of service.
+    /// Number of partitions, resting ones included.
+    pub(super) fn len(&self) -> usize {
+        self.partitions.len()
+    }
+
+    /// The partitions that do not rest, in the order of service.
     pub(super) fn wanted(&self) -> Vec<FetchPartition> {
-        let mut cached: Vec<&Cached> = self.partitions.values().collect();
+        let mut cached: Vec<&Cached> = self.awake.iter().filter_map(|key| self.partitions.get(key)).collect();
         cached.sort_unstable_by_key(|cached| cached.turn);
         cached.into_iter().map(|cached| cached.asked.clone()).collect()
+    }
+
+    /// Leaves a partition out of later requests, until it is woken or the fetcher names it. The fetcher must know all
+    /// about it.
+    pub fn rest(&mut self, asked: &FetchPartition) {
+        self.awake.remove(&key(asked));
+    }
+
+    /// Ends the rest of these partitions of a session that names topics by id, and returns those that were resting.
+    pub fn wake<'a>(&mut self, keys: impl IntoIterator<Item = &'a PartitionKey>) -> Vec<FetchPartition> {
+        let keys = keys.into_iter().map(|(topic_id, partition)| (*topic_id, Arc::default(), *partition));
+        let known = keys.filter_map(|key| Some((self.partitions.get(&key)?, key)));
+        known.filter_map(|(cached, key)| self.awake.insert(key).then(|| cached.asked.clone())).collect()
+    }
+
+    pub(super) fn wake_all(&mut self) {
+        if self.awake.len() < self.partitions.len() {
+            self.awake.extend(self.partitions.keys().cloned());
+        }
+    }
+
+    /// Frees the room of partitions that rest: a walk over a set takes as long as if it were full.
+    pub fn shrink(&mut self) {
+        let room = 4 * self.awake.len();
+        self.awake.shrink_to(room);
     }
 
     /// Whether `answer` contains something about this partition that the fetcher does not know yet.

@@ -91,7 +91,7 @@ pub(crate) struct Options {
 /// One part of the benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Scenario {
-    /// Every scenario: more than an hour.
+    /// Every scenario: some two hours.
     All,
     /// Eight loads of real clusters, at one node in plaintext.
     Loads,

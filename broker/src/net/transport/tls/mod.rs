@@ -22,6 +22,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use super::low_water::LowWater;
 use super::{Received, SEND_TURN_BYTES, known_room};
 use crate::net::buffer_pool;
 use crate::net::cold_read::{Warmth, read_hot};
@@ -89,6 +90,7 @@ pub(in crate::net) struct TlsTransport {
     /// Bytes that the peer's records have added to `outgoing` since that was empty.
     provoked_bytes: usize,
     warmth: Warmth,
+    low_water: LowWater,
     peer_closed: bool,
     /// The first byte that was received.
     first_byte: Option<u8>,
@@ -109,6 +111,7 @@ impl TlsTransport {
             outgoing: BytesMut::new(),
             provoked_bytes: 0,
             warmth: Warmth::default(),
+            low_water: LowWater::default(),
             peer_closed: false,
             first_byte: None,
         })
@@ -173,6 +176,8 @@ impl TlsTransport {
             let mut room = ReadBuf::new(&mut buffer[kept..]);
             if Pin::new(&mut self.stream).poll_read(context, &mut room)?.is_pending() {
                 reader.pause();
+                // A record is longer than its content.
+                self.low_water.wait_for(&self.stream, reader.missing_bytes().saturating_sub(kept))?;
                 return Poll::Pending;
             }
             let received = room.filled().len();

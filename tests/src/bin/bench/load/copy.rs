@@ -58,7 +58,8 @@ pub(super) fn run(
 impl<'a> Pipeline<'a> {
     fn connect(load: &Load, to: &'a str, guarantee: Guarantee) -> Result<Self, Box<dyn Error>> {
         let is_transactional = guarantee == Guarantee::ExactlyOnce;
-        let consumer = load.client_config()
+        let consumer = load
+            .client_config()
             .set("group.id", to)
             .set("enable.auto.commit", "false")
             .set("isolation.level", if is_transactional { "read_committed" } else { "read_uncommitted" })

@@ -51,7 +51,8 @@ pub(super) fn run(
     batch_bytes: u32,
     bytes: u64,
 ) -> Result<LoadRun, Box<dyn Error>> {
-    let producer: BaseProducer<Acknowledged> = load.client_config()
+    let producer: BaseProducer<Acknowledged> = load
+        .client_config()
         .set("acks", "all")
         .set("batch.size", batch_bytes.to_string())
         .set("linger.ms", LINGER_MS)

@@ -100,11 +100,19 @@ const SECONDS: u64 = 4;
 pub(crate) static SHAPES: [Shape; 8] = [
     Shape {
         consumed: Some("consuming records of 100 bytes"),
-        ..shape(Name::Small, "records of 100 bytes, 100 partitions", Traffic { partitions: 100, records: 2_000_000, ..SMALL })
+        ..shape(
+            Name::Small,
+            "records of 100 bytes, 100 partitions",
+            Traffic { partitions: 100, records: 2_000_000, ..SMALL },
+        )
     },
     Shape {
         consumed: Some("consuming JSON with LZ4"),
-        ..shape(Name::Lz4, "JSON with LZ4, 12 partitions", Traffic { partitions: 12, values: Values::Json, ..Traffic::DEFAULT })
+        ..shape(
+            Name::Lz4,
+            "JSON with LZ4, 12 partitions",
+            Traffic { partitions: 12, values: Values::Json, ..Traffic::DEFAULT },
+        )
     },
     shape(
         Name::Idempotent,
@@ -113,7 +121,11 @@ pub(crate) static SHAPES: [Shape; 8] = [
     ),
     Shape {
         consumed: Some("consuming batches of 64 KiB"),
-        ..shape(Name::Large, "batches of 64 KiB", Traffic { linger_ms: 20, batch_bytes: 64 << 10, records: 800_000, ..Traffic::DEFAULT })
+        ..shape(
+            Name::Large,
+            "batches of 64 KiB",
+            Traffic { linger_ms: 20, batch_bytes: 64 << 10, records: 800_000, ..Traffic::DEFAULT },
+        )
     },
     shape(
         Name::OneByOne,

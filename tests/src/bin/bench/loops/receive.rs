@@ -22,7 +22,12 @@ const BEFORE_CHECKSUM: usize = 21;
 const LENGTH: usize = 4;
 
 /// `inspect` gets each frame before it is written.
-pub(super) fn serve(listener: &TcpListener, dir: &Path, frame_bytes: usize, mut inspect: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
+pub(super) fn serve(
+    listener: &TcpListener,
+    dir: &Path,
+    frame_bytes: usize,
+    mut inspect: impl FnMut(&[u8]) -> io::Result<()>,
+) -> io::Result<()> {
     let mut files = Vec::with_capacity(FILES);
     for index in 0..FILES {
         files.push(File::create(dir.join(format!("{index}.log")))?);

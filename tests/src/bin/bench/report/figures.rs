@@ -58,7 +58,10 @@ fn of_load(setup: Setup, shape: &Shape) -> Vec<Figure> {
     };
     let mut rows = match shape.traffic.per_second {
         Some(_) => vec![row(Better::Less, "cpu", shape.title, OF_A_CORE)],
-        None => vec![row(Better::Less, "cpu", shape.title, CPU_PER_GB), row(Better::More, "rate", "  the same", MB_PER_SECOND)],
+        None => vec![
+            row(Better::Less, "cpu", shape.title, CPU_PER_GB),
+            row(Better::More, "rate", "  the same", MB_PER_SECOND),
+        ],
     };
     if shape.name == Name::OneByOne {
         rows.push(row(Better::Less, "p99", "  acknowledgement p99", "ms"));

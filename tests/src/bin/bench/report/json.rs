@@ -18,9 +18,9 @@ pub(crate) fn json(sheet: &Sheet) -> Value {
             "baseline": figure.baseline,
         })
     });
-    let curves = CURVES
-        .iter()
-        .map(|curve| json!({ "key": curve.key, "title": curve.title, "of": curve.of, "weir": sheet.points(curve.key) }));
+    let curves = CURVES.iter().map(
+        |curve| json!({ "key": curve.key, "title": curve.title, "of": curve.of, "weir": sheet.points(curve.key) }),
+    );
     json!({
         "figures": figures.collect::<Vec<_>>(),
         "curves": curves.collect::<Vec<_>>(),

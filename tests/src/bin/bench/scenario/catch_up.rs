@@ -62,12 +62,16 @@ pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) 
     cluster::create(&cluster, MISSED, partitions)?;
     cluster::create(&cluster, LIVE, partitions)?;
     cluster.node(0).stop()?;
-    load::run(&Load::new(cluster.bootstrap(), cluster.pids(), Work::Produce {
+    load::run(&Load::new(
+        cluster.bootstrap(),
+        cluster.pids(),
+        Work::Produce {
             topic: MISSED.to_owned(),
             partitions: PARTITIONS,
             batch_bytes: BATCH_BYTES,
             bytes: bench.options.catch_up_bytes(),
-        }))?;
+        },
+    ))?;
 
     let producer = Arc::new(producer(&cluster).map_err(io::Error::other)?);
     let goes_on = Arc::new(AtomicBool::new(true));

@@ -34,12 +34,16 @@ pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) 
     let (since, wanted) = (Instant::now(), bench.options.full_load());
     let mut bytes = 0;
     while since.elapsed() < wanted {
-        load::run(&Load::new(cluster.bootstrap(), cluster.pids(), Work::Produce {
+        load::run(&Load::new(
+            cluster.bootstrap(),
+            cluster.pids(),
+            Work::Produce {
                 topic: TOPIC.to_owned(),
                 partitions: PARTITIONS,
                 batch_bytes: BATCH_BYTES,
                 bytes: ROUND_BYTES,
-            }))?;
+            },
+        ))?;
         bytes += ROUND_BYTES;
     }
     let seconds = since.elapsed().as_secs_f64();

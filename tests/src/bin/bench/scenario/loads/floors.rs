@@ -23,7 +23,8 @@ pub(super) fn add(bench: &Bench<'_>, run: &Run, stored_bytes: u64, sheet: &mut S
     let stored_share = stored_bytes as f64 / total_bytes as f64;
     let receive = || Ok::<_, io::Error>(per_gb(Loop::Receive { frame_bytes: 64 << 10, total_bytes })? * stored_share);
     let sent_bytes = if bench.options.quick { total_bytes } else { SENT_BYTES };
-    let send = || per_gb(Loop::SendFile { piece_bytes: FETCH_BYTES, total_bytes: sent_bytes }).map(|it| it * stored_share);
+    let send =
+        || per_gb(Loop::SendFile { piece_bytes: FETCH_BYTES, total_bytes: sent_bytes }).map(|it| it * stored_share);
     let mut add = |figure, sample| sheet.add(&run.key(figure), Measured::Loop, sample);
     match (run.setup, run.shape.name, traffic.per_second) {
         (Setup::Plain, Name::Large, _) => add("cpu", receive()?),

@@ -118,7 +118,8 @@ impl Site {
         watch.wait_for(PATIENCE, || {
             let mut requests: BTreeMap<(i32, String), Vec<PartitionProduceData>> = BTreeMap::new();
             for (topic, partition) in watch.all_partitions()?.into_iter().filter(|(topic, _)| topic.starts_with(IDLE)) {
-                let data = PartitionProduceData::default().with_index(partition.partition).with_records(Some(batch.clone()));
+                let data =
+                    PartitionProduceData::default().with_index(partition.partition).with_records(Some(batch.clone()));
                 requests.entry((partition.leader, topic)).or_default().push(data);
             }
             if requests.values().map(Vec::len).sum::<usize>() < wanted as usize {

@@ -1,0 +1,73 @@
+//! Lets a connection sleep until much of a large request has arrived (`SO_RCVLOWAT`).
+//!
+//! A client that writes a request in many small pieces would wake the thread for each: librdkafka over TLS does so for
+//! every record. The mark is never above the bytes that the request lacks, so it delays no request. The kernel checks a
+//! new mark against the bytes that have arrived already, and reports the end of a stream whatever the mark.
+
+use std::ffi::c_int;
+use std::io;
+use std::os::fd::AsRawFd;
+
+use tokio::net::TcpStream;
+
+/// Fewer missing bytes are not worth a system call.
+const MIN_MARK_BYTES: usize = 4 * 1024;
+/// Well below the kernel's first receive buffer, which a higher mark would enlarge.
+const MAX_MARK_BYTES: usize = 32 * 1024;
+
+/// A socket's mark; `None` is the kernel's default of one byte.
+#[derive(Debug, Default)]
+pub(super) struct LowWater(Option<u16>);
+
+impl LowWater {
+    /// Call this before each wait for input, with the number of bytes that are certain to come next.
+    pub(super) fn wait_for(&mut self, stream: &TcpStream, missing_bytes: usize) -> io::Result<()> {
+        let mark = (missing_bytes >= MIN_MARK_BYTES).then(|| missing_bytes.min(MAX_MARK_BYTES) as u16);
+        if mark == self.0 {
+            return Ok(());
+        }
+        match set_mark(stream, mark.map_or(1, c_int::from)) {
+            Ok(()) => self.0 = mark,
+            // A kernel without the option wakes the thread as before.
+            Err(_) if self.0.is_none() => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+}
+
+#[expect(unsafe_code, reason = "no library in the build has this option")]
+fn set_mark(stream: &TcpStream, bytes: c_int) -> io::Result<()> {
+    let (value, length) = ((&raw const bytes).cast(), size_of::<c_int>() as libc::socklen_t);
+    // SAFETY: the descriptor is open while `stream` is borrowed. The kernel only reads `length` bytes at `value`, which are
+    // those of `bytes`.
+    match unsafe { libc::setsockopt(stream.as_raw_fd(), libc::SOL_SOCKET, libc::SO_RCVLOWAT, value, length) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt;
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    fn is_readable(stream: &TcpStream) -> bool {
+        use rustix::event::{PollFd, PollFlags, Timespec, poll};
+        poll(&mut [PollFd::new(stream, PollFlags::IN)], Some(&Timespec::default())) == Ok(1)
+    }
+
+    #[tokio::test]
+    async fn bytes_below_the_mark_wake_nobody_until_it_is_lowered() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (stream, mut low_water) = (listener.accept().await.unwrap().0, LowWater::default());
+        low_water.wait_for(&stream, 10_000).unwrap();
+        client.write_all(&[0; 5000]).await.unwrap();
+        assert!(!is_readable(&stream));
+        low_water.wait_for(&stream, 5000).unwrap();
+        stream.readable().await.unwrap();
+    }
+}
