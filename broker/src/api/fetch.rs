@@ -123,7 +123,7 @@ pub(super) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let params = FetchParams::new(&call, &request);
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
     let mut session = session_request(&call, request, params.by_id);
-    let (local, now, epoch) = (call.node.partitions.local(), Instant::now(), session.epoch);
+    let (local, now, epoch) = (call.node.partitions.local(), Instant::now(), Some(session.epoch));
     let (purgatory, max_rest) =
         if params.is_follower() { (local.appended(), MAX_REST.min(max_wait)) } else { (local.committed(), MAX_REST) };
     let mut watched = Watched::resume(call.connection.state.watched.take(), purgatory, now);
@@ -157,8 +157,8 @@ struct Fetch {
     call: Call,
     params: FetchParams,
     plan: FetchPlan,
-    /// Its epoch in its session.
-    epoch: i32,
+    /// Its epoch in its session; `None` if the next request must read all partitions.
+    epoch: Option<i32>,
     /// Whether the plan has all partitions of the fetcher.
     is_whole: bool,
     watched: Box<Watched>,
@@ -211,12 +211,17 @@ impl Fetch {
     }
 
     fn read_again(&mut self) {
-        let notified = self.watched.take_notified();
+        let (notified, known) = (self.watched.take_notified(), self.plan.partitions.len());
         if let Some(session) = &self.plan.incremental {
             self.plan.partitions.extend(session.lock().wake(&notified));
         }
         let earlier = std::mem::take(&mut self.results.partitions);
         self.results = read_again(&self.call, &self.plan, &self.params, earlier, &notified);
+        // A roll call may have woken it, and only a first read answers that.
+        let mut woken = self.plan.partitions.iter().zip(&self.results.partitions).skip(known);
+        if self.params.is_follower() && woken.any(|(wanted, result)| result.is_at_end(wanted, &self.params)) {
+            (self.results.is_urgent, self.epoch) = (true, None);
+        }
     }
 
     fn answer(mut self) -> Response {
@@ -224,7 +229,7 @@ impl Fetch {
         if in_session {
             self.watch();
         }
-        let session = in_session.then_some((self.plan.session_id, self.epoch));
+        let session = self.epoch.filter(|_| in_session).map(|epoch| (self.plan.session_id, epoch));
         self.call.connection.state.watched.replace(self.watched.after(session));
         answer(&self.call, &self.plan, &self.params, self.results)
     }

@@ -237,9 +237,10 @@ impl<K: Hash + Eq + Clone> Watch<K> {
         self.sleeper.keys.as_ref().map(|keys| std::mem::take(&mut *keys.lock())).unwrap_or_default()
     }
 
-    /// Whether some of its keys are not watched, because the purgatory was full.
-    pub fn is_full(&self) -> bool {
-        self.full
+    /// Whether it has all its keys, and may keep them while nothing waits: half of the purgatory is left to operations
+    /// that do.
+    pub fn may_be_kept(&self) -> bool {
+        !self.full && self.purgatory.watched_keys() <= MAX_WATCHED_KEYS / 2
     }
 
     /// Whether it is a watch of this purgatory.
@@ -334,6 +335,15 @@ mod tests {
         assert_eq!([2, 2, 3].map(|key| purgatory.notify(&key)), [1, 1, 0]);
         assert_eq!(watch.take_notified(), AHashSet::from([2]));
         assert_eq!((poll(&mut watch), purgatory.watched_keys()), (Poll::Pending, 2));
+    }
+
+    #[test]
+    fn no_watch_is_kept_once_half_of_the_purgatory_is_taken() {
+        let purgatory = Arc::new(Purgatory::new());
+        let watch = purgatory.watch([0], None);
+        assert!(watch.may_be_kept());
+        purgatory.watched_keys.fetch_add(MAX_WATCHED_KEYS / 2, Ordering::Relaxed);
+        assert!(!watch.may_be_kept());
     }
 
     #[test]

@@ -105,7 +105,8 @@ impl Partition {
             Reader::Follower => ReadFailure { error, high_watermark, log_start_offset },
             Reader::Consumer { .. } => ReadFailure::from(error),
         };
-        if from < log_start_offset.max(local_start) || from > log.log_end_offset() {
+        let log_end_offset = log.log_end_offset();
+        if from < log_start_offset.max(local_start) || from > log_end_offset {
             return Err(failure(self.not_on_disk(log, from).into()));
         }
         let end = match reader {
@@ -113,6 +114,20 @@ impl Partition {
             Reader::Consumer { isolation: Isolation::ReadUncommitted, .. } => high_watermark,
             Reader::Follower => ReadUpperBound::LOG_END.0,
         };
+        let nothing = Read {
+            slice: None,
+            record_count: 0,
+            has_more: false,
+            aborted_transactions: Vec::new(),
+            high_watermark,
+            last_stable_offset,
+            log_start_offset,
+            log_end_offset,
+        };
+        // Most partitions of most fetches have nothing new, and need not wait for the lock of a log that is written.
+        if from >= end.min(log_end_offset) {
+            return Ok(nothing);
+        }
         let upper = ReadUpperBound(end);
         let found = match reader {
             _ if reader.sees_aborted() => log.read_with_aborted(from, max_bytes, upper, min_one),
@@ -130,16 +145,7 @@ impl Partition {
             Some(slice) if has_more => estimated_records(log, slice.length),
             Some(_) => u64::try_from(end.min(log_end_offset) - from).unwrap_or(0),
         };
-        Ok(Read {
-            slice,
-            record_count,
-            has_more,
-            aborted_transactions,
-            high_watermark,
-            last_stable_offset,
-            log_start_offset,
-            log_end_offset,
-        })
+        Ok(Read { slice, record_count, has_more, aborted_transactions, log_end_offset, ..nothing })
     }
 
     /// The time of the first record at or after `offset`, in milliseconds since 1970; `None` if there is no such record,

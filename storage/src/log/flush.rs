@@ -30,6 +30,9 @@ use crate::shortage::Shortage;
 /// log that a recovery walks, whatever the size of a segment.
 const SNAPSHOT_EVERY_BYTES: u64 = 64 << 20;
 
+/// The size up to which a log is read with one call, and needs no index: the default of `index.interval.bytes`.
+const TINY_BYTES: u32 = 4096;
+
 /// A log that is durable once its file system has been synced; see [`Log::begin_flush`].
 #[derive(Debug)]
 pub struct PendingFlush(Round);
@@ -97,7 +100,7 @@ impl Log {
         self.begin_close_with(true)
     }
 
-    /// The same, but a log that is shorter than one index interval gets no index files. They would be half of the files
+    /// The same, but a tiny log gets no index files. They would be half of the files
     /// that its close creates, and a start reads all of such a log anyway.
     pub(crate) fn begin_close_sparingly(&self) -> Result<Option<PendingFlush>, StorageError> {
         self.begin_close_with(false)
@@ -132,11 +135,8 @@ impl Log {
         // An earlier attempt may have written files that it could not sync.
         let is_repeated = std::mem::replace(&mut state.closed, true);
         let super::state::State { active, sealed, dir, producers, epochs, log_end, .. } = &mut *state;
-        if always_index
-            || !sealed.is_empty()
-            || active.offset_index.tail.len() > 0
-            || active.transaction_index.is_some()
-        {
+        let is_tiny = sealed.is_empty() && active.size <= TINY_BYTES && active.offset_index.tail.len() == 0;
+        if always_index || !is_tiny || active.transaction_index.is_some() {
             active.complete_indexes(dir).map_err(|error| self.fail("index write", error))?;
         }
         producers.set_end_offset(*log_end);

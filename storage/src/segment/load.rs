@@ -236,7 +236,7 @@ struct Walk<'a> {
 impl Walk<'_> {
     /// Walks the batches. Returns the position at which the whole ones end.
     fn run(&mut self, from: u32, size: u32, visit: &mut Visit<'_>) -> Result<u32, SegmentLoadError> {
-        let mut buffer = vec![0; LONG_WALK_BYTES.min((size as usize).max(2 * BatchHeader::LEN))];
+        let mut buffer = walk_buffer(size);
         let mut scanner = BatchScanner::new(self.file, from, size, &mut buffer);
         // The walk takes in each batch only after it has found the next one, because the last batch must be checked
         // before it counts.
@@ -293,6 +293,11 @@ impl Walk<'_> {
     }
 }
 
+/// A buffer for a walk over a segment of this size.
+fn walk_buffer(size: u32) -> Vec<u8> {
+    vec![0; LONG_WALK_BYTES.min((size as usize).max(2 * BatchHeader::LEN))]
+}
+
 /// Visits the batches of a whole segment whose last offset is at or above `from`. Stops without an error at an invalid
 /// batch, which the segment's readers report.
 pub(crate) fn visit_batches(
@@ -301,7 +306,7 @@ pub(crate) fn visit_batches(
     from: Offset,
     visit: &mut Visit<'_>,
 ) -> Result<(), SegmentLoadError> {
-    let mut buffer = vec![0; LONG_WALK_BYTES];
+    let mut buffer = walk_buffer(size);
     let mut scanner = BatchScanner::new(file, 0, size, &mut buffer);
     loop {
         match scanner.next() {

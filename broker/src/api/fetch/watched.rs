@@ -52,10 +52,10 @@ impl Watched {
         until
     }
 
-    /// Notes that the request of this epoch was answered in a session. Returns `None` if the watch is of no further use.
+    /// Notes that the request of this epoch was answered in a session. Returns `None` if the watch may not be kept.
     pub(super) fn after(mut self: Box<Self>, session: Option<(i32, i32)>) -> Option<Box<Self>> {
         self.next_request = session.map(|(id, epoch)| (id, epoch.wrapping_add(1)));
-        (!self.watch.is_full()).then_some(self)
+        self.watch.may_be_kept().then_some(self)
     }
 
     /// Watches these partitions too. A new one counts as notified: it may have changed since it was read.

@@ -3,10 +3,14 @@
 //! A client that writes a request in many small pieces would wake the thread for each: librdkafka over TLS does so for
 //! every record. The mark is never above the bytes that the request lacks, so it delays no request. The kernel checks a
 //! new mark against the bytes that have arrived already, and reports the end of a stream whatever the mark.
+//!
+//! With Nagle's algorithm, such a client holds a piece back until the one before is acknowledged, and the kernel delays
+//! that by 40 ms in the hope of an answer. So the beginning of a request is acknowledged at once (`TCP_QUICKACK`).
 
 use std::ffi::c_int;
 use std::io;
 use std::os::fd::AsRawFd;
+use std::sync::LazyLock;
 
 use tokio::net::TcpStream;
 
@@ -15,6 +19,14 @@ const MIN_MARK_BYTES: usize = 4 * 1024;
 /// Well below the kernel's first receive buffer, which a higher mark would enlarge.
 const MAX_MARK_BYTES: usize = 32 * 1024;
 
+/// Before Linux 4.18, a lower mark did not report bytes that had arrived under the higher one.
+static IS_SUPPORTED: LazyLock<bool> = LazyLock::new(|| {
+    let name = rustix::system::uname();
+    let release = name.release().to_string_lossy();
+    let mut numbers = release.split(|it: char| !it.is_ascii_digit()).map(|number| number.parse::<u32>().ok());
+    (numbers.next().flatten(), numbers.next().flatten()) >= (Some(4), Some(18))
+});
+
 /// A socket's mark; `None` is the kernel's default of one byte.
 #[derive(Debug, Default)]
 pub(super) struct LowWater(Option<u16>);
@@ -22,8 +34,12 @@ pub(super) struct LowWater(Option<u16>);
 impl LowWater {
     /// Call this before each wait for input, with the number of bytes that are certain to come next.
     pub(super) fn wait_for(&mut self, stream: &TcpStream, missing_bytes: usize) -> io::Result<()> {
+        if missing_bytes > 0 {
+            // The sockets of clients inside this process are not TCP.
+            let _ = rustix::net::sockopt::set_tcp_quickack(stream, true);
+        }
         let mark = (missing_bytes >= MIN_MARK_BYTES).then(|| missing_bytes.min(MAX_MARK_BYTES) as u16);
-        if mark == self.0 {
+        if mark == self.0 || !*IS_SUPPORTED {
             return Ok(());
         }
         match set_mark(stream, mark.map_or(1, c_int::from)) {
@@ -59,11 +75,25 @@ mod tests {
         poll(&mut [PollFd::new(stream, PollFlags::IN)], Some(&Timespec::default())) == Ok(1)
     }
 
+    async fn connected() -> (TcpStream, TcpStream, LowWater) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        (client, listener.accept().await.unwrap().0, LowWater::default())
+    }
+
+    #[tokio::test]
+    async fn acknowledgements_are_delayed_only_between_requests() {
+        let (_client, stream, mut low_water) = connected().await;
+        rustix::net::sockopt::set_tcp_quickack(&stream, false).unwrap();
+        for (missing_bytes, is_quick) in [(0, false), (1, true)] {
+            low_water.wait_for(&stream, missing_bytes).unwrap();
+            assert_eq!(rustix::net::sockopt::tcp_quickack(&stream), Ok(is_quick));
+        }
+    }
+
     #[tokio::test]
     async fn bytes_below_the_mark_wake_nobody_until_it_is_lowered() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (stream, mut low_water) = (listener.accept().await.unwrap().0, LowWater::default());
+        let (mut client, stream, mut low_water) = connected().await;
         low_water.wait_for(&stream, 10_000).unwrap();
         client.write_all(&[0; 5000]).await.unwrap();
         assert!(!is_readable(&stream));

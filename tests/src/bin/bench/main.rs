@@ -57,8 +57,8 @@ fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         None => tempfile::Builder::new().prefix("weir-bench-").tempdir()?,
     };
     let mut sheet = Sheet::default();
-    if cfg!(debug_assertions) {
-        sheet.note("Clients and bare loops are from the build of the tests.".to_owned());
+    if env::current_exe()?.parent().is_some_and(|folder| folder.ends_with("debug")) {
+        sheet.note("Without --release, Weir's own code in clients and loops is slower than users get it.".to_owned());
     }
     let ran = scenario::run_all(&Bench { options, work_dir: work_dir.path() }, &mut sheet);
 

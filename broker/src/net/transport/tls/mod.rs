@@ -215,6 +215,7 @@ impl TlsTransport {
     /// Ends the sending, and discards input for a moment: closing a socket with unread input would destroy the last
     /// records in flight.
     pub(in crate::net) async fn linger(&mut self, max_bytes: usize) {
+        let _ = self.low_water.wait_for(&self.stream, 0);
         let _ = rustix::net::shutdown(&self.stream, rustix::net::Shutdown::Write);
         let mut discarded = 0;
         let _ = timeout(LINGER, async {

@@ -123,7 +123,7 @@ impl Run {
             add("consume.cpu", run.cpu_seconds_per_gb());
             add("consume.rate", run.megabytes_per_second());
             add("consume.client", run.client_cpu_seconds * 1e9 / run.bytes as f64);
-            if is_measured && self.setup == Setup::Plain && self.shape.name == Name::Large {
+            if is_measured && self.setup == Setup::Plain && self.shape.name == Name::Lz4 {
                 add("consume.default", self.consume(site, &topic, &[(QUEUE_BACKOFF, "1000")])?.megabytes_per_second());
             }
         }
