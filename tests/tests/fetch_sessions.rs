@@ -153,7 +153,7 @@ fn a_connection_without_a_session_watches_the_partitions_of_its_last_fetch_until
     let mut wire = ground.wire();
     for (asked, written) in [(0..10, 7), (8..12, 11), (12..13, 12)] {
         let request = ground.request((0, NO_SESSION_EPOCH), asked.clone().map(|index| (index, 0)));
-        assert_eq!(with_records(&wire.call(&request.clone().with_max_wait_ms(1), VERSION).unwrap()), []);
+        assert_eq!(with_records(&wire.call(&request.clone().with_max_wait_ms(1), VERSION).unwrap()), [0; 0]);
         assert_eq!(watched(), asked.len() as f64);
         wire.send(&request, VERSION).unwrap();
         ground.write(written);

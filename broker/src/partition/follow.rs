@@ -149,6 +149,7 @@ impl Partition {
             if start > log.log_start_offset() && log.advance_log_start_offset(start).is_ok() {
                 // The leader learns the new start once it is on disk: a DeleteRecords request may wait for it.
                 self.local.logs.keep_log_start(log, |_| {});
+                self.local.committed().notify(&self.key());
             }
             Ok(appended)
         })

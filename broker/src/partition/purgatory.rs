@@ -58,8 +58,10 @@ pub struct Purgatory<K> {
 struct Shard<K> {
     /// Number of registrations in `parked`, which `notify` reads without the lock.
     count: AtomicUsize,
-    parked: Mutex<HashMap<K, Slab<Arc<Sleeper<K>>>, ahash::RandomState>>,
+    parked: Mutex<HashMap<K, Sleepers<K>, ahash::RandomState>>,
 }
+
+type Sleepers<K> = Slab<Arc<Sleeper<K>>>;
 
 /// The part of a watch that notifiers use.
 #[derive(Debug)]

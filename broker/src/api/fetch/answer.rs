@@ -72,7 +72,7 @@ fn with_results(
     let may_rest = params.by_id && !params.is_called(call);
     for (wanted, result) in plan.partitions.iter().zip(results.partitions) {
         if let Some(session) = &mut session {
-            if may_rest && result.is_at_end(wanted, params) {
+            if may_rest && result.may_rest(wanted, params) {
                 session.rest(wanted);
             }
             if !session.must_answer(wanted, result.session_answer()) && plan.incremental.is_some() {

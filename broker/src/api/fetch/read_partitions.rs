@@ -85,6 +85,18 @@ impl PartitionResult {
         wanted.fetch_offset >= end && read.slice.is_none() && params.takes_records(wanted)
     }
 
+    /// Whether later requests of a session may leave the partition out. Each fetch of a follower that is out of sync may
+    /// be the one that brings it back.
+    pub(super) fn may_rest(&self, wanted: &FetchPartition, params: &FetchParams) -> bool {
+        self.is_at_end(wanted, params)
+            && match (self, &params.requester) {
+                (PartitionResult::Read(partition, _), Requester::Follower { broker, .. }) => {
+                    partition.registration().isr.contains(broker)
+                }
+                _ => true,
+            }
+    }
+
     /// The part of the result that a session remembers.
     pub(super) fn session_answer(&self) -> PartitionAnswer {
         let (high_watermark, log_start_offset) = match self {

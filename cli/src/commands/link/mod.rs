@@ -13,6 +13,7 @@ mod shown;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use weir_admin::brokers::Unanswered;
+use weir_admin::finding::counted;
 use weir_admin::links;
 use weir_client::Client;
 use weir_insight::links::{LinkAnswer, LinkRequest};
@@ -131,7 +132,7 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
             match change(&cluster.connect().await?, &request).await {
                 Ok(topics) if topics.is_empty() => output::done(format, &format!("deleted link {name}")),
                 Ok(topics) => {
-                    output::done(format, &format!("deleted link {name}, and {}", shown::counted(topics.len(), "topic")))
+                    output::done(format, &format!("deleted link {name}, and {}", counted(topics.len(), "topic")))
                 }
                 Err(error) if if_exists && error.code() == Some(ErrorCode::ResourceNotFound) => {
                     output::done(format, &format!("link {name} does not exist"))

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use weir_admin::finding::counted;
 use weir_admin::text::quantity::rough_duration;
 use weir_insight::links::{CopyState, LinkDescription, LinkState, Promotion, Remark};
 
@@ -10,10 +11,6 @@ use crate::terminal::heading;
 
 const PROBLEMS: &str = "Problems";
 const LEFT_BEHIND: &str = "Does not come along";
-
-pub(super) fn counted(count: usize, thing: &str) -> String {
-    format!("{count} {thing}{}", if count == 1 { "" } else { "s" })
-}
 
 pub(super) fn list(links: &[LinkDescription]) -> String {
     let row = |link: &LinkDescription| {
