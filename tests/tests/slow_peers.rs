@@ -177,8 +177,9 @@ fn writers_that_claim_much_and_send_little_get_memory_for_what_they_sent() {
     let mut slow: Vec<_> = (0..WRITERS).map(|_| ground.connect()).collect();
     for stream in &mut slow {
         stream.set_nodelay(true).expect("small packets");
-        stream.write_all(&100_000_000_u32.to_be_bytes()).expect("claimed");
+        stream.write_all(&[&100_000_000_u32.to_be_bytes()[..], &[0; PIECES]].concat()).expect("claimed");
     }
+    // These stay in the socket until more follow, unless the kernel has no low-water mark.
     for _ in 0..PIECES {
         slow.iter_mut().for_each(|stream| stream.write_all(&[0]).expect("one byte"));
         ground.others_are_served();
