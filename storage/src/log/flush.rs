@@ -100,8 +100,8 @@ impl Log {
         self.begin_close_with(true)
     }
 
-    /// The same, but a tiny log gets no index files. They would be half of the files
-    /// that its close creates, and a start reads all of such a log anyway.
+    /// The same, but a tiny log gets no index files. They would be half of the files that its close creates, and a start
+    /// reads all of such a log anyway.
     pub(crate) fn begin_close_sparingly(&self) -> Result<Option<PendingFlush>, StorageError> {
         self.begin_close_with(false)
     }

@@ -37,6 +37,11 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     run(&Options::parse())
 }
 
+/// Whether this program is from a release build, and not from the tests' build with its own crate optimised.
+fn is_release() -> std::io::Result<bool> {
+    Ok(!env::current_exe()?.parent().is_some_and(|folder| folder.ends_with("debug")))
+}
+
 fn run_child(role: &str, task: &str) -> Result<(), Box<dyn Error>> {
     match role {
         loops::SERVE => loops::serve(task),
@@ -57,7 +62,7 @@ fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         None => tempfile::Builder::new().prefix("weir-bench-").tempdir()?,
     };
     let mut sheet = Sheet::default();
-    if env::current_exe()?.parent().is_some_and(|folder| folder.ends_with("debug")) {
+    if !is_release()? {
         sheet.note("Without --release, Weir's own code in clients and loops is slower than users get it.".to_owned());
     }
     let ran = scenario::run_all(&Bench { options, work_dir: work_dir.path() }, &mut sheet);

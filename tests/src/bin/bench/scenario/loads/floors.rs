@@ -28,7 +28,8 @@ pub(super) fn add(bench: &Bench<'_>, run: &Run, stored_bytes: u64, sheet: &mut S
     let mut add = |figure, sample| sheet.add(&run.key(figure), Measured::Loop, sample);
     match (run.setup, run.shape.name, traffic.per_second) {
         (Setup::Plain, Name::Large, _) => add("cpu", receive()?),
-        (Setup::Plain, Name::Lz4, _) => add("cpu", per_gb(Loop::Decompress { total_bytes })?),
+        // In the tests' build, the library decompresses too slowly to be a minimum.
+        (Setup::Plain, Name::Lz4, _) if crate::is_release()? => add("cpu", per_gb(Loop::Decompress { total_bytes })?),
         (Setup::Plain, Name::OneByOne, Some(records_per_second)) => {
             let (record_bytes, seconds) = (traffic.values.size(), traffic.records.div_ceil(records_per_second));
             let run = loops::run(Loop::Poll { record_bytes, records_per_second, seconds }, bench.work_dir)?;
