@@ -26,7 +26,7 @@ pub(crate) enum Name {
     MostlyIdle,
 }
 
-/// What the clients of a load do.
+/// The producers, records and readers of a load.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Traffic {
     pub(crate) partitions: u32,

@@ -9,7 +9,7 @@ use super::sheet::number;
 #[derive(Debug)]
 pub(crate) struct Curve {
     pub(crate) key: &'static str,
-    /// What there is more and more of.
+    /// The label of the horizontal axis, such as "readers".
     pub(crate) of: &'static str,
     pub(crate) title: &'static str,
 }
