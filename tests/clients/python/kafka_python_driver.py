@@ -1,13 +1,16 @@
 """The clients suite's driver for kafka-python, which uses the client as applications do."""
 
 import sys
+import threading
+from collections.abc import Iterable
+from time import sleep
 
-from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
+from kafka import ConsumerRebalanceListener, KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import NewTopic
 from kafka.errors import KafkaConnectionError
 from kafka.structs import OffsetAndMetadata
 
-from outcome import BOOTSTRAP, SSL_BOOTSTRAP, SSL_CA, digest, line, of, until
+from outcome import BOOTSTRAP, PATIENCE_S, SSL_BOOTSTRAP, SSL_CA, digest, line, of, until
 
 TOPIC = "kafka-python-topic"
 
@@ -114,23 +117,56 @@ def positions():
     again.close()
 
 
-def groups():
-    members = [consumer(group_id="kafka-python-group", client_id=name, session_timeout_ms=6000, heartbeat_interval_ms=300) for name in "ab"]
+class Member(ConsumerRebalanceListener):
+    """A consumer with a thread of its own, whose polls last until records come.
 
-    def settle(live, sizes):
+    This client drops the result of a join that outlasts a poll, at Apache Kafka too. With short polls, a member can
+    stay without partitions, and two that take turns on one thread can rebalance for ever.
+    """
+
+    def __init__(self, name: str) -> None:
+        self.partitions: list[int] = []
+        self.is_leaving = False
+        self.thread = threading.Thread(target=self.run, args=[name], daemon=True)
+        self.thread.start()
+
+    def on_partitions_revoked(self, revoked: Iterable[TopicPartition]) -> None:
+        self.partitions = []
+
+    def on_partitions_assigned(self, assigned: Iterable[TopicPartition]) -> None:
+        self.partitions = sorted(partition.partition for partition in assigned)
+
+    def run(self, name: str) -> None:
+        client = consumer(group_id="kafka-python-group", client_id=name, session_timeout_ms=6000, heartbeat_interval_ms=300)
+        client.subscribe([TOPIC], listener=self)
+        while not self.is_leaving:
+            client.poll(PATIENCE_S * 1000)
+        client.close()
+
+    def leave(self) -> None:
+        self.is_leaving = True
+        # A record ends the poll.
+        client = producer()
+        for partition in range(3):
+            client.send(TOPIC, value=b"v", partition=partition).get(30)
+        client.close()
+        self.thread.join()
+
+
+def groups():
+    def settle(members, sizes):
         def step():
-            for member in live:
-                member.poll(300)
-            return sorted(len(member.assignment()) for member in live) == sizes
-        until(f"assignments of {sizes}", step)
-    members[0].subscribe([TOPIC])
-    settle(members[:1], [3])
-    members[1].subscribe([TOPIC])
-    settle(members, [1, 2])
-    line("group.two", [sorted(p.partition for p in member.assignment()) for member in members])
-    members[1].close()
-    settle(members[:1], [3])
-    members[0].close()
+            sleep(0.05)
+            assignments = [member.partitions for member in members]
+            return sorted(map(len, assignments)) == sizes and assignments
+        return until(f"assignments of {sizes}", step)
+    first = Member("a")
+    settle([first], [3])
+    second = Member("b")
+    line("group.two", settle([first, second], [1, 2]))
+    second.leave()
+    settle([first], [3])
+    first.leave()
     line("group", "settled")
 
 
