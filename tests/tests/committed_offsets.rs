@@ -6,6 +6,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes, BytesMut};
+use kafka_protocol::messages::FetchRequest;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use tempfile::TempDir;
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
@@ -15,7 +17,7 @@ use weir_protocol::messages::{
     ApiKey, Decodable, Encodable, FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetCommitResponse,
     OffsetFetchRequest, OffsetFetchResponse, RequestHeader, RequestKind, StrBytes,
 };
-use weir_tests::cluster::Cluster;
+use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire};
 
@@ -116,6 +118,66 @@ fn a_coordinator_that_may_have_been_replaced_tells_no_stable_offsets() {
     followers.into_iter().for_each(|follower| cluster.node(follower).thaw().expect("thawed"));
     await_coordinator(&mut wire, 5);
     assert_eq!(fetch(&mut wire, 5, &[topic_id]), [(topic_id, 5, ErrorCode::None)]);
+}
+
+/// The test plays the follower. Its first fetch after the roll call may have left before it, so only the second counts.
+#[test]
+fn a_follower_whose_partitions_rest_confirms_its_coordinator_with_two_fetches() {
+    const OFFSETS: &str = "__consumer_offsets";
+    const FETCH: i16 = 13;
+    let dir = TempDir::new().expect("a directory");
+    let settings = [
+        "broker.session.timeout.ms=60000",
+        "replica.lag.time.max.ms=60000",
+        "offsets.commit.timeout.ms=30000",
+        "min.insync.replicas=1",
+        "offsets.topic.num.partitions=1",
+        "offsets.topic.replication.factor=2",
+    ];
+    let roles = [Roles::Controller, Roles::Broker, Roles::Broker];
+    let nodes = NodeOptions::of(dir.path(), &roles, &settings.map(str::to_owned)).expect("free ports");
+    let cluster = Cluster::of(nodes).expect("the cluster starts");
+    let watch = cluster.watch();
+    let coordinator = watch.wait_for(PATIENCE, || watch.coordinator(&group_id(5))).expect("a coordinator");
+    let place = cluster.place_of(coordinator).expect("a node");
+    let (leader, follower) = (&cluster.nodes()[place], &cluster.nodes()[3 - place]);
+    let connect = || Wire::connect(&leader.options().bootstrap()).expect("connected");
+    let (mut wire, mut played) = (connect(), connect());
+    wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");
+    let topic_id = wire.topic_id(TOPIC).expect("an id");
+    await_coordinator(&mut wire, 5);
+    assert_eq!(commit(&mut wire, 5, &[(topic_id, 0)]), [(topic_id, vec![(0, ErrorCode::None)])]);
+    let leader_epoch = watch.partitions(OFFSETS).expect("its state")[0].leader_epoch;
+    follower.freeze().expect("frozen");
+
+    let end = played.fetch(OFFSETS, 0, 0, 1).expect("an answer").high_watermark;
+    let partition = FetchPartition::default().with_current_leader_epoch(leader_epoch).with_fetch_offset(end);
+    let topic = FetchTopic::default().with_topic_id(played.topic_id(OFFSETS).expect("an id"));
+    let mut request = FetchRequest::default().with_replica_id(follower.options().id.into()).with_max_wait_ms(30_000);
+    (request.session_epoch, request.topics) = (0, vec![topic.with_partitions(vec![partition])]);
+    let mut fetch_twice = || {
+        for _ in 0..2 {
+            let answer = played.call(&request, FETCH).expect("an answer");
+            let of_partitions = answer.responses.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code);
+            assert_eq!(of_partitions.chain([answer.error_code]).find(|code| *code != 0), None);
+            (request.session_id, request.session_epoch) = (answer.session_id, request.session_epoch + 1);
+            request.topics.clear();
+        }
+    };
+    let watched = || leader.metric("weir_purgatory_watched").expect("a metric");
+    for _ in 0..3 {
+        fetch_twice();
+        let before = watched();
+        thread::scope(|scope| {
+            let asking = scope.spawn(|| fetch(&mut wire, 5, &[topic_id]));
+            // The request waits for its roll call.
+            while watched() <= before && !asking.is_finished() {
+                thread::sleep(POLL);
+            }
+            fetch_twice();
+            assert_eq!(asking.join().expect("an answer"), [(topic_id, 5, ErrorCode::None)]);
+        });
+    }
 }
 
 fn connect_with_topic(weir: &Weir) -> (Wire, Uuid) {

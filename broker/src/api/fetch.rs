@@ -282,34 +282,46 @@ fn name_of(image: &weir_controller::image::MetadataImage, name: &str, by_id: boo
 mod tests {
     use weir_protocol::ids::TopicId;
 
+    use super::read_partitions::PartitionResult;
     use super::*;
+    use crate::partition::tests::world::World;
+
+    fn follower(id: i32) -> Requester {
+        Requester::Follower { broker: BrokerId(id), broker_epoch: BrokerEpoch(7), sent_after: RollCall::NONE }
+    }
+
+    fn params(requester: Requester) -> FetchParams {
+        FetchParams { requester, reader: Reader::Follower, min_bytes: 1, max_bytes: 1, by_id: true, accounts: None }
+    }
+
+    fn wanted(max_bytes: i32) -> FetchPartition {
+        FetchPartition {
+            topic: "".into(),
+            topic_id: TopicId::nil(),
+            partition: PartitionIndex(0),
+            current_leader_epoch: LeaderEpoch::NONE,
+            fetch_offset: Offset(0),
+            last_fetched_epoch: LeaderEpoch::NONE,
+            log_start_offset: Offset(0),
+            max_bytes,
+        }
+    }
 
     #[test]
     fn only_a_follower_that_says_so_takes_no_records() {
-        let takes_records = |requester, max_bytes| {
-            let params = FetchParams {
-                requester,
-                reader: Reader::Follower,
-                min_bytes: 1,
-                max_bytes: 1,
-                by_id: true,
-                accounts: None,
-            };
-            params.takes_records(&FetchPartition {
-                topic: "".into(),
-                topic_id: TopicId::nil(),
-                partition: PartitionIndex(0),
-                current_leader_epoch: LeaderEpoch::NONE,
-                fetch_offset: Offset(0),
-                last_fetched_epoch: LeaderEpoch::NONE,
-                log_start_offset: Offset(0),
-                max_bytes,
-            })
-        };
-        let follower =
-            || Requester::Follower { broker: BrokerId(2), broker_epoch: BrokerEpoch(7), sent_after: RollCall::NONE };
-        assert!(!takes_records(follower(), NO_RECORDS));
-        assert!(takes_records(follower(), 0), "replica.fetch.max.bytes may be 0");
+        let takes_records = |requester, max_bytes| params(requester).takes_records(&wanted(max_bytes));
+        assert!(!takes_records(follower(2), NO_RECORDS));
+        assert!(takes_records(follower(2), 0), "replica.fetch.max.bytes may be 0");
         assert!(takes_records(Requester::Consumer { rack: String::new() }, NO_RECORDS));
+    }
+
+    #[test]
+    fn a_partition_rests_only_for_a_follower_that_is_in_sync() {
+        let mut world = World::new();
+        world.set_isr(&[1, 2]);
+        let leader = world.partition(1);
+        let read = leader.read(Offset(0), LeaderEpoch::NONE, Reader::Follower, 1, true).unwrap();
+        let result = PartitionResult::Read(leader, read);
+        assert_eq!([2, 3].map(|id| result.may_rest(&wanted(1), &params(follower(id)))), [true, false]);
     }
 }

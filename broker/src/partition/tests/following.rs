@@ -64,6 +64,23 @@ fn a_follower_that_missed_what_was_deleted_meanwhile_starts_over() {
 }
 
 #[test]
+fn a_new_log_start_wakes_the_consumers_of_a_follower() {
+    let world = World::new();
+    world.produce(1, 3).unwrap();
+    for follower in [2, 3, 2, 3, 2] {
+        world.fetch(follower);
+    }
+    assert_eq!(world.high_watermark(2), 3);
+    let follower = world.partition(2);
+    let mut watch = follower.local.committed().watch_each();
+    watch.add([follower.key()]);
+    watch.take_notified();
+    world.partition(1).delete_records(Offset(3)).unwrap();
+    world.fetch(2);
+    assert!(watch.take_notified().contains(&follower.key()));
+}
+
+#[test]
 fn a_new_replica_takes_a_log_whose_start_lies_within_a_batch() {
     let mut world = World::new();
     world.set_isr(&[1, 2]);
