@@ -28,5 +28,5 @@ pub(super) static KEYS: &[Definition] = &[
     key("encryption.key.file", String, None, ReadOnly,
         "File with the master keys that encrypt logs, metadata and objects: 32 bytes in base64 a line, the current key first."),
     key("secrets.key.file", String, None, ReadOnly,
-        "File with the key that encrypts access keys, and passwords that are set while a broker runs: 32 bytes in base64, the same on all nodes."),
+        "File with the key that encrypts stored access keys, passwords and secrets, and signs console sessions: 32 bytes in base64, the same on all nodes."),
 ];

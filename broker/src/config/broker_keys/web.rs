@@ -32,7 +32,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("web.host.names", List, Some(""), ReadOnly,
         "Further host names by which clients without a login may reach web.listener; * allows any."),
     key("web.listener", String, Some("127.0.0.1:9080"), ReadOnly,
-        "Address of the console, the schema registry and records over HTTP, as host:port; empty means none."),
+        "Address of the console, the schema registry, the catalog of tables and records over HTTP, as host:port; empty means none."),
     key("web.max.connections", Int(1, MAX_INT), Some("4096"), ReadOnly,
         "Maximum number of connections to web.listener. A further one takes the place of the least active."),
     key("web.memory.bytes", Long(1_048_576, MAX_LONG), Some("268435456"), ReadOnly,
