@@ -91,19 +91,22 @@ pub enum CheckpointError {
 
 /// Reads a checkpoint file. A missing or empty file has no entries.
 pub fn read<T: CheckpointEntry>(path: &Path) -> Result<Vec<T>, CheckpointError> {
-    let bytes = if_there(fs::read(path)).map_err(|source| CheckpointError::Io { path: path.to_owned(), source })?;
-    bytes.map_or(Ok(Vec::new()), |bytes| decode(path, &bytes))
+    bytes_of(path)?.map_or(Ok(Vec::new()), |bytes| decode(path, &bytes))
 }
 
 /// Like [`read`], but fails if the file exists and is empty.
 pub(crate) fn read_unless_empty<T: CheckpointEntry>(path: &Path) -> Result<Vec<T>, CheckpointError> {
-    match if_there(fs::read(path)).map_err(|source| CheckpointError::Io { path: path.to_owned(), source })? {
+    match bytes_of(path)? {
         None => Ok(Vec::new()),
         Some(bytes) if bytes.is_empty() => {
             Err(CheckpointError::Malformed { path: path.to_owned(), line: 1, content: String::new() })
         }
         Some(bytes) => decode(path, &bytes),
     }
+}
+
+fn bytes_of(path: &Path) -> Result<Option<Vec<u8>>, CheckpointError> {
+    if_there(fs::read(path)).map_err(|source| CheckpointError::Io { path: path.to_owned(), source })
 }
 
 /// Replaces a checkpoint file, atomically and durably.

@@ -233,7 +233,8 @@ pub fn fetch_request(topic: &str, partition: i32, offset: i64, max_bytes: i32) -
         .with_topics(vec![topic])
 }
 
-fn topic_name(name: &str) -> TopicName {
+/// A topic's name as requests have it.
+pub fn topic_name(name: &str) -> TopicName {
     TopicName(StrBytes::from_string(name.to_owned()))
 }
 

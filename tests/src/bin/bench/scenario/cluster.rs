@@ -17,9 +17,6 @@ use weir_tests::usage;
 
 const NODES: usize = 3;
 const REPLICAS: i32 = 3;
-/// How many times each record is received and written, and how many times it is sent on to a follower.
-pub(super) const RECEIVED: f64 = 3.0;
-pub(super) const SENT: f64 = 2.0;
 /// Batch sizes with the keys of their figures.
 const BATCHES: [(u32, &str, &str); 2] =
     [(64 << 10, "cluster.64k.cpu", "cluster.64k.rate"), (16 << 10, "cluster.16k.cpu", "cluster.16k.rate")];
@@ -157,6 +154,18 @@ pub(super) fn create(cluster: &Cluster, topic: &str, partitions: i32) -> io::Res
 
 /// [`create`], with configs for the topic.
 pub(super) fn create_with(cluster: &Cluster, topic: &str, partitions: i32, configs: &[(&str, &str)]) -> io::Result<()> {
+    begin_to_create(cluster, topic, partitions, REPLICAS, configs)?;
+    cluster.watch().wait_until_whole(topic, PATIENCE)
+}
+
+/// Creates a topic, and does not wait for its replicas.
+pub(super) fn begin_to_create(
+    cluster: &Cluster,
+    topic: &str,
+    partitions: i32,
+    replicas: i32,
+    configs: &[(&str, &str)],
+) -> io::Result<()> {
     let load = weir_tests::load::Load {
         bootstrap: cluster.bootstrap(),
         topic: topic.to_owned(),
@@ -165,11 +174,15 @@ pub(super) fn create_with(cluster: &Cluster, topic: &str, partitions: i32, confi
         pace: None,
         settle: PATIENCE,
     };
-    load.create_topic(REPLICAS, configs).map_err(io::Error::other)?;
-    cluster.watch().wait_until_whole(topic, PATIENCE)
+    load.create_topic(replicas, configs).map_err(io::Error::other)
 }
 
-/// Measures the minimum for three nodes: each receives, checks and writes every record, and the leader sends it to two.
+/// The minimum for three nodes, from the costs of the loops: each node receives, checks and writes every record, and the
+/// leader sends it to two.
+pub(super) fn floor_of(receive: f64, send: f64) -> f64 {
+    3.0 * receive + 2.0 * send
+}
+
 fn add_floor(bench: &Bench<'_>, frame_bytes: usize, cpu: &str, sheet: &mut Sheet) -> io::Result<()> {
     let total_bytes = bench.options.throughput_bytes();
     let cost = |this| {
@@ -178,6 +191,6 @@ fn add_floor(bench: &Bench<'_>, frame_bytes: usize, cpu: &str, sheet: &mut Sheet
     };
     let receive = cost(Loop::Receive { frame_bytes, total_bytes })?;
     let send = cost(Loop::SendFile { piece_bytes: FETCH_BYTES, total_bytes })?;
-    sheet.add(cpu, Measured::Loop, RECEIVED * receive + SENT * send);
+    sheet.add(cpu, Measured::Loop, floor_of(receive, send));
     Ok(())
 }

@@ -7,8 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{ListOffsetsRequest, ProduceRequest, TopicName};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{ListOffsetsRequest, ProduceRequest};
 use rand::RngCore;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
@@ -18,7 +17,7 @@ use super::idle::ms;
 use crate::load::VALUE_BYTES;
 use crate::report::{Measured, Sheet};
 use crate::subject::Subject;
-use weir_tests::wire::Wire;
+use weir_tests::wire::{PRODUCE, Wire, topic_name};
 
 /// Partitions of each topic: few enough that one request can name them all.
 const A_TOPIC: u32 = 1000;
@@ -26,7 +25,6 @@ const A_TOPIC: u32 = 1000;
 const BATCH_BYTES: usize = 128 << 10;
 /// Partitions filled by one request: together a few megabytes.
 const A_REQUEST: u32 = 16;
-const PRODUCE: i16 = 9;
 const LIST_OFFSETS: i16 = 3;
 /// The timestamp that asks for the end of the log.
 const LATEST: i64 = -1;
@@ -93,13 +91,9 @@ fn fill(
         let name = format!("killed-{left}-");
         subject.create_topic(&name, now, &[("segment.bytes", &segment_bytes)])?;
         for first in (0..now).step_by(A_REQUEST as usize) {
-            let request = produce(&name, first..now.min(first + A_REQUEST), batch);
             for _ in 0..batches {
-                let response = wire.call(&request, PRODUCE)?;
-                let mut answers = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-                if let Some(refused) = answers.find(|answer| answer.error_code != 0) {
-                    return Err(io::Error::other(format!("produce was refused with error {}", refused.error_code)));
-                }
+                let partitions = (first..now.min(first + A_REQUEST)).map(|index| index as i32);
+                produce(&mut wire, &name, partitions, batch)?;
             }
         }
         topics.push((name, now));
@@ -108,10 +102,22 @@ fn fill(
     Ok(topics)
 }
 
-fn produce(topic: &str, partitions: std::ops::Range<u32>, batch: &Bytes) -> ProduceRequest {
-    let data = |index: u32| PartitionProduceData::default().with_index(index as i32).with_records(Some(batch.clone()));
-    let topic = TopicProduceData::default().with_name(name(topic)).with_partition_data(partitions.map(data).collect());
-    ProduceRequest::default().with_acks(-1).with_timeout_ms(TIMEOUT_MS).with_topic_data(vec![topic])
+/// Writes the batch to each of these partitions, with one request.
+pub(super) fn produce(
+    wire: &mut Wire,
+    topic: &str,
+    partitions: impl IntoIterator<Item = i32>,
+    batch: &Bytes,
+) -> io::Result<()> {
+    let data = |index| PartitionProduceData::default().with_index(index).with_records(Some(batch.clone()));
+    let data = partitions.into_iter().map(data).collect();
+    let topic = TopicProduceData::default().with_name(topic_name(topic)).with_partition_data(data);
+    let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(TIMEOUT_MS).with_topic_data(vec![topic]);
+    let response = wire.call(&request, PRODUCE)?;
+    match response.responses.iter().flat_map(|topic| &topic.partition_responses).find(|it| it.error_code != 0) {
+        Some(refused) => Err(io::Error::other(format!("produce was refused with error {}", refused.error_code))),
+        None => Ok(()),
+    }
 }
 
 /// Waits until every partition returns the end offset that was acknowledged. Any other end is an error at once: records
@@ -122,7 +128,7 @@ pub(super) fn wait_until_serving(wire: &mut Wire, topics: &[Filled], expected: i
         let partition =
             |index: u32| ListOffsetsPartition::default().with_partition_index(index as i32).with_timestamp(LATEST);
         let asked = ListOffsetsTopic::default()
-            .with_name(name(topic))
+            .with_name(topic_name(topic))
             .with_partitions((0..*partitions).map(partition).collect());
         let request = ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(vec![asked]);
         loop {
@@ -145,8 +151,4 @@ pub(super) fn wait_until_serving(wire: &mut Wire, topics: &[Filled], expected: i
         }
     }
     Ok(())
-}
-
-fn name(topic: &str) -> TopicName {
-    TopicName(StrBytes::from_string(topic.to_owned()))
 }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::super::cluster::{FETCH_BYTES, RECEIVED, SENT};
+use super::super::cluster::{FETCH_BYTES, floor_of};
 use super::{Bench, Run};
 use crate::load::shapes::{Name, Setup};
 use crate::loops::{self, Loop};
@@ -35,7 +35,7 @@ pub(super) fn add(bench: &Bench<'_>, run: &Run, stored_bytes: u64, sheet: &mut S
             let run = loops::run(Loop::Poll { record_bytes, records_per_second, seconds }, bench.work_dir)?;
             add("cpu", run.cpu_seconds * 100.0 / run.seconds);
         }
-        (Setup::Replicated, Name::Large, _) => add("cpu", RECEIVED * receive()? + SENT * send()?),
+        (Setup::Replicated, Name::Large, _) => add("cpu", floor_of(receive()?, send()?)),
         _ => {}
     }
     if run.setup == Setup::Plain && run.shape.consumed.is_some() {

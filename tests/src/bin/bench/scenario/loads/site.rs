@@ -8,18 +8,17 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{DeleteTopicsRequest, ProduceRequest, TopicName};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::DeleteTopicsRequest;
 use tempfile::TempDir;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 use weir_tests::certificates::Certificates;
 use weir_tests::cluster::{Cluster, NodeOptions};
+use weir_tests::ports;
 use weir_tests::usage::{self, CpuWatch};
-use weir_tests::wire::{PRODUCE, Wire};
-use weir_tests::{load as topics, ports};
+use weir_tests::wire::{Wire, topic_name};
 
+use super::super::{cluster, restart};
 use crate::load::shapes::Setup;
 use crate::load::{self, Load, LoadRun, Work};
 use crate::report::Measured;
@@ -80,20 +79,13 @@ impl Site {
     }
 
     fn begin_to_create(&self, topic: &str, partitions: u32) -> io::Result<()> {
-        let new = topics::Load {
-            bootstrap: self.cluster.bootstrap(),
-            topic: topic.to_owned(),
-            partitions: i32::try_from(partitions).map_err(io::Error::other)?,
-            producer: Vec::new(),
-            pace: None,
-            settle: PATIENCE,
-        };
-        new.create_topic(self.cluster.len() as i32, &[]).map_err(io::Error::other)
+        let partitions = i32::try_from(partitions).map_err(io::Error::other)?;
+        cluster::begin_to_create(&self.cluster, topic, partitions, self.cluster.len() as i32, &[])
     }
 
     /// Deletes a topic, so that the disk need not write it while the next one is measured.
     pub(crate) fn delete(&self, topic: &str) -> io::Result<()> {
-        let request = DeleteTopicsRequest::default().with_topic_names(vec![name(topic)]).with_timeout_ms(60_000);
+        let request = DeleteTopicsRequest::default().with_topic_names(vec![topic_name(topic)]).with_timeout_ms(60_000);
         Wire::connect(&self.cluster.nodes()[0].options().bootstrap())?.call(&request, DELETE_TOPICS).map(drop)
     }
 
@@ -116,19 +108,17 @@ impl Site {
         let (watch, batch) = (self.cluster.watch(), one_record(FIRST_PRODUCER_ID + self.idle_records)?);
         let wanted: u32 = self.idle.iter().map(|(_, partitions)| partitions).sum();
         watch.wait_for(PATIENCE, || {
-            let mut requests: BTreeMap<(i32, String), Vec<PartitionProduceData>> = BTreeMap::new();
+            let mut requests: BTreeMap<(i32, String), Vec<i32>> = BTreeMap::new();
             for (topic, partition) in watch.all_partitions()?.into_iter().filter(|(topic, _)| topic.starts_with(IDLE)) {
-                let data =
-                    PartitionProduceData::default().with_index(partition.partition).with_records(Some(batch.clone()));
-                requests.entry((partition.leader, topic)).or_default().push(data);
+                requests.entry((partition.leader, topic)).or_default().push(partition.partition);
             }
             if requests.values().map(Vec::len).sum::<usize>() < wanted as usize {
                 return Err(io::Error::other("partitions are missing"));
             }
             let brokers = watch.brokers()?;
-            requests.into_iter().try_for_each(|((leader, topic), data)| {
+            requests.into_iter().try_for_each(|((leader, topic), partitions)| {
                 let address = brokers.get(&leader).ok_or_else(|| io::Error::other("a partition has no leader"))?;
-                produce(address, TopicProduceData::default().with_name(name(&topic)).with_partition_data(data))
+                restart::produce(&mut Wire::connect(address)?, &topic, partitions, &batch)
             })
         })
     }
@@ -206,21 +196,8 @@ fn secure(node: &mut NodeOptions) -> io::Result<(String, Vec<(String, String)>)>
     Ok((address, settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into()))
 }
 
-fn produce(address: &str, data: TopicProduceData) -> io::Result<()> {
-    let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(10_000).with_topic_data(vec![data]);
-    let response = Wire::connect(address)?.call(&request, PRODUCE)?;
-    match response.responses.iter().flat_map(|topic| &topic.partition_responses).find(|it| it.error_code != 0) {
-        Some(refused) => Err(io::Error::other(format!("produce was refused with error {}", refused.error_code))),
-        None => Ok(()),
-    }
-}
-
 fn one_record(producer_id: i64) -> io::Result<Bytes> {
     let mut builder = BatchBuilder::new(Codec::None).producer(producer_id, 0, 0);
     builder.append(weir_coordinator::clock::now_ms(), None, Some(b"idle"), &[]).map_err(io::Error::other)?;
     Ok(builder.build().map_err(io::Error::other)?.freeze())
-}
-
-fn name(topic: &str) -> TopicName {
-    TopicName(StrBytes::from_string(topic.to_owned()))
 }
