@@ -169,7 +169,7 @@ pub(super) fn load(coordinator: &dyn Coordinator, partition: &Partition) {
     let loaded = match partition.log() {
         Ok(log) => coordinator.load(index, leader_epoch, &mut Chunks::new(log.clone())),
         // The replica downloads its backup, and has the shard loaded after that.
-        Err(_) if partition.awaits_bucket() => return,
+        Err(error) if error.is_awaiting_bucket() => return,
         // The partition's directory is not online: another replica should lead, if there is one.
         Err(_) if partition.awaited_directory().is_some() => return coordinator.unload(index, leader_epoch),
         Err(error) => coordinator.load(index, leader_epoch, &mut std::iter::once(Err(error.code.to_string()))),

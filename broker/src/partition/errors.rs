@@ -9,6 +9,7 @@ use weir_storage::producer_state::ProducerStateError;
 
 /// The code of [`AppendError::HeldBack`], which no other error of an append has. No client gets it.
 const HELD_BACK: ErrorCode = ErrorCode::PolicyViolation;
+const STARTS_FROM_BUCKET: &str = "the replica starts from the bucket";
 
 /// An error code, and a message where the protocol has room for one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +26,16 @@ impl PartitionError {
     /// An error code with a message.
     pub fn new(code: ErrorCode, message: impl fmt::Display) -> Self {
         Self { message: Some(message.to_string()), ..Self::from(code) }
+    }
+
+    /// The error of a replica that waits for its start from the bucket.
+    pub(super) fn awaiting_bucket() -> Self {
+        Self::new(ErrorCode::NotLeaderOrFollower, STARTS_FROM_BUCKET)
+    }
+
+    /// Whether it is that error. The partition cannot tell: its wait may be over by now.
+    pub(crate) fn is_awaiting_bucket(&self) -> bool {
+        self.message.as_deref() == Some(STARTS_FROM_BUCKET)
     }
 
     /// Whether an append has failed only because of its screen.

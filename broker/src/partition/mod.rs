@@ -253,7 +253,7 @@ impl Partition {
 
     fn available(&self, log: LogRef) -> Result<LogRef, PartitionError> {
         if self.tier.awaits_start() {
-            return Err(PartitionError::new(ErrorCode::NotLeaderOrFollower, "the replica starts from the bucket"));
+            return Err(PartitionError::awaiting_bucket());
         }
         available(log)
     }

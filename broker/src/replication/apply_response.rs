@@ -99,7 +99,7 @@ impl Fetcher {
             Ok(Done::AskForRange) => unfinished.out_of_range.push(key),
             // The metadata has changed the role, or is about to.
             Err(FollowError::Over) => drop(followed.state.on_failure(now_ms)),
-            Err(FollowError::Log(_)) if followed.partition.awaits_bucket() => drop(followed.state.on_failure(now_ms)),
+            Err(FollowError::Log(error)) if error.is_awaiting_bucket() => drop(followed.state.on_failure(now_ms)),
             // Storage has logged it. The next fetch asks for no records.
             Err(FollowError::Append(AppendError::DiskFull { .. })) => drop(followed.state.on_failure(now_ms)),
             // The fetcher of the lane that the partition has just left was quicker. The next fetch goes on at once.

@@ -30,7 +30,7 @@ pub(crate) fn work(tasks: &Receiver<FileTask>, workers: &Weak<LeaderWorkers>) {
                 // The controller may place the replica anew at any moment, so this is asked before and after.
                 let awaited = partition.awaited_directory();
                 if let Err(error) = partition.open() {
-                    if partition.is_gone() || partition.are_logs_closed() || partition.awaits_bucket() {
+                    if partition.is_gone() || partition.are_logs_closed() || error.is_awaiting_bucket() {
                         // The replica was removed, or a later start opens it: of the broker, or from the bucket.
                         continue;
                     }

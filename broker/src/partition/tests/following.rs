@@ -1,6 +1,7 @@
 //! How a follower handles a log that diverges from its leader's.
 
-use weir_protocol::ids::Offset;
+use weir_controller::record::{BucketPointer, PointerEnd, PointerStart};
+use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::world::*;
 use crate::partition::FollowError;
@@ -167,4 +168,19 @@ fn the_answer_of_a_second_fetcher_changes_nothing_once_the_log_ends_elsewhere() 
     follower.start_over(fetched_at(3), Offset(0)).unwrap();
     assert!(matches!(at(3), Err(FollowError::Overtaken)), "it would leave a gap");
     assert_eq!(world.log_end(2), 0);
+}
+
+#[test]
+fn a_wait_for_the_bucket_is_told_from_a_fault_also_once_it_is_over() {
+    let (world, epoch) = (World::new(), LeaderEpoch(0));
+    let follower = world.partition(2);
+    let pointer = BucketPointer {
+        start: PointerStart { offset: Offset(0), epoch, bytes: 0, oldest_ms: 0 },
+        end: PointerEnd { offset: Offset(7), epoch, bytes: 0, newest_ms: 0, manifest: None },
+    };
+    follower.set_pointer(Some(&pointer));
+    let refusal = follower.open().unwrap_err();
+    follower.start_from_bucket(Some((&pointer, Vec::new()))).unwrap();
+    assert_eq!(world.log_end(2), 7);
+    assert!(refusal.is_awaiting_bucket(), "{refusal:?}");
 }
