@@ -107,7 +107,7 @@ pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
             let has_turn = mode == Mode::Serverless || (nodes > 1) == life.is_multiple_of(2);
             let has_bucket = options.storage.as_ref().map_or(has_turn, |it| it == "bucket");
             let fits = |it: &Operation| {
-                let has_needs = (has_bucket || !it.needs_bucket) && !(options.keyed_only && it.needs_queue);
+                let has_needs = (has_bucket || !it.needs_bucket) && !(options.keyed_only && it.needs_loads);
                 it.least_nodes <= nodes && has_needs && it.mode.is_none_or(|it| it == mode)
             };
             let operations = OPERATIONS.iter().filter(|it| fits(it) && is_chosen(it.name)).collect();

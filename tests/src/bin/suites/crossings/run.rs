@@ -22,8 +22,10 @@ use crate::crossings::site::held;
 use crate::crossings::stage::{Mode, Stage, eventually, require};
 use crate::crossings::{PATIENCE, checks};
 
-/// How often an operation that has never taken effect is repeated after its round.
-const REPETITIONS_MAX: usize = 8;
+/// How long an operation is repeated. One attempt may take many seconds.
+const REPETITION_PATIENCE: Duration = PATIENCE.saturating_mul(2);
+/// The shortest time before an operation is repeated.
+const REPETITION_PAUSE: Duration = Duration::from_millis(200);
 
 /// The plan for one cluster.
 pub(crate) struct Run {
@@ -66,6 +68,8 @@ impl Run {
             let errors = play_until_effective(&stage, &starts, &mut without_effect);
             let played = round_began.elapsed();
             verdict.check("every operation ends well", &errors);
+            verdict
+                .check("every operation takes effect", &Vec::from_iter(without_effect.iter().map(|it| it.to_string())));
             checks::after_round(&stage, rounds, verdict);
             let lines = stage.journal.take();
             let (round, checked) = (
@@ -86,7 +90,6 @@ impl Run {
                 break;
             }
         }
-        verdict.check("every operation takes effect", &Vec::from_iter(without_effect.into_iter().map(str::to_owned)));
         checks::logs(&stage, verdict)?;
         for load in &stage.keyed {
             load.stop();
@@ -129,11 +132,11 @@ fn lose_and_restore(mut stage: Stage, delivered: Vec<Record>, verdict: &mut Verd
     tiering.lose_restore_and_inspect(&stage.addresses()?.join(","), lose, 4 - stage.sites.len(), inspect, verdict)
 }
 
-/// Plays a round. Others may keep an operation from taking effect, so it is repeated until it has done so once in the
-/// cluster's life. Returns the errors.
+/// Plays a round. Others may keep an operation from taking effect, also by what they have left behind. So it is repeated
+/// at the cluster's usual size, until it has taken effect once in the cluster's life. Returns the errors.
 fn play_until_effective(stage: &Stage, starts: &[Start], without_effect: &mut BTreeSet<&str>) -> Vec<String> {
-    let mut starts = starts.to_vec();
-    for _ in 0..=REPETITIONS_MAX {
+    let (mut starts, mut deadline) = (starts.to_vec(), None);
+    loop {
         let mut errors = Vec::new();
         for (start, outcome) in starts.iter().zip(play(stage, &starts)) {
             match outcome {
@@ -142,13 +145,18 @@ fn play_until_effective(stage: &Stage, starts: &[Start], without_effect: &mut BT
                 Err(error) => errors.push(format!("{start}: {error}")),
             }
         }
-        if !errors.is_empty() {
+        starts.retain(|start| without_effect.contains(start.operation.name));
+        if !errors.is_empty() || starts.is_empty() || deadline.is_some_and(|it| Instant::now() > it) {
             return errors;
         }
-        starts.retain(|start| without_effect.contains(start.operation.name));
-        starts.iter_mut().for_each(|start| (start.at, start.seed) = (start.at / 10, start.seed.wrapping_add(1)));
+        if let Err(error) = checks::size::come_to_rest(stage) {
+            return vec![error.to_string()];
+        }
+        deadline.get_or_insert(Instant::now() + REPETITION_PATIENCE);
+        for start in &mut starts {
+            (start.at, start.seed) = (REPETITION_PAUSE.max(start.at / 10), start.seed.wrapping_add(1));
+        }
     }
-    Vec::new()
 }
 
 /// Runs each operation at its time on a thread of its own, and waits for all.

@@ -20,9 +20,6 @@ use crate::crossings::deliveries::{Record, Target, rules};
 use crate::crossings::loads::PLAIN;
 use crate::crossings::stage::{Stage, eventually, require};
 
-/// The sequence of the records that are written after a restore.
-const RESTORED: u64 = u64::MAX;
-
 /// Judges the deliveries after the load has ended, and pauses them for the last backup. Returns the topic's records.
 pub(crate) fn at_end(stage: &Stage, verdict: &mut Verdict) -> Result<Vec<Record>, AnyError> {
     let (bootstrap, catalog) = (stage.bootstrap(), stage.registry.any_node());
@@ -52,9 +49,9 @@ pub(crate) fn after_restore(stage: &Stage, restored: &Cluster, mut written: Vec<
     let write = |partition| {
         let offset = eventually(PATIENCE, || {
             let mut wire = Wire::connect(&restored.watch().leader_address(PLAIN.name, partition)?)?;
-            health::write(&mut wire, partition, &RESTORED.to_be_bytes())
+            health::probe(&mut wire, partition)
         });
-        offset.map(|offset| written.push(((partition, offset), RESTORED)))
+        offset.map(|offset| written.push(((partition, offset), health::PROBE)))
     };
     let resumed = (0..PLAIN.partitions).try_for_each(write).and_then(|()| command_all(&restored.bootstrap(), "resume"));
     verdict.check("a restored cluster resumes its deliveries", &violations(resumed));

@@ -18,6 +18,8 @@ use crate::crossings::stage::{Stage, eventually, require};
 
 const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
 const FETCH_BYTES: i32 = 1_024;
+/// The sequence of the records that checks write. The load never reaches it.
+pub(super) const PROBE: u64 = u64::MAX;
 
 pub(super) fn check(stage: &Stage, verdict: &mut Verdict) {
     let health = stage.insist("health");
@@ -49,7 +51,7 @@ fn all_serve(stage: &Stage, first_ends: &mut HashMap<(String, i32), Option<i64>>
             let first_end = first_ends.entry(key.clone()).or_insert(Some(offsets.high_watermark)).unwrap_or_default();
             let mut wire = Wire::connect_within(&leader.address, ANSWER_PATIENCE)?;
             if topic == PLAIN.name && state.partition >= stage.plain_partitions {
-                write(&mut wire, state.partition, b"probe")?;
+                probe(&mut wire, state.partition)?;
             } else if [NOTES.name, SCHEMAS_TOPIC].contains(&topic.as_str()) {
                 stage.write_note()?;
             }
@@ -65,11 +67,11 @@ fn all_serve(stage: &Stage, first_ends: &mut HashMap<(String, i32), Option<i64>>
     require(failures.is_empty(), || failures.join("; "))
 }
 
-/// Writes a record to the plain topic, and returns its offset.
-pub(super) fn write(wire: &mut Wire, partition: i32, key: &[u8]) -> io::Result<i64> {
+/// Writes a record with the sequence [`PROBE`] to the plain topic, and returns its offset.
+pub(super) fn probe(wire: &mut Wire, partition: i32) -> io::Result<i64> {
     let now_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
-    let mut batch = BatchBuilder::new(Codec::None);
-    batch.append(now_ms, Some(key), Some(b"probe"), &[]).map_err(io::Error::other)?;
+    let (mut batch, sequence) = (BatchBuilder::new(Codec::None), PROBE.to_be_bytes());
+    batch.append(now_ms, Some(&sequence), Some(&sequence), &[]).map_err(io::Error::other)?;
     let answer = wire.produce(PLAIN.name, partition, batch.build().map_err(io::Error::other)?.freeze())?;
     require(answer.error_code == 0, || format!("a write is answered with error {}", answer.error_code))?;
     Ok(answer.base_offset)

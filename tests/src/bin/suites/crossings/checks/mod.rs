@@ -8,7 +8,7 @@ mod idle;
 pub(crate) mod links;
 mod replicas;
 mod schemas;
-mod size;
+pub(crate) mod size;
 
 use std::io;
 
@@ -28,8 +28,8 @@ const EXPECTED: [&str; 3] =
 
 /// Checks every rule.
 pub(crate) fn after_round(stage: &Stage, round: usize, verdict: &mut Verdict) {
-    if let Some(fleet) = &stage.fleet {
-        size::check(stage, fleet, verdict);
+    if stage.fleet.is_some() {
+        size::check(stage, verdict);
     }
     links::check(stage, verdict);
     health::check(stage, verdict);

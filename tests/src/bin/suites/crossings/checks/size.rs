@@ -11,10 +11,17 @@ use crate::crossings::PATIENCE;
 use crate::crossings::fleet::Fleet;
 use crate::crossings::stage::{Stage, eventually, require};
 
-pub(super) fn check(stage: &Stage, fleet: &Fleet, verdict: &mut Verdict) {
-    // A command that gave up during the round may have been carried out after the one that took it back.
-    let rest = stage.insist(&fleet.usual_bounds()).and_then(|()| eventually(PATIENCE, || is_at_rest(stage, fleet)));
+pub(super) fn check(stage: &Stage, verdict: &mut Verdict) {
+    let rest = come_to_rest(stage);
     verdict.check("the cluster ends with the brokers that it needs, and with no other disk", &violations(rest));
+}
+
+/// Waits for that size. Any other cluster has it at once.
+pub(crate) fn come_to_rest(stage: &Stage) -> io::Result<()> {
+    let Some(fleet) = &stage.fleet else { return Ok(()) };
+    // A command that gave up during the round may have been carried out after the one that took it back.
+    stage.insist(&fleet.usual_bounds())?;
+    eventually(PATIENCE, || is_at_rest(stage, fleet))
 }
 
 fn is_at_rest(stage: &Stage, fleet: &Fleet) -> io::Result<()> {

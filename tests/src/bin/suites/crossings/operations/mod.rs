@@ -46,8 +46,8 @@ pub(crate) struct Operation {
     pub(crate) times: usize,
     /// Whether the cluster must have a bucket.
     pub(crate) needs_bucket: bool,
-    /// Whether the queue load must run.
-    pub(crate) needs_queue: bool,
+    /// Whether it needs more than the keyed load: the queue, or records in the plain topic.
+    pub(crate) needs_loads: bool,
     /// The mode that the cluster must run in, if only one will do.
     pub(crate) mode: Option<Mode>,
     pub(crate) run: fn(&Stage, &mut StdRng) -> Outcome,
@@ -72,8 +72,8 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     fixed(row("move-dir-elsewhere", 3, 1, move_dir::redirected)),
     fixed(row("move-dir-overtaken", 1, 2, move_dir::overtaken)),
     row("move", 3, 3, move_replicas::repeated),
-    fixed(row("move-cancelled", 3, 1, move_replicas::cancelled)),
-    fixed(row("move-elsewhere", 3, 1, move_replicas::redirected)),
+    with_loads(fixed(row("move-cancelled", 3, 1, move_replicas::cancelled))),
+    with_loads(fixed(row("move-elsewhere", 3, 1, move_replicas::redirected))),
     fixed(row("move-away-and-back", 3, 1, move_replicas::away_and_back)),
     fixed(row("elect", 3, 2, move_replicas::elect)),
     row("drain", 1, 1, drain::taken_back),
@@ -93,10 +93,10 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     row("kill", 1, 1, kill::any_time),
     fixed(row("kill-in-last-step", 1, 1, kill::in_last_step)),
     row("read", 1, 8, read::leader),
-    with_queue("queue-create", 1, queues::create_again),
-    with_queue("queue-redrive", 3, queues::redrive),
-    with_queue("queue-setting", 3, queues::setting),
-    with_queue("share-refused", 2, queues::refused),
+    with_loads(row("queue-create", 1, 1, queues::create_again)),
+    with_loads(row("queue-redrive", 1, 3, queues::redrive)),
+    with_loads(row("queue-setting", 1, 3, queues::setting)),
+    with_loads(row("share-refused", 1, 2, queues::refused)),
     row("share-reset", 1, 1, share_groups::reset),
     row("share-delete-offsets", 1, 1, share_groups::delete_offsets),
     row("share-delete", 1, 1, share_groups::delete),
@@ -141,15 +141,15 @@ const fn row(
     times: usize,
     run: fn(&Stage, &mut StdRng) -> Outcome,
 ) -> Operation {
-    Operation { name, least_nodes, times, needs_bucket: false, needs_queue: false, mode: None, run }
+    Operation { name, least_nodes, times, needs_bucket: false, needs_loads: false, mode: None, run }
 }
 
 const fn with_bucket(name: &'static str, times: usize, run: fn(&Stage, &mut StdRng) -> Outcome) -> Operation {
     Operation { needs_bucket: true, ..row(name, 1, times, run) }
 }
 
-const fn with_queue(name: &'static str, times: usize, run: fn(&Stage, &mut StdRng) -> Outcome) -> Operation {
-    Operation { needs_queue: true, ..row(name, 1, times, run) }
+const fn with_loads(operation: Operation) -> Operation {
+    Operation { needs_loads: true, ..operation }
 }
 
 const fn serverless(name: &'static str, times: usize, run: fn(&Stage, &mut StdRng) -> Outcome) -> Operation {

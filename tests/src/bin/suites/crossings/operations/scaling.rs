@@ -24,12 +24,16 @@ pub(super) fn wide_topic(stage: &Stage, random: &mut StdRng) -> Outcome {
     const TOPIC: &str = "wide";
     let fleet = stage.fleet()?;
     let brokers = eventually(PATIENCE, || stage.watch.brokers())?.len();
-    let replicas = fleet.ceiling.min(brokers + 1);
+    let replicas = brokers + 1;
+    if replicas > fleet.ceiling {
+        // A topic on all brokers would keep the cluster at its ceiling, for the next attempt too.
+        return Ok(Effect::Missed);
+    }
     // A resize may lower the ceiling for a while.
     stage.insist(&format!("topic create {TOPIC} -p 1 -r {replicas} --if-not-exists"))?;
     linger(random, 2_000);
     stage.insist(&format!("topic delete {TOPIC} --if-exists --yes"))?;
-    effect(replicas > brokers)
+    Ok(Effect::Taken)
 }
 
 /// Drains an added broker, which the cluster then replaces, or interrupts the drain and takes it back.
