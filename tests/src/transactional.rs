@@ -80,7 +80,7 @@ impl Transactional {
             match ErrorCode::from_code(answer.error_code) {
                 ErrorCode::None => {
                     let (producer_id, epoch) = (answer.producer_id, answer.producer_epoch);
-                    let topic = TopicName(StrBytes::from_string(topic.to_owned()));
+                    let topic = wire::topic_name(topic);
                     return Ok(Self { wire, id, producer_id, epoch, protocol, topic, sequences: HashMap::new() });
                 }
                 code if code.is_retriable() && started.elapsed() < PATIENCE => thread::sleep(POLL),

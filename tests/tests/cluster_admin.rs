@@ -12,8 +12,8 @@ use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, ApiVersionsRequest, BrokerId, DescribeClusterRequest, DescribeQuorumRequest,
-    DescribeQuorumResponse, ListPartitionReassignmentsRequest, RemoveRaftVoterRequest, TopicName,
-    UnregisterBrokerRequest, UpdateFeaturesRequest,
+    DescribeQuorumResponse, ListPartitionReassignmentsRequest, RemoveRaftVoterRequest, UnregisterBrokerRequest,
+    UpdateFeaturesRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use serde_json::Value;
@@ -22,7 +22,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::paths;
 use weir_tests::weir::{Weir, WeirOptions};
-use weir_tests::wire::{NewTopic, Wire};
+use weir_tests::wire::{NewTopic, Wire, topic_name};
 
 /// How long a test waits for a condition, such as a complete quorum.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -36,7 +36,7 @@ fn describe(wire: &mut Wire) -> DescribeQuorumResponse {
 
 fn describe_at(wire: &mut Wire, version: i16) -> DescribeQuorumResponse {
     let topic = TopicData::default()
-        .with_topic_name(TopicName(StrBytes::from_static_str(METADATA_LOG)))
+        .with_topic_name(topic_name(METADATA_LOG))
         .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
     wire.call(&DescribeQuorumRequest::default().with_topics(vec![topic]), version).expect("an answer")
 }
@@ -59,9 +59,7 @@ fn the_quorum_is_described_at_every_version_and_a_lone_broker_is_not_forgotten_w
 fn reassign(wire: &mut Wire, topic: &str, replicas: Option<&[i32]>) -> i16 {
     let replicas = replicas.map(|ids| ids.iter().map(|id| BrokerId(*id)).collect());
     let partition = ReassignablePartition::default().with_partition_index(0).with_replicas(replicas);
-    let topic = ReassignableTopic::default()
-        .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
-        .with_partitions(vec![partition]);
+    let topic = ReassignableTopic::default().with_name(topic_name(topic)).with_partitions(vec![partition]);
     let request = AlterPartitionReassignmentsRequest::default().with_timeout_ms(30_000).with_topics(vec![topic]);
     let response = wire.call(&request, 1).expect("an answer");
     assert_eq!(response.error_code, 0);

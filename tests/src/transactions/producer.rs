@@ -23,8 +23,8 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::{BatchBuilder, Record};
 
 use super::history::{Partition, Value};
-use super::router::{Router, Target, first_error, topic_name};
-use crate::wire::produce_request;
+use super::router::{Router, Target, first_error};
+use crate::wire::{produce_request, topic_name};
 
 /// The timeout of every transaction: shorter than many faults.
 pub(super) const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(3);

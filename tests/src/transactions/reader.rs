@@ -18,9 +18,9 @@ use weir_client::visible;
 use weir_protocol::error_code::ErrorCode;
 
 use super::history::{Partition, Reading, Seen, Value};
-use super::router::{Router, Target, first_error, topic_name};
+use super::router::{Router, Target, first_error};
 use crate::load::{AnyError, Quiet, client};
-use crate::wire::{FETCH, fetch_request};
+use crate::wire::{FETCH, fetch_request, topic_name};
 
 /// Size of a fetch: small, so that answers often begin and end inside a transaction.
 const FETCH_BYTES: i32 = 4_096;

@@ -8,12 +8,12 @@ use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use kafka_protocol::messages::{FindCoordinatorRequest, TopicName};
+use kafka_protocol::messages::FindCoordinatorRequest;
 use kafka_protocol::protocol::{Request, StrBytes};
 use weir_protocol::error_code::ErrorCode;
 
 use super::history::Partition;
-use crate::wire::Wire;
+use crate::wire::{Wire, topic_name};
 
 /// How long a connection or an answer may take.
 const ANSWER_PATIENCE: Duration = Duration::from_millis(1_500);
@@ -45,10 +45,6 @@ pub(crate) struct Router {
     pub(super) sent: u64,
     /// Number of those that got no answer.
     pub(super) unanswered: u64,
-}
-
-pub(super) fn topic_name(topic: &'static str) -> TopicName {
-    TopicName(StrBytes::from_static_str(topic))
 }
 
 /// The first error among the codes of an answer.

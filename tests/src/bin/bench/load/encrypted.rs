@@ -9,14 +9,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
+use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{ProduceRequest, TopicName};
-use kafka_protocol::protocol::StrBytes;
 use tokio::task::JoinSet;
 use weir_client::{Address, Connection, TlsConfig};
 use weir_protocol::compression::Codec;
 use weir_protocol::records::{BatchBuilder, batches};
-use weir_tests::wire::{FETCH, fetch_request};
+use weir_tests::wire::{FETCH, fetch_request, topic_name};
 
 use super::{Both, Load, LoadRun, VALUE_BYTES, values};
 
@@ -129,8 +128,6 @@ fn batch(batch_bytes: u32) -> Result<(Bytes, u64), Box<dyn Error>> {
 
 fn request(topic: &str, partition: i32, batch: &Bytes) -> ProduceRequest {
     let data = PartitionProduceData::default().with_index(partition).with_records(Some(batch.clone()));
-    let topic = TopicProduceData::default()
-        .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
-        .with_partition_data(vec![data]);
+    let topic = TopicProduceData::default().with_name(topic_name(topic)).with_partition_data(vec![data]);
     ProduceRequest::default().with_acks(-1).with_timeout_ms(TIMEOUT_MS).with_topic_data(vec![topic])
 }
