@@ -24,10 +24,10 @@ use line_limit::LineLimits;
 
 /// The environment variable that filters the log.
 pub const FILTER_VARIABLE: &str = "WEIR_LOG";
-/// The default filter. Two of openraft's modules are off, because they log errors that the caller gets as well, in
-/// ordinary situations: a call reaches a node that is stopping, or a new leader refuses a membership change until it
-/// has committed the previous one.
-const FILTER: &str = "info,openraft=error,openraft::raft::raft_inner=off,openraft::raft::api::management=off";
+/// The default filter. Two parts of openraft are off, because they log errors in ordinary situations: a call or the
+/// answer to a heartbeat reaches a node that is stopping, or a new leader refuses a membership change until it has
+/// committed the previous one. A caller gets those errors as well.
+const FILTER: &str = "info,openraft=error,openraft::raft=off,openraft::core::heartbeat=off";
 
 /// Number of lines that the limits have omitted since the process began.
 static LINES_LEFT_OUT: AtomicU64 = AtomicU64::new(0);

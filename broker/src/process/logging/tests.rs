@@ -20,9 +20,13 @@ impl Write for Sink {
 
 /// The lines that `work` logs.
 fn logged(format: LogFormat, work: impl FnOnce()) -> Vec<String> {
+    filtered("debug", format, work)
+}
+
+fn filtered(filter: &str, format: LogFormat, work: impl FnOnce()) -> Vec<String> {
     let sink = Sink::default();
     let writer = sink.clone();
-    let dispatch = dispatch(format, EnvFilter::new("debug"), false, move || writer.clone());
+    let dispatch = dispatch(format, EnvFilter::new(filter), false, move || writer.clone());
     tracing::dispatcher::with_default(&dispatch, work);
     let text = String::from_utf8(sink.0.lock().clone()).unwrap();
     text.lines().map(str::to_owned).collect()
@@ -52,6 +56,17 @@ fn one_place_does_not_use_up_anothers_lines() {
         tracing::error!("log directory goes offline");
     });
     assert!(lines.last().unwrap().contains("log directory goes offline"));
+}
+
+#[test]
+fn openraft_reports_its_faults_and_not_an_ordinary_stop() {
+    let lines = filtered(FILTER, LogFormat::Text, || {
+        tracing::error!(target: "openraft::core::heartbeat::worker", "the core has stopped");
+        tracing::error!(target: "openraft::raft", "the core has stopped");
+        tracing::error!(target: "openraft::raft::stream_append", "the core has stopped");
+        tracing::error!(target: "openraft::core::raft_core", "the disk has failed");
+    });
+    assert!(matches!(&lines[..], [line] if line.contains("the disk has failed")), "{lines:?}");
 }
 
 #[test]
