@@ -185,6 +185,17 @@ fn added_processes_outlive_one_of_three_nodes_are_restarted_afterwards_and_end_w
 }
 
 #[test]
+fn an_added_broker_is_restarted_although_its_starter_died_before_it_wrote_the_process_id() {
+    let dir = TempDir::new().unwrap();
+    let (mut cluster, scaling, starter) = three_nodes_and_an_added_broker(&dir);
+    let first = scaling.pids()[&5000];
+    std::fs::write(scaling.folders()[&5000].join("lock"), "").unwrap();
+    cluster.node(starter).kill().unwrap();
+    cluster.node(starter).start(PATIENCE).unwrap();
+    wait_until("the added broker is restarted", || scaling.pids().get(&5000).is_some_and(|pid| *pid != first));
+}
+
+#[test]
 fn health_names_an_added_broker_until_it_is_restarted_with_the_present_settings() {
     let dir = TempDir::new().unwrap();
     let (mut cluster, scaling, starter) = three_nodes_and_an_added_broker(&dir);

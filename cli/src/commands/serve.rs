@@ -22,7 +22,7 @@ use weir_services::Services;
 use crate::input::help::examples;
 use crate::node::{NodeOptions, data_owner, taken_port};
 use crate::process::hangup::Hangup;
-use crate::process::orphans;
+use crate::process::{keepers, orphans};
 use crate::terminal;
 
 /// The source of this module's lines in the log. Operators filter by it, so it does not follow the module's path.
@@ -58,7 +58,7 @@ pub(crate) struct Arguments {
     /// Stop when the standard input ends: the process that started this one has gone.
     #[arg(long, hide = true)]
     until_input_ends: bool,
-    /// Stop when no other process locks this file: all nodes that could start this one have gone.
+    /// After that, wait until no other process locks this file: all nodes that could start this one have gone.
     #[arg(long, hide = true, value_name = "FILE")]
     until_unlocked: Option<PathBuf>,
 }
@@ -118,11 +118,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     if arguments.until_input_ends || arguments.until_unlocked.is_some() {
         let (abandoned, locked) = (abandoned.clone(), arguments.until_unlocked.clone());
         std::thread::spawn(move || {
-            // What cannot be waited for has ended too.
-            let _ = match locked {
-                Some(path) => std::fs::File::open(path).and_then(|file| file.lock()),
-                None => std::io::copy(&mut std::io::stdin(), &mut std::io::sink()).map(drop),
-            };
+            keepers::wait_for_their_end(locked.as_deref());
             abandoned.notify_one();
         });
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod hangup;
 pub(crate) mod interrupted;
+pub(crate) mod keepers;
 pub(crate) mod orphans;
 
 use std::thread::{self, JoinHandle};

@@ -113,6 +113,7 @@ impl Processes {
         let id = child.id();
         self.children.lock().insert(order.broker, (child, starter));
         tracing::info!(broker = %order.broker, pid = id, folder = %folder.display(), "a broker was started");
+        // If this node dies first, the process writes the id itself when its input ends.
         write!(lock, "{id}")?;
         Ok(last_words)
     }
