@@ -1,7 +1,7 @@
 //! A client's view of a cluster: which broker to ask, over which connection, and when to ask again.
 //!
-//! Keeps one connection to each broker that was asked, and a metadata snapshot that is replaced once it is too old or
-//! names a wrong leader. Interprets no API except Metadata and FindCoordinator.
+//! Keeps one connection to each broker that was asked, and a metadata snapshot that is replaced once it is too old, or
+//! names a wrong leader or address. Interprets no API except Metadata and FindCoordinator.
 
 mod coordinators;
 pub(crate) mod metadata;
@@ -19,7 +19,7 @@ use weir_protocol::messages::{
 use crate::cluster::metadata::{Metadata, PartitionMetadata, TopicMetadata};
 use crate::connection::retry::{Attempt, Failures};
 use crate::{Address, ClientConfig, ClientError, Connection};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -51,12 +51,14 @@ struct Inner {
     known: Mutex<Known>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Known {
     metadata: Arc<Metadata>,
     /// Time of each topic's last metadata; absent once that metadata has proved wrong.
     topics_at: HashMap<Arc<str>, Instant>,
     coordinators: HashMap<(CoordinatorKind, String), BrokerId>,
+    /// Brokers that could not be reached since the last metadata. They may be back at another address.
+    unreached: HashSet<BrokerId>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -67,8 +69,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Client {
     /// A client that dials no broker until its first request.
     pub fn new(config: ClientConfig) -> Self {
-        let known = Known { metadata: Arc::default(), topics_at: HashMap::new(), coordinators: HashMap::new() };
-        Self { inner: Arc::new(Inner { config, connections: Mutex::default(), known: Mutex::new(known) }) }
+        Self { inner: Arc::new(Inner { config, connections: Mutex::default(), known: Mutex::default() }) }
     }
 
     /// Asks the bootstrap list, in order, for the cluster's brokers.
@@ -113,6 +114,7 @@ impl Client {
             let asked = topics.is_none_or(|names| names.contains(&&**name));
             (asked && topic.error.is_none()).then(|| (name.clone(), now))
         }));
+        known.unreached.clear();
         known.metadata = Arc::new(metadata);
         Ok(known.metadata.clone())
     }
@@ -176,6 +178,10 @@ impl Client {
 
     /// The connection to `broker`, dialled and negotiated if it is not open.
     pub async fn connection(&self, broker: BrokerId) -> Result<Connection, ClientError> {
+        if lock(&self.inner.known).unreached.remove(&broker) {
+            // Without an answer the old address is the best there is.
+            let _ = self.refresh(Some(&[]), false).await;
+        }
         let address = match self.metadata().brokers.get(&broker) {
             Some(found) => found.address.clone(),
             None => match self.refresh(Some(&[]), false).await?.brokers.get(&broker) {
@@ -184,6 +190,9 @@ impl Client {
             },
         };
         let connected = self.connection_to(&address).await;
+        if connected.as_ref().is_err_and(ClientError::is_retriable) {
+            lock(&self.inner.known).unreached.insert(broker);
+        }
         connected.map_err(|error| self.explain_told_address(broker, address, error))
     }
 

@@ -47,6 +47,8 @@ pub(crate) struct State {
     pub coordinator_errors: VecDeque<ErrorCode>,
     /// Errors that the next OffsetFetch answers give for a group, in order.
     pub group_errors: HashMap<String, VecDeque<ErrorCode>>,
+    /// Addresses that the next Metadata answers give in place of the broker's, in order.
+    pub former_addresses: VecDeque<Address>,
     /// Partitions without a leader, by their index in any topic.
     pub leaderless: Vec<i32>,
     /// How many of the next requests of an API are carried out, but answered by closing the connection.
@@ -178,6 +180,7 @@ impl FakeBroker {
     }
 
     fn metadata(&self, request: MetadataRequest, version: i16) -> MetadataResponse {
+        let address = self.state().former_addresses.pop_front().unwrap_or_else(|| self.address.clone());
         let state = self.state();
         let names: Vec<String> = match request.topics {
             None => state.topics.keys().cloned().collect(),
@@ -201,8 +204,8 @@ impl FakeBroker {
         };
         let broker = MetadataResponseBroker::default()
             .with_node_id(1.into())
-            .with_host(StrBytes::from_string(self.address.host.clone()))
-            .with_port(self.address.port.into());
+            .with_host(StrBytes::from_string(address.host))
+            .with_port(address.port.into());
         let response = MetadataResponse::default()
             .with_brokers(vec![broker])
             .with_controller_id(1.into())

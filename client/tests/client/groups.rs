@@ -85,6 +85,18 @@ async fn a_group_whose_coordinator_never_answers_fails_after_some_attempts() {
 }
 
 #[tokio::test]
+async fn a_coordinator_that_is_back_at_another_address_is_found() {
+    let broker = FakeBroker::start().await;
+    let former = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    broker.state().former_addresses.push_back(former.into());
+    let client = Client::connect(broker.config()).await.unwrap();
+    let member = Membership::new(&client.dedicated(), "a", BTreeSet::new());
+    assert_eq!(member.committed(&orders([0])).await.unwrap(), committed());
+    let offsets = Admin::new(client).committed_offsets(&["a"]).await;
+    assert_eq!(offsets["a"].as_ref().unwrap(), &committed());
+}
+
+#[tokio::test]
 async fn a_deletion_whose_answer_was_lost_succeeds_when_its_repetition_finds_no_group() {
     let broker = FakeBroker::start().await;
     broker.state().groups.insert("a".to_owned());

@@ -131,7 +131,7 @@ impl LoadProducer {
             let partition = TopicPartition::new(&*self.load.topic, partition);
             let connected = self.client.retry(|_| async {
                 let (leader, _) = self.client.leader(&partition).await?;
-                self.client.connection(leader).await
+                self.client.connection(leader).await.inspect_err(|_| self.client.invalidate(&partition.topic))
             });
             connected.await.map_err(Arc::new)?;
         }
