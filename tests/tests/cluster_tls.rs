@@ -12,6 +12,8 @@ use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::load::Load;
 use weir_tests::ports;
 
+use crate::limits::wait_until;
+
 /// How long the cluster may take to be whole.
 const PATIENCE: Duration = Duration::from_secs(60);
 const TOPIC: &str = "encrypted";
@@ -105,6 +107,10 @@ fn certificates_that_are_renewed_while_nodes_run_are_used_for_dialling_too() {
     // A node that starts now trusts only the new authority, and the others have to connect to it.
     cluster.node(2).stop().unwrap();
     cluster.node(2).start(PATIENCE).unwrap();
+    // A node that was ahead of the other tries its files again after 5 s, which is the timeout of the client.
+    for node in &cluster.nodes()[..2] {
+        wait_until("the node has its new certificates", || node.log_tail(usize::MAX).contains("certificates reloaded"));
+    }
     create_topic(&cluster);
 }
 
