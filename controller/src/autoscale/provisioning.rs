@@ -109,6 +109,8 @@ pub(super) struct Provisioning {
     under_way: Option<UnderWay>,
     doubts: BTreeMap<BrokerId, Doubt>,
     attempts: BTreeMap<Errand, Attempts>,
+    /// The brokers that this controller has started, and that have not registered yet.
+    started: staffing::Zones,
     /// `None` before the first list, and while the provisioner gives none.
     listing: Option<Listing>,
     /// The time of the next list, unless the brokers change before.
@@ -149,6 +151,7 @@ impl Provisioning {
     pub(super) fn follow(&mut self, census: &Census<'_>, after: &Fleet) {
         let is_retired = |id: &BrokerId| census.fleet.stage(*id) == Some(Stage::Retired);
         self.doubts.retain(|id, _| is_retired(id));
+        self.started.retain(|id, _| census.fleet.stage(*id).is_some() && census.image.broker(*id).is_none());
         self.attempts.retain(|errand, _| !matches!(errand, Errand::Remove(id) if !is_retired(&id.0)));
         for id in after.in_stage(Stage::Retired) {
             let inherited_ms = if is_retired(&id) { census.now_ms + LATE_CALL_MS } else { 0 };
@@ -178,8 +181,10 @@ impl Provisioning {
                 ProvisionerCall::List
             }
             Errand::Start(id) => {
-                let planned = || staffing::zones(census, &census.fleet).remove(&id).flatten();
-                ProvisionerCall::Start(id, census.image.broker(id).map_or_else(planned, |it| it.rack.clone()))
+                let planned = || staffing::zones_after(&self.started, census, &census.fleet).remove(&id).flatten();
+                let zone = census.image.broker(id).map_or_else(planned, |it| it.rack.clone());
+                self.started.insert(id, zone.clone());
+                ProvisionerCall::Start(id, zone)
             }
             Errand::Remove(id) => {
                 let instance = self.listing.as_ref()?.instances.get(&id.0)?.clone();

@@ -177,6 +177,11 @@ fn next_to_leave(census: &Census<'_>, fleet: &Fleet) -> Option<BrokerId> {
 
 /// The zone of each fixed and each serving broker. A broker that is not registered yet goes to the zone with the fewest.
 pub(super) fn zones(census: &Census<'_>, fleet: &Fleet) -> Zones {
+    zones_after(&Zones::new(), census, fleet)
+}
+
+/// The same, after some of those brokers were `started` in a zone. They stay there, unless it is no choice any more.
+pub(super) fn zones_after(started: &Zones, census: &Census<'_>, fleet: &Fleet) -> Zones {
     let fixed = census.fixed().filter(|it| fleet.stage(it.id).is_none());
     let mut zones: Zones = fixed.map(|broker| (broker.id, broker.rack.clone())).collect();
     let mut choice: BTreeSet<Arc<str>> = census.policy.zones.iter().cloned().collect();
@@ -185,7 +190,10 @@ pub(super) fn zones(census: &Census<'_>, fleet: &Fleet) -> Zones {
     }
     let registered = fleet.in_stage(Stage::Serving).filter_map(|id| census.image.broker(id));
     zones.extend(registered.map(|broker| (broker.id, broker.rack.clone())));
-    for id in fleet.in_stage(Stage::Serving).filter(|id| census.image.broker(*id).is_none()) {
+    let started_in = |id: &BrokerId| started.get(id)?.clone().filter(|zone| choice.contains(zone));
+    let unregistered = || fleet.in_stage(Stage::Serving).filter(|id| census.image.broker(*id).is_none());
+    zones.extend(unregistered().filter_map(|id| Some((id, Some(started_in(&id)?)))));
+    for id in unregistered().filter(|id| started_in(id).is_none()) {
         let brokers_in = |zone: &&Arc<str>| zones.values().flatten().filter(|it| it == zone).count();
         let emptiest = choice.iter().min_by_key(brokers_in).cloned();
         zones.insert(id, emptiest);

@@ -46,6 +46,20 @@ fn new_brokers_go_to_the_emptiest_zones_and_the_fullest_zone_gives_one_up() {
 }
 
 #[test]
+fn a_broker_with_a_lower_id_does_not_take_the_zone_of_one_that_is_starting() {
+    let mut rig = Rig::of(&[(1, Some("a"))], &[&[1]]).with_fleet("5001=serving");
+    (rig.policy.zones, rig.policy.floor, rig.boots) = (vec!["a".into(), "b".into(), "c".into()], 2, false);
+    rig.run(5).policy.floor = 3;
+    let start = |id, zone: &str| ProvisionerCall::Start(BrokerId(id), Some(zone.into()));
+    let starts: Vec<_> = rig.run(5).calls.iter().map(|(_, call)| call.clone()).filter(is_start).collect();
+    let expected = [start(5001, "b"), start(5000, "c")];
+    assert!(
+        expected.iter().all(|it| starts.contains(it)) && starts.iter().all(|it| expected.contains(it)),
+        "{starts:?}"
+    );
+}
+
+#[test]
 fn the_brokers_that_a_partition_needs_for_its_replicas_or_its_zones_stay() {
     let mut rig = Rig::of(&[(1, None), (5000, None), (5001, None)], &[&[5000, 5001]]);
     assert_eq!((rig.run(70).target(), rig.reason()), (2, "topic orders has 2 replicas"));
