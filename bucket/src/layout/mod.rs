@@ -13,6 +13,7 @@
 //! |---|---|
 //! | `part` | the index of a part |
 //! | `manifest` | manifests, pages and their entries |
+//! | `hole` | a part for offsets without records |
 //! | `walk` | the search for parts among the pages |
 //! | `data_object` | an object of parts and pages, and its table of contents |
 //!
@@ -20,6 +21,7 @@
 //! messages.
 
 mod data_object;
+mod hole;
 mod manifest;
 mod part;
 #[cfg(test)]
