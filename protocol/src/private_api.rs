@@ -102,11 +102,20 @@ pub enum PrivateApi {
     Links = 20_019,
     /// A broker has another take a step for a link.
     LinkStep = 20_020,
+    /// A command or a question about backups, and the hold on deletions. The crate `insight` has the bodies of this API and of
+    /// the following ones.
+    Backups = 20_021,
+    /// The restore of one topic from a backup.
+    TopicRestore = 20_022,
+    /// The check of a backup's objects, and the skipping of offsets that are lost.
+    LostRecords = 20_023,
+    /// The stored and the live bytes in the bucket.
+    BucketUsage = 20_024,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 25] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -128,6 +137,10 @@ impl PrivateApi {
         Self::Deliveries,
         Self::Links,
         Self::LinkStep,
+        Self::Backups,
+        Self::TopicRestore,
+        Self::LostRecords,
+        Self::BucketUsage,
     ];
 
     /// The API with this key.

@@ -24,7 +24,7 @@ use super::{Backups, cut, generation};
 use crate::config::in_metadata::topic_config;
 use crate::config::key;
 use crate::partition::PartitionKey;
-use crate::tiering::{KEPT_BACKUPS, is_lost, on_disk};
+use crate::tiering::{KEPT_BACKUPS, Reach, is_lost, on_disk};
 
 /// The time between two cuts, as a part of the upload interval. Below a half, the uploader needs no rounds of its own.
 const PERIOD: f64 = 0.45;
@@ -123,7 +123,7 @@ impl Driver {
         let written = outcome?;
         // A restore that begins after this check finds the new head, and needs nothing that goes below.
         backups.check_generation().await?;
-        backups.tiering.on_backup(before);
+        backups.tiering.on_backup(Reach { present: before.bucket().clone(), kept: Vec::new() });
         if let Err(reason) = self.tidy(backups, written).await {
             tracing::debug!(reason, "old backups stay until the next one");
         }

@@ -13,6 +13,7 @@ use weir_controller::record::BucketStateRecord;
 use weir_protocol::troubles::{Severity, Trouble};
 
 use super::Backups;
+use crate::tiering::Standing;
 
 pub(super) fn folder(cluster_id: &str) -> String {
     format!("{cluster_id}/generations")
@@ -56,11 +57,11 @@ impl Backups {
         let newest = newest_in(&store.list_folder(&folder(cluster_id)).await.map_err(|error| error.to_string())?);
         let image = self.node.image();
         if let Some(own) = newest.filter(|newest| *newest == image.bucket().state().generation) {
-            store.set_own(true);
+            store.set_standing(Standing::Proved);
             return Ok(own);
         }
         if newest.is_none() && image.bucket().pointers().any(|(_, pointer)| !pointer.is_empty()) {
-            store.set_own(false);
+            store.set_standing(Standing::Unconfirmed);
             return Err(format!(
                 "the bucket lacks the objects of this cluster ({}), so nothing is uploaded. Check bucket.url and \
                  bucket.endpoint, and that a directory's volume is mounted. If the objects are lost for good, give their \
@@ -83,13 +84,13 @@ impl Backups {
             }
             Some(newest) if newest == own => {}
             Some(_) => {
-                store.supersede();
+                store.set_standing(Standing::Foreign);
                 let trouble = superseded(cluster_id, own);
                 self.node.troubles.raise("bucket generation", trouble.clone());
                 return Err(trouble.what);
             }
         }
-        store.set_own(true);
+        store.set_standing(Standing::Proved);
         Ok(own)
     }
 }

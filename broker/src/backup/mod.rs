@@ -36,7 +36,7 @@ mod steps;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -45,6 +45,7 @@ use weir_protocol::troubles::{Severity, Trouble};
 
 use crate::cluster::administration::Administration;
 use crate::coordinators::transactions::Transactions;
+use crate::process::wall_clock::rfc3339 as time;
 use crate::tiering::Tiering;
 
 pub(crate) use generation::is_taken_over;
@@ -127,12 +128,4 @@ impl Backups {
             next: "remove that cause; backups then go on by themselves".to_owned(),
         })
     }
-}
-
-/// A time of the wall clock, for messages.
-fn time(ms: i64) -> String {
-    /// The last second that RFC 3339 can write.
-    const LATEST_MS: i64 = 253_402_300_799_000;
-    let since = Duration::from_millis(ms.clamp(0, LATEST_MS).unsigned_abs());
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + since).to_string()
 }

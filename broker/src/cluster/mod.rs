@@ -6,6 +6,7 @@
 //! - `administration`: the parts that administration APIs use; `client_address`: the address that a client is told;
 //!   `survey`: figures that need a disk or other brokers.
 //! - `share_progress`: how far share groups have come; `retention_holds`: the records that retention keeps for them.
+//! - `deletion_hold`: the time after a recovery in which nothing is deleted.
 //! - `stored_secrets`: the key that encrypts the passwords of deliveries and links.
 //!
 //! # A change of the metadata
@@ -22,6 +23,7 @@
 pub mod administration;
 pub(crate) mod client_address;
 mod cordon;
+pub(crate) mod deletion_hold;
 pub(crate) mod departures;
 pub mod features;
 pub(crate) mod growth;

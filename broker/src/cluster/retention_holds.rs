@@ -9,6 +9,8 @@
 //!
 //! Every node follows the state of deliveries, and tells its broker their positions. Until it has read that state, all
 //! topics of users are held.
+//!
+//! After a step back in time, all records are held ([`super::deletion_hold`]).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,6 +19,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use weir_client::host::Hold;
 use weir_controller::image::MetadataImage;
+use weir_coordinator::clock::now_ms;
 use weir_coordinator::group::GroupCoordinator;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId, TopicPartition};
 use weir_storage::config::LogConfig;
@@ -95,7 +98,10 @@ impl RetentionHolds {
         };
         let deliveries =
             self.of_deliveries(image, (topic, partition.partition), config).filter(|_| shortened_ms.is_none());
-        delaying_groups(image).filter_map(hold).chain(deliveries).collect()
+        // A firm hold delays compaction too, which a log without retention has no reason for.
+        let is_all_held = config.cleanup.delete && shortened_ms.is_none() && image.deletion_hold(now_ms()).is_some();
+        let all = is_all_held.then_some(RetentionHold { from: Offset(0), extra_ms: i64::MAX, is_firm: true });
+        delaying_groups(image).filter_map(hold).chain(deliveries).chain(all).collect()
     }
 }
 

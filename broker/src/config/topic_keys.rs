@@ -129,6 +129,8 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
 /// Keys that Kafka lacks. They are listed only if they are set, so that tools do not copy them to Kafka.
 #[rustfmt::skip]
 pub static UNLISTED_TOPIC_KEYS: &[TopicKey] = &[
+    key("backup.enable", Boolean, "false", &[],
+        "Whether backups copy the topic's records; unless it is set, they copy tiered and compacted topics, or all with bucket.backup.all.topics."),
     key("confluent.key.schema.validation", Boolean, "false", &[],
         "Confluent's key: true means schema.validation.key=id, unless that key is set."),
     key("confluent.key.subject.name.strategy", OneOf(STRATEGY_CLASSES), "TopicNameStrategy", &[],

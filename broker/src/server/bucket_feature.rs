@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use weir_controller::decide::{FeatureUpdate, FeatureUpdateType, check_brokers, is_held};
-use weir_controller::image::BUCKET_VERSION_FEATURE;
+use weir_controller::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY};
 use weir_controller::quorum::Controller;
 
 use crate::config::{BrokerConfig, key};
@@ -19,8 +19,11 @@ pub(super) fn wait(config: &BrokerConfig, controller: &Controller, interrupt: &S
     if config.bucket.is_none() || !config.settings.flag(key!("auto.finalize.features.enable")) {
         return;
     }
-    let update =
-        FeatureUpdate { name: BUCKET_VERSION_FEATURE.into(), level: 1, update_type: FeatureUpdateType::Upgrade };
+    let update = FeatureUpdate {
+        name: BUCKET_VERSION_FEATURE.into(),
+        level: BUCKET_VERSION_WITH_HISTORY,
+        update_type: FeatureUpdateType::Upgrade,
+    };
     let is_coming = || {
         let image = controller.image();
         image.feature_level(&update.name) < update.level

@@ -21,7 +21,7 @@ use super::own_clients::OwnClients;
 use super::recovery::spawn_files_thread;
 use crate::backup::Backups;
 use crate::broker::Broker;
-use crate::cluster::retention_holds;
+use crate::cluster::{deletion_hold, retention_holds};
 use crate::config::BrokerConfig;
 use crate::coordinators::transactions::{DiskThreads, abort_hanging_transactions, finish_transactions};
 use crate::history::Sampler;
@@ -278,6 +278,8 @@ fn links(inputs: &mut TaskInputs<'_>) -> Started {
 
 fn holds(inputs: &mut TaskInputs<'_>) -> Started {
     let Broker { retention_holds: holds, administration, groups, .. } = &**inputs.broker;
+    let node = Arc::downgrade(administration);
+    administration.troubles.watch(move || deletion_hold::note(&node.upgrade()?.image()));
     let task = retention_holds::refresh(holds.clone(), administration.clone(), groups.clone(), inputs.peers.clone());
     let thread = LazyThread::with_task("weir-holds", task);
     start_when(inputs.broker, &thread, |image| retention_holds::delaying_groups(image).next().is_some());

@@ -61,9 +61,9 @@ use weir_bucket::{Bucket, BucketError};
 use weir_controller::decide::{
     ApiError, ControllerResponse, MAX_POINTER_MOVES, MovePointersRequest, PointerChange, PointerMove,
 };
-use weir_controller::image::{MetadataDelta, MetadataImage};
+use weir_controller::image::{BucketImage, MetadataDelta, MetadataImage};
 use weir_controller::quorum::MetadataPublisher;
-use weir_controller::record::PointerStart;
+use weir_controller::record::{BucketPointer, PointerStart};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
@@ -80,14 +80,14 @@ pub(crate) use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
 pub(crate) use reader::{BucketRead, Wanted};
 pub(crate) use retention::usage;
 pub(crate) use search::Sought;
-pub(crate) use store::{Store, is_lost, is_of_object};
+pub(crate) use store::{Standing, Store, is_lost, is_of_object};
 pub(crate) use uploader::Paused;
 
 use loader::Loader;
 use reader::ManifestsInUse;
 use uploader::Uploader;
 
-/// Number of backups that are kept. The sweep spares what any of them needs.
+/// Number of backups that are kept however short their retention is.
 pub(crate) const KEPT_BACKUPS: usize = 3;
 
 /// The part of a quota's rate that may pass at once.
@@ -106,8 +106,8 @@ pub(crate) struct Tiering {
     uploader: tokio::sync::Mutex<Uploader>,
     /// Notified when pointers have moved, so that segments may be deleted.
     pointers_moved: Arc<Notify>,
-    /// The newest image that a complete backup has followed.
-    backed_up: watch::Sender<Option<Arc<MetadataImage>>>,
+    /// The objects that are needed, as of the newest backup.
+    backed_up: watch::Sender<Option<Arc<Reach>>>,
     fetch_quota: Mutex<Throttle>,
     manifests_in_use: Mutex<ManifestsInUse>,
     lost: Mutex<Arc<Lost>>,
@@ -116,6 +116,14 @@ pub(crate) struct Tiering {
 
 /// For each partition, the offsets that were uploaded and cannot be read from the bucket, in their order.
 pub(crate) type Lost = AHashMap<PartitionKey, Vec<Range<Offset>>>;
+
+/// The pointers by which the sweep judges. An object is garbage only if it is settled and unreached in all of them.
+pub(crate) struct Reach {
+    /// The cluster's own, which a complete backup has followed.
+    pub(crate) present: BucketImage,
+    /// Those of the oldest kept backup of each generation. No later backup reaches a settled object that these do not.
+    pub(crate) kept: Vec<BucketImage>,
+}
 
 /// The parts that tiering starts from.
 pub(crate) struct TieringParts {
@@ -164,10 +172,10 @@ impl Tiering {
         Ok(tiering)
     }
 
-    /// Tells the sweep that a complete backup names nothing that had expired in `image`. Only one broker of a cluster
-    /// calls this, and only after it has seen that no restored cluster has taken the bucket over.
-    pub(crate) fn on_backup(&self, image: Arc<MetadataImage>) {
-        self.backed_up.send_replace(Some(image));
+    /// Tells the sweep of a complete backup. Only one broker of a cluster calls this, and only after it has seen that the
+    /// bucket is still its cluster's.
+    pub(crate) fn on_backup(&self, reach: Reach) {
+        self.backed_up.send_replace(Some(Arc::new(reach)));
     }
 
     /// The runtime on which the stores are used.
@@ -234,6 +242,18 @@ impl Tiering {
             Some(Err(error)) if error.code == ErrorCode::NotLeaderOrFollower => Err(error.code.into()),
             _ => Err(PartitionError::new(ErrorCode::RequestTimedOut, "The controller has not stored the new start.")),
         }
+    }
+
+    /// Has the controller replace a pointer, unless it has moved. This broker need not lead the partition.
+    pub(crate) async fn replace_pointer(
+        &self,
+        (topic_id, partition): PartitionKey,
+        before: Option<BucketPointer>,
+        after: BucketPointer,
+    ) -> Result<(), ApiError> {
+        let change = PointerChange::Replace { before, after };
+        let asked = PointerMove { topic_id, partition, leader_epoch: LeaderEpoch::NONE, change };
+        self.move_pointers(vec![asked]).await.pop().expect("an outcome for each move")
     }
 
     /// Asks the controller to move pointers, and returns the outcome of each move.

@@ -47,7 +47,8 @@ pub(super) async fn delete_segments(tiering: Arc<Tiering>) {
         let partitions = tiering.tiered();
         if !partitions.is_empty() || !tiering.figures.lags.lock().is_empty() {
             let lost = tiering.lost.lock().clone();
-            let Some(lags) = on_disk(move || delete_and_measure(&partitions, &lost)).await else { return };
+            let is_proved = tiering.store.is_proved();
+            let Some(lags) = on_disk(move || delete_and_measure(&partitions, &lost, is_proved)).await else { return };
             *tiering.figures.lags.lock() = lags;
         }
         tiering.loader.tidy();
@@ -56,7 +57,7 @@ pub(super) async fn delete_segments(tiering: Arc<Tiering>) {
     }
 }
 
-fn delete_and_measure(partitions: &[Arc<Partition>], lost: &Lost) -> BTreeMap<Arc<str>, Lag> {
+fn delete_and_measure(partitions: &[Arc<Partition>], lost: &Lost, is_proved: bool) -> BTreeMap<Arc<str>, Lag> {
     let mut lags = BTreeMap::<_, Lag>::new();
     for partition in partitions {
         let lag = lags.entry(partition.topic().name.clone()).or_default();
@@ -70,6 +71,9 @@ fn delete_and_measure(partitions: &[Arc<Partition>], lost: &Lost) -> BTreeMap<Ar
         if let Some(lost) = lost.get(&partition.key()).into_iter().flatten().find(|it| it.end > log.log_start_offset())
         {
             safe = Uploaded { end: safe.end.min(lost.start), end_epoch: LeaderEpoch::NONE, ..safe };
+        }
+        if !is_proved {
+            safe = Uploaded { newest_ms: safe.newest_ms, ..Uploaded::NOTHING };
         }
         if let Err(error) = log.delete_tiered_segments(&safe, now_ms()) {
             tracing::warn!(partition = %partition.topic_partition(), %error, "retention failed");

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use weir_bucket::layout::Folder;
 use weir_bucket::{Bucket, BucketError, Buffers, Listed};
 use weir_protocol::bucket::ObjectId;
@@ -23,10 +24,24 @@ pub(crate) struct Store {
     /// The key of the trouble that a failed request raises and the next success clears.
     trouble: &'static str,
     is_failing: AtomicBool,
-    /// Whether the last look has found this cluster's generation in the bucket.
-    is_own: AtomicBool,
-    /// Set once a restored cluster has taken the bucket over.
-    is_superseded: AtomicBool,
+    standing: Mutex<Standing>,
+}
+
+/// A broker's right to the bucket, as its last look there has found it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// It has not looked yet, or the bucket lacks the cluster's objects. A directory whose volume is not mounted would take
+    /// records, and lose them.
+    #[default]
+    Unconfirmed,
+    /// Another cluster has written there: a restored one, a copy of this one, or this one before it went back in time.
+    Foreign,
+    /// The cluster is a read-only restore.
+    ReadOnly,
+    /// The bucket is the cluster's.
+    Own,
+    /// The broker has also read the cluster's newest backup there, so it shares the bucket and its keys with the others.
+    Proved,
 }
 
 impl Store {
@@ -37,8 +52,7 @@ impl Store {
         figures: Arc<Figures>,
         trouble: &'static str,
     ) -> Self {
-        let (is_failing, is_own, is_superseded) = Default::default();
-        Self { bucket, cluster_id, figures, troubles, trouble, is_failing, is_own, is_superseded }
+        Self { bucket, cluster_id, figures, troubles, trouble, is_failing: false.into(), standing: Mutex::default() }
     }
 
     /// The name of an object of this cluster.
@@ -56,23 +70,27 @@ impl Store {
         self.bucket.encrypts()
     }
 
-    /// Notes whether the bucket is the one that this cluster has used so far. Nothing is uploaded until it is: a directory
-    /// whose volume is not mounted would take records, and lose them.
-    pub(crate) fn set_own(&self, is_own: bool) {
-        self.is_own.store(is_own, Ordering::Release);
+    pub(crate) fn standing(&self) -> Standing {
+        *self.standing.lock()
     }
 
-    pub(super) fn is_own(&self) -> bool {
-        self.is_own.load(Ordering::Acquire)
+    pub(crate) fn set_standing(&self, standing: Standing) {
+        *self.standing.lock() = standing;
     }
 
-    /// Ends all uploads and deletions, because a restored cluster has taken the bucket over.
-    pub(crate) fn supersede(&self) {
-        self.is_superseded.store(true, Ordering::Release);
+    /// Whether this broker may write and delete objects.
+    pub(crate) fn is_own(&self) -> bool {
+        matches!(self.standing(), Standing::Own | Standing::Proved)
     }
 
+    /// Whether this broker may drop segments because they are in the bucket.
+    pub(crate) fn is_proved(&self) -> bool {
+        self.standing() == Standing::Proved
+    }
+
+    /// Whether another cluster owns the bucket, and may delete what this one needs.
     pub(crate) fn is_superseded(&self) -> bool {
-        self.is_superseded.load(Ordering::Acquire)
+        self.standing() == Standing::Foreign
     }
 
     pub(crate) async fn put(&self, name: &str, content: Vec<Bytes>) -> Result<(), BucketError> {

@@ -80,7 +80,8 @@ impl Witnesses {
 pub(super) async fn run(tiering: Arc<Tiering>) {
     let (mut backed_up, mut witnesses) = (tiering.backed_up.subscribe(), Witnesses::default());
     while backed_up.changed().await.is_ok() {
-        let Some(image) = backed_up.borrow_and_update().as_ref().map(|image| image.bucket().clone()) else { continue };
+        let Some(reach) = backed_up.borrow_and_update().clone() else { continue };
+        let image = reach.kept.first().unwrap_or(&reach.present);
         sleep(tiering.settings.sweep_interval).await;
         // Further backups show that this broker still has the task, and that the bucket is still this cluster's.
         backed_up.mark_unchanged();
@@ -90,10 +91,10 @@ pub(super) async fn run(tiering: Arc<Tiering>) {
             }
         }
         // Another broker has had the task meanwhile, and has deleted manifests that this image names.
-        if tiering.node.image().bucket().state().sweep != image.state().sweep {
+        if tiering.node.image().bucket().state().sweep != reach.present.state().sweep {
             continue;
         }
-        match sweep(&tiering, &image, &mut witnesses).await {
+        match sweep(&tiering, image, &mut witnesses).await {
             Ok(()) => {
                 let from = tiering.node.image().bucket().state().sweep;
                 // If this fails, the objects of this time go one sweep later.
@@ -144,7 +145,7 @@ async fn list(tiering: &Tiering, folder: Folder, image: &BucketImage) -> Result<
 }
 
 async fn delete(tiering: &Tiering, folder: Folder, objects: Vec<ObjectId>) -> Result<(), BucketError> {
-    for objects in objects.chunks(DELETED_AT_ONCE).take_while(|_| !tiering.store.is_superseded()) {
+    for objects in objects.chunks(DELETED_AT_ONCE).take_while(|_| tiering.store.is_own()) {
         let names: Vec<_> = objects.iter().map(|object| tiering.store.name(folder, *object)).collect();
         tiering.store.delete(&names).await?;
     }

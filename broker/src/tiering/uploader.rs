@@ -62,7 +62,7 @@ pub(crate) enum UploadError {
     Other(String),
     #[error("it has not found this cluster's objects in its bucket yet")]
     Unconfirmed,
-    #[error("the broker stops, or a restored cluster has taken the bucket over")]
+    #[error("the broker stops")]
     Ended,
 }
 
@@ -209,8 +209,10 @@ impl Uploader {
             let own = tiering.clone();
             let fill = move || (own.store.buffers().with(|buffer| packing.fill(buffer, max_bytes, now_ms())), packing);
             let object;
-            (object, packing) =
-                on_disk(fill).await.filter(|_| !tiering.store.is_superseded()).ok_or(UploadError::Ended)?;
+            (object, packing) = on_disk(fill).await.ok_or(UploadError::Ended)?;
+            if !tiering.store.is_own() {
+                return Err(UploadError::Unconfirmed);
+            }
             if !packing.unfinished.is_empty() {
                 self.last_full_object = Some(Instant::now());
             }

@@ -20,6 +20,7 @@ mod alter_partition_reassignments;
 mod api_error;
 mod assign_replicas_to_dirs;
 mod automatic_features;
+mod backups;
 mod broker_heartbeat;
 mod catalog;
 mod common_bucket;
@@ -36,6 +37,7 @@ mod eligible;
 mod fence_broker;
 mod form_cluster;
 mod full_log_dirs;
+mod hold_deletions;
 mod incremental_alter_configs;
 mod internal_replication;
 mod invariants;
@@ -65,7 +67,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::ids::Offset;
 
-use crate::image::MetadataImage;
+use crate::image::{DeletionHold, MetadataImage};
 use crate::quota::QuotaWindow;
 use crate::record::MetadataRecord;
 use election::ElectionContext;
@@ -90,6 +92,7 @@ pub use assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, MAX_ASSIGNMENTS_PER_REQUEST, ReplicaDirectory,
 };
 pub use automatic_features::{HELD_FEATURES, first_feature_levels, is_held, pending_features};
+pub use backups::{BackupsRequest, BackupsResponse, Lineage};
 pub use broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerState};
 pub use catalog::{AnyConfig, ConfigCatalog};
 pub use common_bucket::{bucket_feature, common_bucket};
@@ -104,6 +107,7 @@ pub use elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, ElectionType,
 pub use fence_broker::{FenceBrokerRequest, FenceBrokerResponse};
 pub use form_cluster::{FormClusterRequest, FormClusterResponse};
 pub use full_log_dirs::FullLogDirs;
+pub use hold_deletions::HoldDeletionsRequest;
 pub use incremental_alter_configs::{
     ConfigOperation, ConfigOperationType, IncrementalAlterConfigsRequest, ResourceConfigOperations,
 };
@@ -335,6 +339,10 @@ requests! {
     AdvanceSweep(AdvanceSweepRequest) -> AdvanceSweepResponse = move_pointers::advance_sweep;
     /// Take a step of a restore, or give the cluster its generation.
     Restore(RestoreRequest) -> RestoreResponse = restore::decide;
+    /// Announce a backup, or take a new generation.
+    Backups(BackupsRequest) -> BackupsResponse = backups::decide;
+    /// Begin or end the hold on deletions.
+    HoldDeletions(HoldDeletionsRequest) -> Option<DeletionHold> = hold_deletions::decide;
     /// Change a link, or its topics.
     LinkChange(LinkChangeRequest) -> LinkChangeResponse = links::decide;
     /// Change topics as far as a client's quota allows.

@@ -12,7 +12,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use super::{ApiError, Context, Decision};
-use crate::image::{BUCKET_VERSION_FEATURE, MetadataImage};
+use crate::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, MetadataImage};
 use crate::record::{BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd, PointerStart};
 
 /// The most moves in one request.
@@ -40,13 +40,20 @@ pub struct PointerMove {
     pub change: PointerChange,
 }
 
-/// The two ways in which a pointer moves. They commute, so neither has to wait for the other.
+/// The ways in which a pointer moves. Uploads and trims commute, so neither has to wait for the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PointerChange {
     /// Records were uploaded.
     Upload(Upload),
     /// The log starts later. A start beyond the end takes the end along.
     Trim(PointerStart),
+    /// Another manifest lists the same records, or more. Any broker may ask for this, whatever the leader epoch.
+    Replace {
+        /// The pointer that the manifest was made from. If it has moved since, the change is rejected.
+        before: Option<BucketPointer>,
+        /// The new pointer. Its end is not lower, and no new object has a lower sweep number than its manifest.
+        after: BucketPointer,
+    },
 }
 
 /// Parts and a manifest that are in the bucket.
@@ -131,7 +138,12 @@ fn check_leader(image: &MetadataImage, broker: BrokerId, asked: &PointerMove) ->
     let Some((topic, partition)) = topic.and_then(|topic| Some((topic, topic.partition(asked.partition)?))) else {
         return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, "The partition does not exist."));
     };
-    if (partition.leader, partition.leader_epoch) != (broker, asked.leader_epoch) {
+    if matches!(asked.change, PointerChange::Replace { .. }) {
+        if !image.has_backup_history() {
+            let message = format!("The feature {BUCKET_VERSION_FEATURE} is below {BUCKET_VERSION_WITH_HISTORY}.");
+            return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+        }
+    } else if (partition.leader, partition.leader_epoch) != (broker, asked.leader_epoch) {
         return Err(ApiError::new(ErrorCode::NotLeaderOrFollower, "The partition has another leader epoch."));
     }
     if image.is_tiered(&topic.name) { Ok(()) } else { Err(stale("The topic is not tiered.")) }
@@ -147,6 +159,17 @@ impl PointerChange {
         match self {
             Self::Upload(upload) => uploaded(before, upload, state),
             Self::Trim(start) => Ok(trimmed(before, *start)),
+            Self::Replace { before: expected, after } => {
+                if before != expected.as_ref() || before.is_some_and(|before| after.end.offset < before.end.offset) {
+                    return Err(stale("The pointer has moved since its manifest was read."));
+                }
+                if after.end.manifest.is_some_and(|at| !state.accepts(at.object.sweep)) {
+                    return Err(stale(
+                        "The change took longer than bucket.sweep.interval.ms, so its objects may be gone.",
+                    ));
+                }
+                Ok(*after)
+            }
         }
     }
 }

@@ -178,6 +178,7 @@ fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context:
         | MetadataRecord::TopicLink(_)
         | MetadataRecord::Partition(_)
         | MetadataRecord::ProducerIds(_)
+        | MetadataRecord::Backups(_)
         | MetadataRecord::BucketPointer(_)
         | MetadataRecord::BucketState(_) => false,
         _ => true,

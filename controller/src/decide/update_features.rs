@@ -140,6 +140,9 @@ fn check(
     if level < current && &**name == LINK_VERSION_FEATURE && !image.links().is_unused() {
         return Err("A link, or a topic that one has copied, depends on it.".to_owned());
     }
+    if level < current && &**name == BUCKET_VERSION_FEATURE && *image.bucket().backups() != Default::default() {
+        return Err("The cluster's backups depend on it.".to_owned());
+    }
     let upgrade = update.update_type == FeatureUpdateType::Upgrade;
     if level < current && upgrade {
         let reason = "Can't downgrade the version of this feature without setting the upgrade type to either safe or \

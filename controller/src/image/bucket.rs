@@ -7,11 +7,15 @@ use weir_protocol::ids::{PartitionIndex, TopicId};
 
 use super::{MetadataImage, ReplayError};
 use crate::record::{
-    BucketPointer, BucketPointerRecord, BucketStateRecord, ConfigRecord, ConfigResourceType, MetadataRecord,
+    BackupsRecord, BucketPointer, BucketPointerRecord, BucketStateRecord, ConfigRecord, ConfigResourceType,
+    MetadataRecord,
 };
 
 /// The feature whose level 1 allows the records of the bucket. The cluster finalizes it once a broker has a bucket.
 pub const BUCKET_VERSION_FEATURE: &str = "weir.bucket.version";
+
+/// The level of that feature from which backups are announced and kept, objects are rewritten, and topics can be restored.
+pub const BUCKET_VERSION_WITH_HISTORY: i16 = 2;
 
 /// The key that makes a topic tiered.
 const REMOTE_STORAGE_ENABLE: &str = "remote.storage.enable";
@@ -22,6 +26,7 @@ type Key = (TopicId, PartitionIndex);
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BucketImage {
     pub(super) state: BucketStateRecord,
+    pub(super) backups: BackupsRecord,
     pointers: OrdMap<Key, BucketPointer>,
 }
 
@@ -29,6 +34,11 @@ impl BucketImage {
     /// The state that belongs to no partition.
     pub fn state(&self) -> BucketStateRecord {
         self.state
+    }
+
+    /// The backups that the cluster knows as its own.
+    pub fn backups(&self) -> &BackupsRecord {
+        &self.backups
     }
 
     /// The pointer of a partition.
@@ -61,7 +71,8 @@ impl BucketImage {
 
     pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
         let state = (self.state != BucketStateRecord::default()).then(|| self.state.into());
-        state.into_iter().chain(self.pointers().map(|((topic_id, partition), pointer)| {
+        let backups = (self.backups != BackupsRecord::default()).then(|| self.backups.clone().into());
+        state.into_iter().chain(backups).chain(self.pointers().map(|((topic_id, partition), pointer)| {
             BucketPointerRecord { topic_id, partition, pointer: Some(*pointer) }.into()
         }))
     }
@@ -71,6 +82,11 @@ impl MetadataImage {
     /// The pointers into the bucket, and its state.
     pub fn bucket(&self) -> &BucketImage {
         &self.bucket
+    }
+
+    /// Whether `weir.bucket.version` has reached [`BUCKET_VERSION_WITH_HISTORY`].
+    pub fn has_backup_history(&self) -> bool {
+        self.feature_level(BUCKET_VERSION_FEATURE) >= BUCKET_VERSION_WITH_HISTORY
     }
 
     /// Whether a topic keeps its records in the bucket.

@@ -192,6 +192,10 @@ impl MetadataImage {
                 self.bucket.state = *record;
                 Ok(())
             }
+            MetadataRecord::Backups(record) => {
+                self.bucket.backups = record.clone();
+                Ok(())
+            }
             MetadataRecord::Link(record) => {
                 self.links.apply(record);
                 Ok(())

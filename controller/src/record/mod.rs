@@ -10,6 +10,7 @@
 
 mod access_key;
 mod acl;
+mod backups;
 mod broker;
 mod bucket;
 mod change;
@@ -26,6 +27,7 @@ mod topic;
 
 pub use access_key::{AccessKeyRecord, RemoveAccessKeyRecord};
 pub use acl::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
+pub use backups::{BackupId, BackupsRecord, BorrowedBackup};
 pub use broker::{
     BrokerEndpoint, BrokerFeature, BrokerRegistrationChangeRecord, FenceBrokerRecord, RegisterBrokerRecord,
     UnfenceBrokerRecord, UnregisterBrokerRecord,
@@ -183,6 +185,8 @@ metadata_records! {
     Link(LinkRecord),
     /// A topic belongs to a link, or has reached another stage; Weir's own.
     TopicLink(TopicLinkRecord),
+    /// The cluster has announced a backup, or depends on another one; Weir's own.
+    Backups(BackupsRecord),
 }
 
 impl MetadataRecord {

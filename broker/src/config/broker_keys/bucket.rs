@@ -2,13 +2,17 @@
 
 use super::super::definition::Definition;
 use super::super::definition::Kind::{Boolean, Int, Long, OneOf, Password, String};
-use super::super::definition::Update::ReadOnly;
+use super::super::definition::Update::{ClusterWide, ReadOnly};
 use super::row::{MAX_INT, MAX_LONG, key};
 
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
     key("bucket.access.key.id", Password, None, ReadOnly,
         "Access key id for the bucket; by default AWS_ACCESS_KEY_ID."),
+    key("bucket.backup.all.topics", Boolean, Some("false"), ClusterWide,
+        "Whether backups also copy the records of topics that are neither tiered nor compacted; a topic opts out with backup.enable=false."),
+    key("bucket.backup.retention.ms", Long(0, MAX_LONG), Some("86400000"), ClusterWide,
+        "Time for which backups and the objects that they need are kept, and for which deletions are held after a recovery, in milliseconds."),
     key("bucket.ca.location", String, None, ReadOnly,
         "Authorities of the store's certificate, in PEM; by default AWS_CA_BUNDLE, or those of the system."),
     key("bucket.cache.bytes", Long(0, MAX_LONG), Some("268435456"), ReadOnly,
@@ -37,4 +41,14 @@ pub(super) static KEYS: &[Definition] = &[
         "Maximum time until a record is in the bucket and in a backup, in milliseconds."),
     key("bucket.url", String, None, ReadOnly,
         "Bucket for tiered topics and backups: s3://name/prefix, or a directory as /path or ./path. It is the same on every broker."),
+    key("restore", Boolean, Some("false"), ReadOnly,
+        "Whether a node with empty disks brings the cluster back from its bucket; later starts ignore it."),
+    key("restore.at", String, None, ReadOnly,
+        "Time to go back to, as 2026-03-02T10:15:27Z: the restore takes the last backup up to then. By default the newest one."),
+    key("restore.brokers", Int(1, MAX_INT), None, ReadOnly,
+        "Brokers that a restore waits for; by default as many as before, or until no further one comes for 5 s."),
+    key("restore.read.only", Boolean, Some("false"), ReadOnly,
+        "Whether the restored cluster writes nothing to the bucket, as for a drill beside the running cluster. Later starts need it too."),
+    key("restore.take.over", Boolean, Some("false"), ReadOnly,
+        "Whether a restore takes the bucket from a cluster that is still making backups."),
 ];

@@ -135,6 +135,7 @@ fn fields_of(record: &MetadataRecord) -> Fields {
             manifest: it.pointer.and_then(|pointer| pointer.end.manifest).map(|at| at.object.to_string()),
         ],
         MetadataRecord::BucketState(it) => fields![sweep: it.sweep, generation: it.generation],
+        MetadataRecord::Backups(it) => fields![seen: it.seen, announced: it.announced, borrowed: it.borrowed],
         MetadataRecord::Link(it) => fields![
             name: it.name,
             source: it.link.as_ref().map(|link| &link.access.summary),

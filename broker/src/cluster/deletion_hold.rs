@@ -1,0 +1,60 @@
+//! Holds deletions after a step back in time, and tells `weir health` of it.
+//!
+//! Metadata that have gone back may lack a longer retention, a topic or a move. So for `bucket.backup.retention.ms`, or until
+//! `weir cluster resume-deletions`, retention, the sweep and provisioners delete nothing. Each of them asks
+//! [`MetadataImage::deletion_hold`].
+
+use weir_controller::decide::HoldDeletionsRequest;
+use weir_controller::image::{DeletionHold, MetadataImage, StepBack};
+use weir_coordinator::clock::now_ms;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::troubles::{Severity, Trouble};
+
+use super::administration::Administration;
+use crate::config::effective::Layers;
+use crate::config::in_metadata::layers;
+use crate::config::key;
+use crate::process::wall_clock::rfc3339;
+
+/// `bucket.backup.retention.ms`: the time for which a mistake can be undone.
+pub(crate) fn backup_retention_ms(layers: Layers<'_>) -> i64 {
+    layers.text(key!("bucket.backup.retention.ms")).parse().unwrap_or(i64::MAX)
+}
+
+/// A hold that begins now.
+pub(crate) fn from_now(cause: StepBack, layers: Layers<'_>) -> DeletionHold {
+    let since_ms = now_ms();
+    DeletionHold { cause, since_ms, until_ms: since_ms.saturating_add(backup_retention_ms(layers)) }
+}
+
+impl Administration {
+    /// A hold that begins now, by this node's settings.
+    pub(crate) fn new_deletion_hold(&self, cause: StepBack) -> DeletionHold {
+        from_now(cause, layers(self.id, &self.settings, &self.image()))
+    }
+
+    /// Has the controller begin a hold.
+    pub async fn hold_deletions(&self, cause: StepBack) -> Result<(), ErrorCode> {
+        self.submit(HoldDeletionsRequest::Begin(self.new_deletion_hold(cause))).await.map(drop)
+    }
+}
+
+/// The note of a hold that is in force.
+pub(crate) fn note(image: &MetadataImage) -> Option<Trouble> {
+    let hold = image.deletion_hold(now_ms())?;
+    let cause = match hold.cause {
+        StepBack::Restore => "the cluster was restored from a backup",
+        StepBack::RecoveredQuorum => "its quorum was recovered from one controller",
+        StepBack::CopiedDisk => "its active controller started from a snapshot or a copy of its disk",
+        StepBack::Reclaim => "it has reclaimed its bucket",
+        StepBack::RestoredSource => "the source of a link has gone back in time",
+    };
+    Some(Trouble {
+        severity: Severity::Note,
+        what: format!("Deletions are on hold until {}, because {cause}", rfc3339(hold.until_ms)),
+        effect: "Retention deletes no record unless a disk is nearly full, no object leaves the bucket, and no added broker's \
+                 disk is released."
+            .to_owned(),
+        next: "check the topics' retention and records; `weir cluster resume-deletions` ends the hold earlier".to_owned(),
+    })
+}
