@@ -2,7 +2,7 @@
 //! master key.
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::{Bytes, BytesMut};
 
@@ -96,7 +96,7 @@ impl Bucket {
 
     /// The whole content of an object.
     pub async fn get(&self, name: &str) -> Result<Bytes, BucketError> {
-        retrying(|| self.read(name, None)).await
+        retrying(|| self.read(name, None, false)).await
     }
 
     /// Exactly these bytes of an object's content, by one request. The object counts as damaged if it ends before them.
@@ -104,7 +104,13 @@ impl Bucket {
         if range.start > range.end || range.end > MAX_CONTENT_BYTES {
             return Err(BucketError::damaged(name, format!("no object has the bytes {range:?}")));
         }
-        if range.is_empty() { Ok(Bytes::new()) } else { retrying(|| self.read(name, Some(&range))).await }
+        if range.is_empty() { Ok(Bytes::new()) } else { retrying(|| self.read(name, Some(&range), false)).await }
+    }
+
+    /// The same, but the object may end within the range.
+    pub async fn get_up_to(&self, name: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
+        let range = range.start..range.end.min(MAX_CONTENT_BYTES);
+        if range.is_empty() { Ok(Bytes::new()) } else { retrying(|| self.read(name, Some(&range), true)).await }
     }
 
     /// All objects below `folder`, at any depth, sorted by name. The top folder is `""`.
@@ -125,6 +131,32 @@ impl Bucket {
         let mut picked = retrying(|| self.store.list(folder.trim_end_matches('/'), pick.clone())).await?;
         picked.sort_unstable();
         Ok(picked)
+    }
+
+    /// Passes each object below `folder` to `add`, in the store's order. Only the sum stays in memory, so the folder may hold
+    /// any number of objects.
+    pub async fn fold<T: Clone + Send + 'static>(
+        &self,
+        folder: &str,
+        empty: T,
+        add: fn(&mut T, Listed),
+    ) -> Result<T, BucketError> {
+        let folder = folder.trim_end_matches('/');
+        let attempt = move || {
+            let sum = Arc::new(Mutex::new(Some(empty.clone())));
+            async move {
+                let shared = sum.clone();
+                let visit = move |Entry { name, size, .. }| {
+                    if let Some(sum) = shared.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
+                        add(sum, Listed { name, size });
+                    }
+                    None::<()>
+                };
+                self.store.list(folder, visit).await?;
+                Ok(sum.lock().unwrap_or_else(PoisonError::into_inner).take().expect("the sum is taken once"))
+            }
+        };
+        retrying(attempt).await
     }
 
     /// The names of the folders directly in `folder`, without that folder's name, sorted.
@@ -176,7 +208,7 @@ impl Bucket {
     }
 
     /// Verifies each chunk as it arrives, so that the runtime is never held for long.
-    async fn read(&self, name: &str, range: Option<&Range<u64>>) -> Result<Bytes, BucketError> {
+    async fn read(&self, name: &str, range: Option<&Range<u64>>, may_end: bool) -> Result<Bytes, BucketError> {
         let mut download = self.store.get(name, range.map(blocks::stored_range)).await?;
         let stored_bytes = download.left_bytes();
         if stored_bytes > blocks::stored_range(&(0..MAX_CONTENT_BYTES)).end {
@@ -189,7 +221,7 @@ impl Bucket {
         while let Some(chunk) = download.next().await? {
             decoder.feed(&chunk)?;
         }
-        decoder.finish()
+        if may_end { decoder.finish_early() } else { decoder.finish() }
     }
 
     async fn key_of(&self, name: &str, block: &[u8], number: u64) -> Result<Option<RingKey>, BucketError> {

@@ -14,9 +14,11 @@ use tokio::sync::{Notify, Semaphore};
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Entry, Folder, LayoutError, Manifest, PartIndex, Step, Walk, decode_page};
 use weir_protocol::bucket::Extent;
+use weir_protocol::ids::Offset;
 
 use super::cache::{Cache, Found, Need};
 use super::store::{Store, is_of_object};
+use super::windows::Windows;
 use crate::partition::PartitionKey;
 use crate::partition::purgatory::Purgatory;
 
@@ -25,6 +27,9 @@ const MAX_REQUESTS: usize = 64;
 
 /// The least size of the cache. A reader needs its manifest, pages and index at once.
 const MIN_CACHE_BYTES: u64 = 1 << 20;
+
+/// The size of the cache for the sweep and for splices.
+const UPKEEP_CACHE_BYTES: u64 = 64 << 20;
 
 /// Delay before a task asks again for room in the cache.
 const ROOM_RETRY: Duration = Duration::from_millis(100);
@@ -60,10 +65,13 @@ pub(super) struct Loader {
     loaded: Notify,
     runtime: Handle,
     fetches: Arc<Purgatory<PartitionKey>>,
+    /// Whether a missing or damaged object is a trouble.
+    reports_damage: bool,
 }
 
 struct State {
     cache: Cache,
+    windows: Windows,
     /// The partitions to wake, for each range that is being loaded.
     awaited: AHashMap<Extent, AHashSet<PartitionKey>>,
     /// The last range that was found missing or damaged, and the time.
@@ -72,14 +80,22 @@ struct State {
 
 impl Loader {
     pub(super) fn new(store: Store, cache_bytes: u64, runtime: Handle, fetches: Arc<Purgatory<PartitionKey>>) -> Self {
-        let state =
-            State { cache: Cache::new(cache_bytes.max(MIN_CACHE_BYTES)), awaited: AHashMap::new(), damaged: None };
+        let windows = Windows::within(cache_bytes);
+        let cache = Cache::new(cache_bytes.max(MIN_CACHE_BYTES) - windows.capacity());
+        let state = Mutex::new(State { cache, windows, awaited: AHashMap::new(), damaged: None });
         let requests = Semaphore::new(MAX_REQUESTS);
-        Self { store, state: Mutex::new(state), requests, loaded: Notify::new(), runtime, fetches }
+        Self { store, state, requests, loaded: Notify::new(), runtime, fetches, reports_damage: true }
+    }
+
+    /// A loader for the sweep and for splices, which take no room from consumers. It reports no object: it also reads those
+    /// of former pointers.
+    pub(super) fn for_upkeep(store: Store, runtime: Handle) -> Self {
+        Self { reports_damage: false, ..Self::new(store, UPKEEP_CACHE_BYTES, runtime, Arc::new(Purgatory::new())) }
     }
 
     pub(super) fn cached_bytes(&self) -> u64 {
-        self.state.lock().cache.size()
+        let state = self.state.lock();
+        state.cache.size() + state.windows.size()
     }
 
     /// Notes that a reader has passed a range.
@@ -92,6 +108,7 @@ impl Loader {
         let Some(since) = Instant::now().checked_sub(UNUSED) else { return };
         let mut state = self.state.lock();
         state.cache.forget_unused(since);
+        state.windows.forget_before(since);
         if state.damaged.take_if(|(_, found)| *found < since).is_some() {
             self.store.clear_object();
         }
@@ -114,9 +131,26 @@ impl Loader {
 
     async fn load(self: Arc<Self>, folder: Folder, at: Extent) {
         let turn = self.requests.acquire().await;
-        let outcome = self.store.get_range(&self.store.name(folder, at.object), at.range()).await;
+        let name = self.store.name(folder, at.object);
+        let outcome = match self.read_in_window(&name, at).await {
+            Some(bytes) => Ok(bytes),
+            None => self.store.get_range(&name, at.range()).await,
+        };
         drop(turn);
         self.finish(at, outcome);
+    }
+
+    /// `None` if the range needs a request of its own.
+    async fn read_in_window(&self, name: &str, at: Extent) -> Option<Bytes> {
+        let (window, content) = self.state.lock().windows.share(at, Instant::now())?;
+        let read = content.get_or_init(|| async {
+            let bytes = self.store.get_up_to(name, window.range()).await.ok();
+            self.state.lock().windows.resize(window, bytes.as_ref().map_or(0, Bytes::len));
+            bytes
+        });
+        let start = (at.position - window.position) as usize;
+        // A copy, so that the cache does not hold the whole window for it.
+        read.await.as_ref()?.get(start..start + at.length as usize).map(Bytes::copy_from_slice)
     }
 
     fn finish(&self, at: Extent, outcome: Result<Bytes, BucketError>) {
@@ -147,7 +181,7 @@ impl Loader {
         report: fn(&Store, &BucketError),
     ) {
         match outcome {
-            Err(error) if is_of_object(error) => {
+            Err(error) if is_of_object(error) && self.reports_damage => {
                 state.damaged = Some((at, Instant::now()));
                 report(&self.store, error);
             }
@@ -200,6 +234,17 @@ impl Loader {
                 Step::End => return Ok(None),
             }
         }
+    }
+
+    /// The pages and the part that have the offset before `end`, from the top down.
+    pub(super) fn path(self: &Arc<Self>, entries: &[Entry], end: Offset) -> Result<Vec<Entry>, Miss> {
+        let covering = |entries: &[Entry]| entries.iter().find(|it| it.start < end && end <= it.end).copied();
+        let mut path = Vec::from_iter(covering(entries));
+        while let Some(page) = path.last().filter(|entry| entry.level > 0) {
+            let Some(next) = covering(&self.page(page, Asker::TASK)?) else { break };
+            path.push(next);
+        }
+        Ok(path)
     }
 
     /// Repeats a look-up until everything that it needs is in memory.

@@ -26,7 +26,8 @@
 //! |---|---|
 //! | `decide` | the pure rules: how far to upload, what has expired, which objects are garbage |
 //! | `store` | the bucket with this cluster's names, and the troubles of the store |
-//! | `loader` | reads through the cache |
+//! | `loader`, `windows` | reads through the cache; one request for the small ranges of an object |
+//! | `splice` | new parts in the place of old ones |
 //! | `search`, `epochs` | look-ups by time, and by leader epoch |
 //! | `starts` | replicas that start after the records in the bucket |
 //! | `download` | replicas of a restored cluster that are not tiered |
@@ -42,12 +43,14 @@ mod packing;
 mod reader;
 mod retention;
 mod search;
+mod splice;
 mod starts;
 mod store;
 mod sweep;
 #[cfg(test)]
 mod test_log;
 mod uploader;
+mod windows;
 
 use std::ops::Range;
 use std::sync::{Arc, Weak};
@@ -80,6 +83,7 @@ pub(crate) use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
 pub(crate) use reader::{BucketRead, Wanted};
 pub(crate) use retention::usage;
 pub(crate) use search::Sought;
+pub(crate) use splice::{Edit, SpliceError};
 pub(crate) use store::{Standing, Store, is_lost, is_of_object};
 pub(crate) use uploader::Paused;
 
@@ -103,6 +107,8 @@ pub(crate) struct Tiering {
     /// For uploads and the sweep. The loader has connections of its own.
     pub(crate) store: Store,
     loader: Arc<Loader>,
+    /// The loader of the sweep and of splices.
+    upkeep: Arc<Loader>,
     uploader: tokio::sync::Mutex<Uploader>,
     /// Notified when pointers have moved, so that segments may be deleted.
     pointers_moved: Arc<Notify>,
@@ -147,9 +153,12 @@ impl Tiering {
             |trouble| Ok(Store::new(open()?, cluster_id.clone(), node.troubles.clone(), figures.clone(), trouble));
         let wakes = partitions.local().committed().clone();
         let loader = Loader::new(store("bucket reads")?, settings.cache_bytes, runtime.clone(), wakes);
+        // Its requests are too rare to end a trouble in time, and the other stores report the same failures.
+        let unreported = Store::new(open()?, cluster_id.clone(), Default::default(), figures.clone(), "bucket sweeps");
         let tiering = Arc::new(Self {
             store: store("bucket writes")?,
             loader: Arc::new(loader),
+            upkeep: Arc::new(Loader::for_upkeep(unreported, runtime.clone())),
             uploader: Default::default(),
             pointers_moved: Arc::default(),
             backed_up: watch::Sender::new(None),

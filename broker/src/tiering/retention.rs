@@ -52,6 +52,7 @@ pub(super) async fn delete_segments(tiering: Arc<Tiering>) {
             *tiering.figures.lags.lock() = lags;
         }
         tiering.loader.tidy();
+        tiering.upkeep.tidy();
         tiering.manifests_in_use.lock().forget_old(Instant::now());
         sleep(MIN_LOCAL_INTERVAL).await;
     }

@@ -102,6 +102,10 @@ impl Store {
         self.noted(&self.figures.gets, self.bucket.get_range(name, range).await, |bytes| bytes.len() as u64)
     }
 
+    pub(super) async fn get_up_to(&self, name: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
+        self.noted(&self.figures.gets, self.bucket.get_up_to(name, range).await, |bytes| bytes.len() as u64)
+    }
+
     pub(crate) async fn get(&self, name: &str) -> Result<Bytes, BucketError> {
         self.noted(&self.figures.gets, self.bucket.get(name).await, |bytes| bytes.len() as u64)
     }

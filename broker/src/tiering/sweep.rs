@@ -11,7 +11,7 @@ use ahash::{AHashMap, AHashSet};
 use futures_util::stream::{self, StreamExt};
 use tokio::time::sleep;
 use weir_bucket::BucketError;
-use weir_bucket::layout::{Contained, Folder, HEADER_BYTES, Walk, contents_range, decode_contents};
+use weir_bucket::layout::{Contained, Folder, HEADER_BYTES, contents_range, decode_contents};
 use weir_controller::decide::AdvanceSweepRequest;
 use weir_controller::image::BucketImage;
 use weir_protocol::bucket::ObjectId;
@@ -162,11 +162,9 @@ async fn find_witness(
     // A partition's last part in the object expires last.
     for Contained { topic_id, partition, end, .. } in contents(tiering, object).await?.into_iter().rev() {
         let Some(at) = manifest_over(image, topic_id, partition, end) else { continue };
-        let committed = loader.until_loaded(|| {
-            let mut walk = Walk::new(loader.manifest((topic_id, partition), at, Asker::TASK)?.entries);
-            loader.next_part(&mut walk, Asker::TASK, |entry| entry.end >= end)
-        });
-        if committed.await?.is_some_and(|part| part.at.object == object) {
+        let committed =
+            loader.until_loaded(|| loader.path(&loader.manifest((topic_id, partition), at, Asker::TASK)?.entries, end));
+        if committed.await?.iter().any(|entry| entry.at.object == object) {
             return Ok(Some(((topic_id, partition), end)));
         }
     }

@@ -83,6 +83,17 @@ impl<'a> Decoder<'a> {
         Ok(self.content.into())
     }
 
+    /// The same if the object may end within the range.
+    pub(crate) fn finish_early(mut self) -> Result<Bytes, BucketError> {
+        if !self.unfinished.is_empty() {
+            self.read_unfinished()?;
+        }
+        if self.has_last_block {
+            self.wanted_bytes = self.wanted_bytes.map(|wanted| wanted.min(self.content.len()));
+        }
+        self.finish()
+    }
+
     fn read_unfinished(&mut self) -> Result<(), BucketError> {
         let mut block = std::mem::take(&mut self.unfinished);
         self.read(&block)?;

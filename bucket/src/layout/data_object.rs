@@ -4,31 +4,40 @@
 //! header     version i16, position of the contents i32, their length i32
 //! ...        parts and pages
 //! contents   version i16, [topic id uuid, partition i32, end offset i64, position i32, length i32]: one for each part
+//!            version 1 adds a level i8 to each, and also lists pages
 //! ```
 //!
-//! Readers of a log never need the contents. They tell the sweep which manifests may name the object.
+//! Readers of a log never need the contents. They tell the sweep which manifests may name the object. The page that an upload
+//! writes is needed no longer than its last part, and so is not listed. The pages of a splice are.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 use weir_protocol::bucket::{Extent, ObjectId};
+use weir_protocol::codec::{Reader, Writer};
 use weir_protocol::ids::{Offset, PartitionIndex, TopicId};
 
-use super::{Entry, LayoutError, Manifest, Part, reader, writer};
+use super::splice::fold;
+use super::{Entry, LayoutError, Manifest, Part, VERSION, reader, writer};
 
 /// The size of the header.
 pub const HEADER_BYTES: u32 = 10;
 
-/// A part in the table of contents.
+/// The version of a table of contents that lists pages.
+const CONTENTS_WITH_PAGES: i16 = 1;
+
+/// A part or a page in the table of contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Contained {
     /// Its topic.
     pub topic_id: TopicId,
     /// Its partition.
     pub partition: PartitionIndex,
+    /// 0 for a part.
+    pub level: u8,
     /// The offset after its last batch.
     pub end: Offset,
-    /// The position of its batches.
+    /// The position of its batches, or of the page.
     pub position: u32,
     /// Their size.
     pub length: u32,
@@ -60,7 +69,7 @@ impl DataObject {
         self.size
     }
 
-    /// Whether it has no part.
+    /// Whether it has no part and no page.
     pub fn is_empty(&self) -> bool {
         self.contents.is_empty()
     }
@@ -71,16 +80,36 @@ impl DataObject {
     ///
     /// If the part is empty, if it does not continue the manifest, or if the object would reach 4 GiB.
     pub fn append(&mut self, manifest: &mut Manifest, part: Part) {
+        let start = part.start;
+        assert!(manifest.entries.last().is_none_or(|last| last.end == start), "a gap before {start}");
+        let entry = self.add_part(manifest.topic_id, manifest.partition, part);
+        manifest.push(entry, |page| self.add(page));
+    }
+
+    /// Adds a part, and returns its entry for a [splice](super::splice()).
+    ///
+    /// # Panics
+    ///
+    /// If the part is empty, or if the object would reach 4 GiB.
+    pub fn add_part(&mut self, topic_id: TopicId, partition: PartitionIndex, part: Part) -> Entry {
         let Part { batches, index, start, end, first_epoch, max_timestamp, .. } = part;
-        assert!(start < end && manifest.entries.last().is_none_or(|last| last.end == start), "a gap before {start}");
+        assert!(start < end, "an empty part at {start}");
         let newest_ms = index.chunks.iter().map(|chunk| chunk.newest_ms).max().unwrap_or(max_timestamp);
         let at = self.add(batches);
         let index_length = self.add(index.encode()).length;
-        let (topic_id, partition) = (manifest.topic_id, manifest.partition);
-        self.contents.push(Contained { topic_id, partition, end, position: at.position, length: at.length });
+        self.contents.push(Contained { topic_id, partition, level: 0, end, position: at.position, length: at.length });
         let bytes = u64::from(at.length);
-        let entry = Entry { level: 0, start, end, first_epoch, max_timestamp, newest_ms, bytes, at, index_length };
-        manifest.push(entry, |page| self.add(page));
+        Entry { level: 0, start, end, first_epoch, max_timestamp, newest_ms, bytes, at, index_length }
+    }
+
+    /// Makes a manifest small again after a [splice](super::splice()), and adds the pages that this takes.
+    pub fn add_pages(&mut self, manifest: &mut Manifest) {
+        let Manifest { topic_id, partition, .. } = *manifest;
+        manifest.entries = fold(std::mem::take(&mut manifest.entries), |level, end, page| {
+            let at = self.add(page);
+            self.contents.push(Contained { topic_id, partition, level, end, position: at.position, length: at.length });
+            at
+        });
     }
 
     fn add(&mut self, piece: Bytes) -> Extent {
@@ -92,13 +121,18 @@ impl DataObject {
 
     /// The content of the object, in pieces.
     pub fn finish(mut self) -> Vec<Bytes> {
-        let mut contents = writer();
+        let has_pages = self.contents.iter().any(|it| it.level > 0);
+        let mut contents = Writer::flexible(Vec::new());
+        contents.i16(if has_pages { CONTENTS_WITH_PAGES } else { VERSION });
         contents.array(&self.contents, |out, part| {
             out.uuid(&part.topic_id);
             out.i32(part.partition.get());
             out.i64(part.end.get());
             out.i32(part.position.cast_signed());
             out.i32(part.length.cast_signed());
+            if has_pages {
+                out.i8(part.level.cast_signed());
+            }
         });
         let at = self.add(contents.freeze());
         let mut header = writer();
@@ -118,7 +152,12 @@ pub fn contents_range(header: &[u8]) -> Result<Range<u64>, LayoutError> {
 
 /// Reads a table of contents.
 pub fn decode_contents(bytes: &[u8]) -> Result<Vec<Contained>, LayoutError> {
-    let mut input = reader(bytes)?;
+    let mut input = Reader::flexible(bytes);
+    let has_pages = match input.i16()? {
+        VERSION => false,
+        CONTENTS_WITH_PAGES => true,
+        other => return Err(LayoutError::Newer(other)),
+    };
     let contents = input.array("contents", |input| {
         Ok(Contained {
             topic_id: input.uuid()?,
@@ -126,6 +165,7 @@ pub fn decode_contents(bytes: &[u8]) -> Result<Vec<Contained>, LayoutError> {
             end: Offset(input.i64()?),
             position: input.i32()?.cast_unsigned(),
             length: input.i32()?.cast_unsigned(),
+            level: if has_pages { input.i8()?.cast_unsigned() } else { 0 },
         })
     })?;
     input.finish()?;

@@ -3,7 +3,7 @@
 //! ```text
 //! manifest   version i16, topic id uuid, partition i32, [entry], producers bytes
 //! page       version i16, [entry]
-//! entry      level i8            0 for a part; for a page, one more than its entries have
+//! entry      level i8            0 for a part; for a page, more than any of its entries has
 //!            start i64, end i64  offsets
 //!            first epoch i32
 //!            max timestamp i64, newest time i64
@@ -25,7 +25,7 @@ pub const PAGE_ENTRIES: usize = 16;
 /// A part, or a page of entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// 0 for a part. A page has entries of the level below its own.
+    /// 0 for a part. A page has entries of lower levels than its own.
     pub level: u8,
     /// The first offset.
     pub start: Offset,
@@ -128,16 +128,7 @@ impl Manifest {
             && self.entries[from..].iter().all(|entry| entry.level == self.entries[from].level)
         {
             let spilled = self.entries.split_off(from);
-            let mut page = writer();
-            page.array(&spilled, Entry::write);
-            let first = Entry { level: spilled[0].level + 1, at: store(page.freeze()), index_length: 0, ..spilled[0] };
-            self.entries.push(spilled[1..].iter().fold(first, |page, entry| Entry {
-                end: entry.end,
-                max_timestamp: page.max_timestamp.max(entry.max_timestamp),
-                newest_ms: page.newest_ms.max(entry.newest_ms),
-                bytes: page.bytes.saturating_add(entry.bytes),
-                ..page
-            }));
+            self.entries.push(page_of(&spilled, |_, _, page| store(page)));
         }
     }
 
@@ -167,6 +158,22 @@ impl Manifest {
         require(is_expected, "a manifest belongs to another partition")?;
         Ok(manifest)
     }
+}
+
+/// The entry of a new page. `store` returns the page's place, given its level, its end and its bytes.
+pub(super) fn page_of(entries: &[Entry], store: impl FnOnce(u8, Offset, Bytes) -> Extent) -> Entry {
+    let all = entries[1..].iter().fold(entries[0], |page, entry| Entry {
+        level: page.level.max(entry.level),
+        end: entry.end,
+        max_timestamp: page.max_timestamp.max(entry.max_timestamp),
+        newest_ms: page.newest_ms.max(entry.newest_ms),
+        bytes: page.bytes.saturating_add(entry.bytes),
+        ..page
+    });
+    let mut page = writer();
+    page.array(entries, Entry::write);
+    let level = all.level + 1;
+    Entry { level, at: store(level, all.end, page.freeze()), index_length: 0, ..all }
 }
 
 /// Reads the entries that `page` stands for.

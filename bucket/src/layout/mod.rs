@@ -7,7 +7,7 @@
 //!
 //! A *part* is the batches of one range of offsets, and their index. A *manifest* lists the parts of one log. Each upload
 //! writes a new one, so it must stay small: every [`PAGE_ENTRIES`] entries of one level spill into a *page*, for which one
-//! entry of the next level stands. A page lies in the object of its last part, and so expires with that part.
+//! entry of the next level stands. An upload puts a page into the object of its last part, so it expires with that part.
 //!
 //! | file | owns |
 //! |---|---|
@@ -15,6 +15,8 @@
 //! | `manifest` | manifests, pages and their entries |
 //! | `hole` | a part for offsets without records |
 //! | `walk` | the search for parts among the pages |
+//! | `splice` | new entries in the place of old ones |
+//! | `merge` | parts that are stored again, alone or merged |
 //! | `data_object` | an object of parts and pages, and its table of contents |
 //!
 //! Every structure begins with its version, an `i16`. Numbers are big-endian, and arrays are those of Kafka's flexible
@@ -23,7 +25,9 @@
 mod data_object;
 mod hole;
 mod manifest;
+mod merge;
 mod part;
+mod splice;
 #[cfg(test)]
 mod tests;
 mod walk;
@@ -34,11 +38,12 @@ use weir_protocol::codec::{ReadError, Reader, Writer};
 pub use data_object::{Contained, DataObject, HEADER_BYTES, contents_range, decode_contents};
 pub use manifest::{Entry, Manifest, PAGE_ENTRIES, decode_page};
 pub use part::{Aborted, CHUNK_BYTES, Chunk, Part, PartIndex};
+pub use splice::{Misfit, splice};
 pub use walk::{Step, Walk};
 
 use crate::BucketError;
 
-/// The version of every structure that this release writes.
+/// The version of every structure, except for a table of contents that lists pages.
 const VERSION: i16 = 0;
 
 /// The kinds of objects that hold logs.

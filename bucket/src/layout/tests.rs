@@ -116,7 +116,8 @@ fn the_contents_name_every_part() {
     let stored = Stored::with_parts(1);
     let (object, at) = (stored.objects.values().next().unwrap(), stored.manifest.entries[0].at);
     let range = contents_range(&object[..HEADER_BYTES as usize]).unwrap();
-    let part = Contained { topic_id: TOPIC, partition: PARTITION, end: Offset(1), position: 10, length: at.length };
+    let part =
+        Contained { topic_id: TOPIC, partition: PARTITION, level: 0, end: Offset(1), position: 10, length: at.length };
     assert_eq!(decode_contents(&object[range.start as usize..range.end as usize]), Ok(vec![part]));
 }
 

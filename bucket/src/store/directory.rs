@@ -116,8 +116,12 @@ impl Directory {
         let (root, folder) = (self.root.clone(), folder.to_owned());
         let listing = self.work("listed", move || {
             let mut picked = Vec::new();
-            let count = visit_files(&root, folder, MAX_LISTED + 1, |entry| picked.extend(pick(entry)))?;
-            Ok((count <= MAX_LISTED).then_some(picked))
+            visit_files(&root, folder, usize::MAX, |entry| {
+                if picked.len() <= MAX_LISTED {
+                    picked.extend(pick(entry));
+                }
+            })?;
+            Ok((picked.len() <= MAX_LISTED).then_some(picked))
         });
         listing.await?.ok_or_else(too_many_objects)
     }

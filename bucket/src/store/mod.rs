@@ -23,7 +23,7 @@ use directory::Directory;
 use s3::S3;
 pub use s3::Signer;
 
-/// The most objects in one listing.
+/// The most objects that one listing keeps in memory. It may pass any number of others.
 const MAX_LISTED: usize = 10_000_000;
 /// The most names in one request to delete. It is S3's limit.
 pub(crate) const MAX_DELETED: usize = 1000;

@@ -33,8 +33,8 @@ use connector::{Connector, MAX_DOCUMENT_BYTES};
 use credentials::Credentials;
 pub use signer::Signer;
 
-/// The limit for all pages of a listing together.
-const LISTING_TIMEOUT: Duration = Duration::from_secs(3600);
+/// The limit for all pages of a listing together. S3 lists some 400 million objects in this time.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 pub(super) struct S3 {
     store: AmazonS3,
@@ -95,10 +95,9 @@ impl S3 {
         let folder = self.path(folder);
         let mut objects = self.store.list(Some(&folder));
         within_listing_timeout(async move {
-            let (mut picked, mut count) = (Vec::new(), 0);
+            let mut picked = Vec::new();
             while let Some(object) = objects.try_next().await.map_err(unpack)? {
-                count += 1;
-                if count > MAX_LISTED {
+                if picked.len() > MAX_LISTED {
                     return Err(too_many_objects());
                 }
                 // Some tools write an empty object with the name of a folder.

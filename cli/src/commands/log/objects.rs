@@ -168,7 +168,7 @@ impl Objects {
             Err(error) => Err(error),
         };
         let mut note = |error: BucketError| object.fault = object.fault.take().or(Some(error));
-        for part in contents.map_err(&mut note).unwrap_or_default() {
+        for part in contents.map_err(&mut note).unwrap_or_default().into_iter().filter(|it| it.level == 0) {
             let start = u64::from(part.position);
             object.parts.push((part, read(start..start + u64::from(part.length))?.map_err(&mut note).ok()));
         }
