@@ -225,8 +225,8 @@ class Cluster(harness.Cluster):
             return node.is_ready()
 
     def stop(self):
-        """Stops the nodes cleanly, one after the other."""
-        for node in self.nodes.values():
+        """Stops the nodes cleanly, one after the other. Dedicated controllers come last, because brokers need them."""
+        for node in [*self.brokers, *self.nodes.values()]:
             if node.runs:
                 node.stop()
 

@@ -1,0 +1,109 @@
+"""The rules that hold throughout a drill.
+
+1. A record that existed anywhere still exists somewhere, unless the ledger has given it up.
+2. While an acknowledged record cannot be read, `weir health` fails and names its topic.
+3. No consumer gets a record twice, or one of an aborted transaction.
+"""
+
+import load
+from harness import eventually
+from ledger import RECORD, of_topics, stored_in, summary, topic_of
+
+# A file can be replaced between the listing of its folder and its reading.
+MAX_SEARCHES = 3
+
+
+class Broken(Exception):
+    """A rule is broken. It is no AssertionError, so that no wait takes it for "not yet"."""
+
+
+def judge(scene):
+    """Checks every rule. The product has the tests' patience to notice an unreadable record."""
+    nothing_vanished(scene)
+    unreadable = set()
+    for cluster, expected in _duties(scene):
+        if any(node.runs for node in cluster.brokers):
+            unreadable |= _named_by_health(scene, cluster, expected)
+    nothing_vanished(scene)
+    if scene.key and unreadable & scene.ledger.existing:
+        _restorable(scene, unreadable & scene.ledger.existing)
+
+
+def _duties(scene):
+    """Returns each cluster with the records that it must serve."""
+    ledger = scene.ledger
+    moved = of_topics(ledger.readable, load.LINKED_TOPICS) if scene.has_failed_over else set()
+    return [(scene.live, ledger.readable - moved), (scene.standby, ledger.copied | moved)]
+
+
+def nothing_vanished(scene):
+    if scene.key:
+        if clear := stored_in(scene.files()):
+            raise Broken(f"encrypted clusters have stored records in the clear: {summary(clear)}")
+        return
+    vanished = set(scene.ledger.existing)
+    for _ in range(MAX_SEARCHES):
+        vanished -= stored_in(scene.files())
+        if not vanished:
+            return
+    raise Broken(f"rule 1: records are on no disk and in no bucket any more: {summary(vanished)}")
+
+
+def _restorable(scene, records):
+    """Rule 1 for encrypted records, which no search finds: the standby serves them, or a restore from a copy of the bucket."""
+    records = records - load.read(scene.standby).keys()
+    if not records:
+        return
+    trial = scene.new_cluster({"bucket.url": scene.site.new_bucket(copy_of=scene.bucket)}, "single")
+    trial.start(*scene.restore_flags)
+    try:
+        eventually(lambda: records <= load.read(trial).keys())
+    except AssertionError:
+        raise Broken(f"rule 1: no cluster and no restore serves {summary(records - load.read(trial).keys())}") from None
+    trial.kill()
+
+
+def served(scene, cluster, topics=load.TOPICS):
+    """Returns the records that a consumer gets, and checks rule 3."""
+    places = load.read(cluster, topics)
+    if aborted := places.keys() & scene.ledger.aborted:
+        raise Broken(f"rule 3: a consumer gets aborted records: {summary(aborted)}")
+    if doubled := {record for record, found in places.items() if len(found) > 1}:
+        raise Broken(f"rule 3: a consumer gets records twice: {summary(doubled)}")
+    return set(places)
+
+
+def _named_by_health(scene, cluster, expected):
+    """Rule 2. Returns the records that cannot be read."""
+
+    def attempt():
+        unreadable = expected - served(scene, cluster)
+        if unreadable:
+            nothing_vanished(scene)
+            health = cluster.health()
+            unnamed = {record for record in unreadable if health.ok or topic_of(record) not in health}
+            assert not unnamed, f"{summary(unnamed)}. weir health ends with {health.status}: {health.text}"
+            scene.say(f"unreadable and named: {summary(unreadable)}")
+        return [unreadable]
+
+    try:
+        return eventually(attempt)[0]
+    except AssertionError as error:
+        name = "the standby" if cluster is scene.standby else "the live cluster"
+        raise Broken(f"rule 2: records of {name} cannot be read, and health does not name them: {error}") from None
+
+
+def applications_went_on(scene):
+    """Checks that the queue hands out every readable job, and that the delivery has every readable record of its topic."""
+    jobs = of_topics(scene.ledger.readable, [load.QUEUE])
+
+    def work():
+        output = scene.live.weir("consume", "--queue", load.QUEUE, "--exit-at-end")
+        scene.worked_jobs.update(RECORD.findall(output.encode()))
+        assert jobs <= scene.worked_jobs, f"the queue does not hand out {summary(jobs - scene.worked_jobs)}"
+        return True
+
+    eventually(work)
+    scene.until_delivered(scene.ledger.readable)
+    if aborted := stored_in(scene.delivered.rglob("*.jsonl")) & scene.ledger.aborted:
+        raise Broken(f"rule 3: the delivery has aborted records: {summary(aborted)}")

@@ -1,0 +1,70 @@
+"""Recoveries of single topics in a running cluster."""
+
+import load
+import oracles
+import remedies
+from harness import eventually
+from ledger import of_topics, stored_in, summary
+
+
+def topic_restore(scene, mistake):
+    """A topic is deleted and brought back. In the wrong order, an application has created it anew before."""
+    topic = scene.random.choice(["archive", "accounts"])
+    scene.write_safely()
+    records = of_topics(scene.ledger.readable, [topic])
+    places = load.read(scene.live, [topic])
+    scene.command(scene.live, "topic", "delete", topic, "--yes")
+    scene.ledger.set_aside(records)
+    scene.let_harm_happen()
+    oracles.judge(scene)
+    if mistake == "wrong_order":
+        scene.live.create(topic, load.TOPICS[topic], partitions=load.PARTITIONS)
+        newer = scene.write([topic])
+        assert scene.attempt(scene.live, "topic", "restore", topic)[0] != 0, "a restore has replaced an existing topic"
+        oracles.judge(scene)
+        copy = f"{topic}-as-it-was"
+        scene.command(scene.live, "topic", "restore", topic, "--as", copy)
+        eventually(lambda: places == load.read(scene.live, [copy]))
+        assert newer <= oracles.served(scene, scene.live, [topic])
+        scene.command(scene.live, "topic", "delete", copy, "--yes")
+    else:
+        scene.command(scene.live, "topic", "restore", topic)
+        scene.ledger.expect_again(records)
+        eventually(lambda: places == load.read(scene.live, [topic]))
+        scene.write([topic])
+        if mistake == "twice":
+            scene.attempt(scene.live, "topic", "restore", topic)
+    scene.let_harm_happen()
+    oracles.judge(scene)
+    remedies.recover(scene)
+
+
+def missing_object(scene, mistake):
+    """The data objects with one record vanish. They cost only their own records, and `skip-lost` lets consumers go on.
+
+    In the wrong order, `skip-lost` comes after the objects are back, and must then skip nothing.
+    """
+    victim = min(of_topics(scene.write_safely(), ["archive"]))
+    scene.write_safely()
+    # Without a restart, the brokers would serve the records from their caches.
+    scene.live.stop()
+    objects = {path: path.read_bytes() for path in scene.bucket.objects("data") if victim in path.read_bytes()}
+    inside = stored_in(objects) - scene.ledger.aborted
+    scene.say(f"{len(objects)} objects vanish, with {summary(inside)}")
+    with scene.destroying(inside):
+        for path in objects:
+            path.unlink()
+    scene.live.start()
+    oracles.judge(scene)
+    assert scene.attempt(scene.live, "backup", "verify")[0] == 1, "verify does not notice a missing object"
+    if mistake == "wrong_order":
+        for path, content in objects.items():
+            path.write_bytes(content)
+        scene.attempt(scene.live, "topic", "skip-lost", "archive", "--yes")
+        remedies.recover(scene)
+        return
+    remedies.recover(scene, remedies.skip_lost, named=inside)
+    # Backups may still have had copies of them.
+    scene.ledger.give_up(inside - scene.ledger.readable)
+    if mistake == "twice":
+        scene.attempt(scene.live, "topic", "skip-lost", "archive", "--yes")
