@@ -105,6 +105,32 @@ def test_a_schema_with_rules_for_writers_encodes_nothing(laptop):
     assert not stored(laptop, topic)
 
 
+def test_no_http_route_encodes_by_a_schema_with_rules_for_writers(laptop):
+    topic, rule = laptop.topic(), {"name": "hide", "kind": "TRANSFORM", "type": "ENCRYPT_PAYLOAD", "mode": "WRITEREAD"}
+    visitor, records = laptop.visitor(), {"records": [{"value": "secret"}]}
+
+    def post(path, body, media_type="application/json"):
+        return visitor.request("POST", path, json.dumps(body), {"Content-Type": media_type, "Accept": "*/*"})
+
+    for part, rules in (("value", "encodingRules"), ("key", "domainRules")):
+        registration = {"schema": '"string"', "ruleSet": {rules: [rule]}}
+        eventually(lambda part=part, registration=registration: call(laptop, f"/subjects/{topic}-{part}/versions", registration))
+    schema_id = json.loads(visitor.get(f"/subjects/{topic}-value/versions/latest", headers={"Accept": "*/*"}).body)["id"]
+    cluster_id = json.loads(visitor.get("/v3/clusters", headers={"Accept": "*/*"}).body)["data"][0]["cluster_id"]
+    v3, avro = f"/v3/clusters/{cluster_id}/topics/{topic}/records", "application/vnd.kafka.avro.v2+json"
+    for answer in [
+        post(f"/topics/{topic}?format=schema", records),
+        post(f"/topics/{topic}?format=schema", {"records": [{"key": "secret"}]}),
+        post(f"/topics/{topic}/partitions/0", records | {"value_schema_id": schema_id}, avro),
+        post(f"/topics/{topic}", records | {"value_schema": '"string"'}, avro),
+        post(v3, {"value": {"data": "secret"}}),
+        post(v3, {"key": {"schema_id": schema_id, "data": "secret"}}),
+        post(v3, {"value": {"type": "AVRO", "schema": '"string"', "data": "secret"}}),
+    ]:
+        assert "has rules" in answer
+    assert not stored(laptop, topic)
+
+
 def test_sending_again_needs_the_right_to_write_to_its_target(secured):
     source, target = secured.topic(), secured.topic()
     secured.produce(source, ["v"])

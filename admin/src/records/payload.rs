@@ -108,8 +108,18 @@ pub fn encode(id: i32, schema: &Schema, message: &[u32], json: &str) -> Result<B
     Ok(bytes.into())
 }
 
-/// Whether a schema's `ruleSet` has writers change the data, as by encrypting a field. [`encode`] runs no rule.
-pub fn has_write_rules(rule_set: &Value) -> bool {
+/// The schema with this id has rules by which a writer changes the data, as by encrypting a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("schema {0} has rules, which may encrypt fields, and Weir runs none: write with a client that does")]
+pub struct HasWriteRules(i32);
+
+/// Rejects a schema whose `ruleSet` applies to writers. Weir runs no rule, so every writer of Weir's checks this before it
+/// encodes a record. Rules of referenced schemas do not count: clients run only those of the schema that a record names.
+pub fn check_writable(id: i32, rule_set: Option<&Value>) -> Result<(), HasWriteRules> {
+    if rule_set.is_some_and(has_write_rules) { Err(HasWriteRules(id)) } else { Ok(()) }
+}
+
+fn has_write_rules(rule_set: &Value) -> bool {
     let lists = [&rule_set["domainRules"], &rule_set["encodingRules"]];
     let mut rules = lists.into_iter().filter_map(Value::as_array).flatten();
     rules.any(|rule| rule["kind"] != "CONDITION" && rule["mode"] != "READ" && rule["disabled"] != true)

@@ -5,7 +5,6 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
-use weir_admin::records::payload;
 use weir_admin::schemas::reference;
 use weir_client::json_tree;
 use weir_schema::Format;
@@ -58,11 +57,6 @@ pub(crate) struct Place {
 impl Definition {
     pub(crate) fn type_name(&self) -> &str {
         self.schema_type.as_deref().unwrap_or(Format::Avro.name())
-    }
-
-    /// Whether a rule changes records as they are written, such as one that encrypts fields.
-    pub(crate) fn has_write_rules(&self) -> bool {
-        self.rule_set.as_ref().is_some_and(payload::has_write_rules)
     }
 }
 

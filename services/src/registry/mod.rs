@@ -91,8 +91,8 @@ pub(crate) struct Registered {
     /// Its version in the subject that was asked for, if it has one there.
     pub(crate) version: Option<i32>,
     pub(crate) schema: Arc<Schema>,
-    /// Whether its rules have writers change the data, as by encrypting a field.
-    pub(crate) has_write_rules: bool,
+    /// Whether Weir may write records with it.
+    pub(crate) writable: Result<(), payload::HasWriteRules>,
 }
 
 /// For other services, with the rights of their caller.
@@ -163,9 +163,9 @@ impl Registry {
     }
 
     async fn registered(&self, entry: &Arc<Entry>) -> Result<Registered, Refusal> {
-        let has_write_rules = entry.content.extras().rule_set.as_ref().is_some_and(payload::has_write_rules);
+        let writable = payload::check_writable(entry.id, entry.content.extras().rule_set.as_ref());
         let schema = self.parser.schema(entry).await?;
-        Ok(Registered { id: entry.id, version: Some(entry.version), schema, has_write_rules })
+        Ok(Registered { id: entry.id, version: Some(entry.version), schema, writable })
     }
 
     /// An id keeps its meaning, so a hit needs no request. But a number that the subject `hint` lacks here may have just

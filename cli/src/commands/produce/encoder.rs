@@ -135,11 +135,8 @@ impl Encoding {
                 done.id
             }
         };
-        if stored.definition.has_write_rules() {
-            return Err(CommandError::Usage(format!(
-                "schema {id} has rules, which may encrypt fields, and weir runs none: write with a client that does"
-            )));
-        }
+        payload::check_writable(id, stored.definition.rule_set.as_ref())
+            .map_err(|rules| CommandError::Usage(rules.to_string()))?;
         let schema = registry.parsed(stored.subject.as_deref().unwrap_or(subject), &stored.definition).await?;
         Ok(Self { id, message: message(&schema, name)?, schema })
     }

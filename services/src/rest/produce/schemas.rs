@@ -44,7 +44,7 @@ pub(super) struct Schemas<'a> {
 }
 
 impl Schemas<'_> {
-    /// Returns the subject and the schema. `part` is `key` or `value`.
+    /// Returns the subject and a schema that Weir may write with. `part` is `key` or `value`.
     pub(super) async fn find(&self, part: &str, choice: &Choice) -> Result<(String, Registered), Refusal> {
         let usual = format!("{}-{part}", self.topic);
         let subject = match (&choice.subject, choice.strategy) {
@@ -66,6 +66,7 @@ impl Schemas<'_> {
             let code = if status == 422 { INVALID_SCHEMA } else { status };
             Refusal::coded(code, format!("The schema of the {part}: {}", refusal.message))
         })?;
+        found.writable.map_err(|rules| Refusal::coded(422, format!("The {part}'s {rules}")))?;
         let format = found.schema.format();
         if let Some(named) = choice.format.filter(|named| *named != format) {
             return Err(Refusal::coded(422, format!("Schema {} is {}, not {}", found.id, format.name(), named.name())));

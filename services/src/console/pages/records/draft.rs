@@ -150,10 +150,9 @@ impl Draft {
         let encoded = match (self.encoding, &self.schema) {
             _ if let Some(original) = &self.unedited => return Ok(original.clone()),
             _ if self.is_null() => return Ok(None),
-            (Encoding::Schema, Some((Registered { id, has_write_rules: true, .. }, _))) => Err(format!(
-                "Schema {id} has rules, which may encrypt fields, and the console runs none: \
-                 write with a client that does."
-            )),
+            (Encoding::Schema, Some((Registered { writable: Err(rules), .. }, _))) => {
+                Err(format!("The {part}'s {rules}."))
+            }
             (Encoding::Schema, _) if text.is_empty() => Err(format!("Write the {part} as JSON.")),
             (Encoding::Schema, Some((Registered { id, schema, .. }, message))) => {
                 payload::encode(*id, schema, message, text)
