@@ -24,6 +24,7 @@ serverless:
   maxBrokers: 16
 
 # Settings of every node by their keys, such as `log.retention.hours: 72`. A change restarts the brokers, one at a time.
+# With `users`, the lists super.users, sasl.enabled.mechanisms and config.providers are added to those of the chart.
 settings: {}
 # Settings whose values lie in Secrets, such as `delegation.token.secret.key: {name: weir-tokens, key: secret}`.
 secretSettings: {}
@@ -85,6 +86,16 @@ bucket:
   endpoint: ""
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without one, the service account needs a role.
   secretName: ""
+
+# The nodes of a new release, on empty volumes, restore the cluster from its bucket.
+restore: false
+restoreOptions:
+  # A time such as "2026-03-02T10:15:00Z": the newest backup until then is restored. Empty: the newest of all.
+  at: ""
+  # A drill, which writes nothing to the bucket.
+  readOnly: false
+  # Takes the bucket from a cluster that still makes backups. Its later records are not restored.
+  takeOver: false
 
 serviceAccount:
   # Such as eks.amazonaws.com/role-arn.

@@ -27,6 +27,7 @@ EVERYTHING = SECURED | {
     "external": {"type": "LoadBalancer", "domain": "kafka.example"},
     "serviceMonitor": {"enabled": True},
 }
+RESTORED = {"bucket": {"url": "s3://name/prefix"}, "restore": True}
 TEXT = 'a: "b" #c\n- {{ d }} $(E)'
 
 # Values, and what the output must have.
@@ -58,6 +59,21 @@ RENDERED = {
         {"bucket": {"url": "s3://name/prefix"}, "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn:x"}}},
         ['WEIR_BUCKET_URL, value: "s3://name/prefix"', "eks.amazonaws.com/role-arn: arn:x"],
     ),
+    "additions to the chart's lists": (
+        SECURED | {"settings": {"config.providers": "env, dir", "super.users": "User:CN=a,O=b", "sasl.enabled.mechanisms": "PLAIN"}},
+        ['PROVIDERS, value: "dir,env"', '"User:node;User:admin;User:CN=a,O=b"', 'MECHANISMS, value: "SCRAM-SHA-512,PLAIN"'],
+    ),
+    "lists that would hide the chart's": (
+        SECURED | {"settings": {"config.providers.dir.param.allowed.paths": "/a", "listener.name.sasl_ssl.sasl.enabled.mechanisms": "PLAIN"}},
+        ['"/etc/weir/users,/a"', 'SASL__SSL_SASL_ENABLED_MECHANISMS, value: "SCRAM-SHA-512,PLAIN"'],
+    ),
+    "lists without users": ({"settings": {"config.providers": "env"}}, ['PROVIDERS, value: "env"']),
+    "a restore": (RESTORED | {"replicas": 5, "restoreOptions": None}, ['WEIR_RESTORE, value: "true"', 'RESTORE_BROKERS, value: "5"']),
+    "a drill": (
+        RESTORED | {"restoreOptions": {"at": "2026-03-02T10:15:00Z", "readOnly": True}},
+        ['RESTORE_AT, value: "2026-03-02T10:15:00Z"', 'RESTORE_READ_ONLY, value: "true"'],
+    ),
+    "a takeover": (RESTORED | {"restoreOptions": {"takeOver": True}}, ['RESTORE_TAKE_OVER, value: "true"']),
     "a monitor": ({"serviceMonitor": {"enabled": True, "labels": {"release": "stack"}}}, ["weir/streams/weir", '"release":"stack"']),
     "settings as they were written": (
         {"settings": {"a.b-c_d": TEXT, "large": 604_800_000_000, "flag": False}, "secretSettings": {"s": {"name": "n", "key": "k"}}},
@@ -103,6 +119,14 @@ REFUSED = [
     ({"settings": {"log": {"retention": {"ms": 1}}}}, "settings"),
     ({"settings": {"log.flush.interval.messages": 2**63 - 1}}, "in quotes"),
     ({"settings": {"log.retention.bytes": -(2**53) - 1}}, "in quotes"),
+    (SECURED | {"secretSettings": {"config.providers": {"name": "n", "key": "k"}}}, "to settings"),
+    (SECURED | {"extraEnv": [{"name": "WEIR_CONFIG_PROVIDERS", "value": "env"}]}, "from extraEnv"),
+    ({"extraEnv": [{"name": "WEIR_LOG_DIRS", "value": "/tmp"}]}, "from extraEnv"),
+    ({"restore": True}, "needs bucket.url"),
+    ({"settings": {"restore": True}}, "restoreOptions"),
+    (RESTORED | {"restore": False, "restoreOptions": {"readOnly": True}}, "need restore=true"),
+    (RESTORED | {"restoreOptions": {"readOnly": True, "takeOver": True}}, "remove restoreOptions.takeOver"),
+    (RESTORED | {"mode": "serverless", "restoreOptions": {"readOnly": True}}, "mode=fixed"),
     ({"podLabels": {"app.kubernetes.io/name": "other"}}, "podLabels"),
 ]
 
@@ -155,6 +179,12 @@ def web_can_be_off() -> None:
     expect(output.count('WEIR_WEB_LISTENER, value: ""') == 2, "a set keeps the listener of the image")
 
 
+def added_brokers_do_not_restore() -> None:
+    output = render(RESTORED | {"mode": "serverless", "restoreOptions": {"takeOver": True}})
+    sets = [text for text in output.split("\n---\n") if "\nkind: StatefulSet\n" in text]
+    expect(["WEIR_RESTORE" in text for text in sets] == [True, False], "only the nodes that always run may restore")
+
+
 def is_a_dependency() -> None:
     dependency = {"name": "weir", "version": "*", "condition": "weir.enabled"}
     chart = {"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": [dependency]}
@@ -178,6 +208,7 @@ def main() -> int:
         MANIFEST.write_text(manifest())
     checks: dict[str, Callable[[], None]] = {"the manifest": manifest_is_the_output, "the version": version_is_that_of_the_release}
     checks |= {"namespaces": objects_name_their_namespace, "a dependency": is_a_dependency, "no web listener": web_can_be_off}
+    checks |= {"added brokers after a restore": added_brokers_do_not_restore}
     checks |= {name: partial(renders, *case) for name, case in RENDERED.items()}
     checks |= {f"refusal of {values}": partial(is_refused, values, word) for values, word in REFUSED}
     failed = 0

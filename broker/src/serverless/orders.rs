@@ -18,7 +18,7 @@ const PORTS_PER_BROKER: usize = 10;
 const WEB_PLACE: usize = PORTS_PER_BROKER - 1;
 
 /// Keys that an added broker does not inherit.
-const OWN_KEYS: [&str; 8] = [
+const OWN_KEYS: [&str; 12] = [
     "advertised.listeners",
     "broker.id",
     "broker.rack",
@@ -26,6 +26,11 @@ const OWN_KEYS: [&str; 8] = [
     "log.dir",
     "log.dirs",
     "metadata.log.dir",
+    // An added broker joins a cluster that is restored already. It does inherit `restore.read.only`.
+    "restore",
+    "restore.at",
+    "restore.brokers",
+    "restore.take.over",
     "sasl.scram.first.credentials",
 ];
 

@@ -25,6 +25,16 @@
 {{- if and (not .bucket.url) (or .bucket.region .bucket.endpoint .bucket.secretName) }}
 {{- fail "The other values of bucket need bucket.url" }}
 {{- end }}
+{{- $restore := .restoreOptions | default dict }}
+{{- if and .restore (not .bucket.url) }}
+{{- fail "restore needs bucket.url" }}
+{{- end }}
+{{- if and (not .restore) (or $restore.at $restore.readOnly $restore.takeOver) }}
+{{- fail "restoreOptions need restore=true: without it, the nodes would form an empty cluster" }}
+{{- end }}
+{{- if and $restore.readOnly (or $restore.takeOver (eq .mode "serverless")) }}
+{{- fail "restoreOptions.readOnly leaves the bucket to its cluster: set mode=fixed, and remove restoreOptions.takeOver" }}
+{{- end }}
 {{- if and .external.type (not (and $tls .users.secretName)) (not .external.allowUnsecured) }}
 {{- fail "Clients from outside need tls and users; on a network that you trust, set external.allowUnsecured=true" }}
 {{- end }}
@@ -36,14 +46,30 @@
 {{- end }}
 {{- end }}
 
-{{- /* These keys of the chart's may be replaced, to add to their lists. */}}
-{{- $own := omit (include "weir.ownSettings" . | fromYaml) "super.users" "sasl.enabled.mechanisms" "config.providers" }}
+{{- $own := include "weir.ownSettings" . | fromYaml }}
+{{- $lists := include "weir.lists" . | fromYaml }}
+{{- $places := list "log.dir" "log.dirs" "metadata.log.dir" }}
 {{- $ofPod := list "node.id" "broker.id" "process.roles" "listeners" "advertised.listeners" "http.listener" "serverless.enable" "bucket.url" }}
 {{- range concat (keys .Values.settings) (keys .Values.secretSettings) }}
-{{- if has . (list "log.dir" "log.dirs" "metadata.log.dir") }}
+{{- if has . $places }}
 {{- fail (printf "Remove the setting %s: records outside the volume would be lost with the pod" .) }}
+{{- else if regexMatch "^restore($|\\.)" . }}
+{{- fail (printf "Remove the setting %s: use the values restore and restoreOptions" .) }}
+{{- else if hasKey $lists . }}
+{{- if hasKey $.Values.secretSettings . }}
+{{- fail (printf "Move %s from secretSettings to settings: the chart must add its own items to that list" .) }}
+{{- end }}
 {{- else if or (hasKey $own .) (has . $ofPod) }}
 {{- fail (printf "Remove the setting %s: the chart derives it from its other values" .) }}
+{{- end }}
+{{- end }}
+
+{{- /* Of two variables with one name, Kubernetes takes the later. */}}
+{{- range $key := concat (keys $lists) $places }}
+{{- range $.Values.extraEnv }}
+{{- if eq (toString .name) (include "weir.variable" $key) }}
+{{- fail (printf "Remove %s from extraEnv: it would replace the chart's value of %s. `settings` can add to a list" .name $key) }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -73,6 +99,13 @@
 {{- $present := dig "metadata" "annotations" "weir.protocol" "PLAINTEXT" . }}
 {{- if ne $present $protocol }}
 {{- fail (printf "Nodes with %s cannot join those with %s. To change tls or users, uninstall and install again: the volumes stay" $protocol $present) }}
+{{- end }}
+{{- $restored := dig "metadata" "annotations" "weir.restore" "" . }}
+{{- if and $values.restore (not $restored) }}
+{{- fail "A restore needs empty volumes, and this release has nodes. Install another release with restore=true, or see docs/kubernetes.md" }}
+{{- end }}
+{{- if and $restored (ne (eq $restored "read-only") (eq (include "weir.restoreKind" $) "read-only")) }}
+{{- fail "restoreOptions.readOnly cannot change in a release. Install another release to restore in the other way" }}
 {{- end }}
 {{- if and (lt (int $values.replicas) (int .spec.replicas)) (not $values.drained) }}
 {{- fail (printf "Brokers above %d may have replicas: empty them with `weir cluster drain`, then set drained=true" (int $values.replicas)) }}

@@ -30,6 +30,11 @@
 {{ if dig "enabled" true (.Values.web | default dict) }}true{{ end }}
 {{- end }}
 
+{{/* The kind of restore with which the nodes start; empty for none. */}}
+{{- define "weir.restoreKind" -}}
+{{ if .Values.restore }}{{ if (.Values.restoreOptions).readOnly }}read-only{{ else }}read-write{{ end }}{{ end }}
+{{- end }}
+
 {{/* The variable that sets a key. */}}
 {{- define "weir.variable" -}}
 WEIR_{{ . | replace "_" "__" | replace "." "_" | replace "-" "___" | upper }}

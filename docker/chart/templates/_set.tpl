@@ -74,7 +74,7 @@ template:
             {{- end }}
             exec weir serve -o node.id=$(({{ $added | ternary "WEIR_SERVERLESS_BROKER_ID_BASE" "1" }} + ordinal)) -o process.roles=$roles \
               -o "listeners=$listeners" -o "advertised.listeners=$advertised"
-        env: {{- include "weir.env" . | nindent 10 }}
+        env: {{- include "weir.env" (dict "root" . "added" $added) | nindent 10 }}
         ports:
           - {name: kafka, containerPort: 9092}
           {{- if not $added }}

@@ -70,8 +70,46 @@ super.users: User:node;User:{{ join ";User:" .Values.users.admins }}
 {{- end }}
 {{- end }}
 
-{{/* The `env` of a node. Settings stand in the pod itself: a change then restarts it, and cannot reach it before its turn. */}}
+{{/* The lists to which `settings` adds, as a map in YAML: for each key, the separator and the items that the chart needs. */}}
+{{- define "weir.lists" -}}
+{{- if .Values.users.secretName }}
+{{- $own := include "weir.ownSettings" . | fromYaml }}
+super.users: {separator: ";", items: {{ get $own "super.users" | quote }}}
+{{- range $key, $items := pick $own "config.providers" "sasl.enabled.mechanisms" }}
+{{ $key }}: {separator: ",", items: {{ quote $items }}}
+{{- end }}
+{{- range list (include "weir.protocol" . | lower) "controller" }}
+listener.name.{{ . }}.sasl.enabled.mechanisms: {separator: ",", items: {{ get $own "sasl.enabled.mechanisms" | quote }}}
+{{- end }}
+config.providers.dir.param.allowed.paths: {separator: ",", items: /etc/weir/users}
+{{- end }}
+{{- end }}
+
+{{/* The settings of a restore, as a map in YAML. */}}
+{{- define "weir.restoreSettings" -}}
+{{- if .Values.restore }}
+{{- $options := .Values.restoreOptions | default dict }}
+restore: "true"
+restore.brokers: {{ int .Values.replicas | quote }}
+{{- with $options.at }}
+restore.at: {{ quote . }}
+{{- end }}
+{{- if $options.readOnly }}
+restore.read.only: "true"
+{{- end }}
+{{- if $options.takeOver }}
+restore.take.over: "true"
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+The `env` of a node. Takes `root` and `added`, as weir.set does.
+Settings stand in the pod itself: a change then restarts it, and cannot reach it before its turn.
+*/}}
 {{- define "weir.env" -}}
+{{- $added := .added }}
+{{- with $root := .root -}}
 - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
 - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
 {{- if .Values.zoneFromNode }}
@@ -85,7 +123,20 @@ super.users: User:node;User:{{ join ";User:" .Values.users.admins }}
 {{- end }}
 
 {{- $settings := include "weir.ownSettings" . | fromYaml }}
+{{- /* An added broker starts on an empty disk, and joins a cluster that is restored already. */}}
+{{- if not $added }}
+{{- $settings = merge $settings (include "weir.restoreSettings" . | fromYaml) }}
+{{- end }}
 {{- $given := deepCopy .Values.settings }}
+{{- range $key, $list := include "weir.lists" . | fromYaml }}
+{{- if hasKey $given $key }}
+{{- $items := list }}
+{{- range splitList $list.separator (print $list.items $list.separator (get $given $key)) }}
+{{- $items = append $items (trim .) }}
+{{- end }}
+{{- $_ := set $given $key (compact $items | uniq | join $list.separator) }}
+{{- end }}
+{{- end }}
 {{- range $key, $value := pick .Values.bucket "url" "region" "endpoint" }}
 {{- if $value }}{{ $_ := set $given (print "bucket." $key) $value }}{{ end }}
 {{- end }}
@@ -94,7 +145,7 @@ super.users: User:node;User:{{ join ";User:" .Values.users.admins }}
 {{- $_ := set $settings $key (kindIs "string" $value | ternary (toString $value) (toJson $value) | replace "$" "$$") }}
 {{- end }}
 {{- range $key, $value := $settings }}
-{{- if not (hasKey $.Values.secretSettings $key) }}
+{{- if not (hasKey $root.Values.secretSettings $key) }}
 - {name: {{ include "weir.variable" $key }}, value: {{ toJson $value }}}
 {{- end }}
 {{- end }}
@@ -109,5 +160,6 @@ super.users: User:node;User:{{ join ";User:" .Values.users.admins }}
 {{- end }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -11,6 +11,9 @@ metadata:
     weir.controllers: {{ int .Values.controllers | quote }}
     weir.owner: {{ include "weir.owner" . }}
     weir.protocol: {{ include "weir.protocol" . }}
+    {{- with include "weir.restoreKind" . }}
+    weir.restore: {{ . }}
+    {{- end }}
     weir.storage.size: {{ .Values.storage.size }}
 spec:
   replicas: {{ int .Values.replicas }}
