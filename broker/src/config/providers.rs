@@ -7,7 +7,8 @@
 //! | `EnvVarConfigProvider` | `${name:VARIABLE}` | the variable's value |
 //!
 //! As in Kafka, text refers to nothing unless `config.providers` has its name. Unlike in Kafka, a reference to something
-//! that is missing is an error, and does not stay as text. No error shows a value.
+//! that is missing is an error, and does not stay as text. Nor does a placeholder stay in a secret by which the node
+//! admits others. No error shows a value.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -58,6 +59,17 @@ pub(crate) fn is_followed(definition: &Definition) -> bool {
     definition.name.starts_with("ssl.") && definition.is_sensitive()
 }
 
+/// Whether the node admits every client that knows the key's value. A wrong value of any other secret fails by itself.
+pub(super) fn admits_clients(definition: &Definition) -> bool {
+    ["delegation.token.secret.key", "sasl.jaas.config", "sasl.scram.first.credentials"].contains(&definition.name)
+}
+
+/// Whether `text` is the name of a provider or a variable.
+fn is_name(text: &str) -> bool {
+    text.starts_with(|letter: char| letter.is_ascii_alphabetic() || letter == '_')
+        && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
+}
+
 impl Providers {
     pub(super) fn new(values: &BTreeMap<String, String>, environment: &BTreeMap<String, String>) -> Self {
         let provider = |name: &str| {
@@ -75,6 +87,21 @@ impl Providers {
         };
         let names = list(values.get(PROVIDERS).map_or("", |names| names));
         Self(names.map(|name| (name.to_owned(), provider(name))).collect())
+    }
+
+    /// Whether `text` has a placeholder that [`Self::resolve`] leaves as it is: a reference to a provider that is not listed,
+    /// or a whole word such as `${NAME}` or `$(NAME)`, which a shell or Kubernetes should have replaced.
+    pub(super) fn leaves_placeholder(&self, text: &str) -> bool {
+        let is_unlisted = |after: &str| {
+            let name = after.split_once('}').and_then(|(inner, _)| inner.split_once(':')).map(|(name, _)| name);
+            name.is_some_and(|name| is_name(name) && !self.0.contains_key(name))
+        };
+        let is_variable = |word: &str| {
+            let within = |start, end| word.strip_prefix(start)?.strip_suffix(end);
+            within("${", '}').or_else(|| within("$(", ')')).is_some_and(is_name)
+        };
+        let mut words = text.split(|letter: char| letter.is_whitespace() || "\"'=,;[]".contains(letter));
+        text.split("${").skip(1).any(is_unlisted) || words.any(is_variable)
     }
 
     /// `text` with the value of each reference in its place. Reads files.
@@ -187,6 +214,17 @@ mod tests {
         assert_eq!(resolve("user=${env:A} password=${file:@/f:k};"), "user=1 password=new;");
         assert_eq!(resolve("${env:AB}"), "${env:A}", "a value is not looked up again");
         assert_eq!(resolve("${other:A} ${A} ${${env::A} ${env:A"), "${other:A} ${A} ${1 ${env:A");
+    }
+
+    #[test]
+    fn a_placeholder_that_nothing_replaces_is_found_and_a_password_with_a_dollar_is_none() {
+        let leaves = |text| providers(&[]).leaves_placeholder(text);
+        for text in ["password=\"${other:/a:b}\"]", "a${other:B}c", "${env:A} ${A:-b}", "password=${A}]", "$(A_B)"] {
+            assert!(leaves(text), "{text}");
+        }
+        for text in ["password=\"${dir:/a:b}\"", "pa$$word", "x${A}y", "${1:2}", "${a:b", "$(a b)"] {
+            assert!(!leaves(text), "{text}");
+        }
     }
 
     #[test]

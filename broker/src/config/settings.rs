@@ -96,6 +96,15 @@ pub enum SettingsError {
         /// The provider and the reason.
         error: LookupError,
     },
+    /// A secret has a placeholder that nothing replaces.
+    #[error(
+        "{key} has a placeholder such as ${{NAME:…}}, ${{NAME}} or $(NAME) that nothing replaces, so its text would be a secret \
+         that others can guess; add the provider to config.providers, or give the value itself"
+    )]
+    Placeholder {
+        /// The key.
+        key: String,
+    },
     /// A `-o` argument without an equals sign, with the known key at its start, if there is one.
     #[error("-o{}: expected key=value", .0.as_ref().map_or(String::new(), |key| format!(" {key}")))]
     NotAPair(Option<String>),
@@ -308,6 +317,9 @@ impl Settings {
     fn resolve(&mut self, key: &str, definition: &Definition, value: String) -> Result<Option<String>, SettingsError> {
         if definition.effect != Effect::Acts {
             return Ok(Some(value));
+        }
+        if providers::admits_clients(definition) && self.providers.leaves_placeholder(&value) {
+            return Err(SettingsError::Placeholder { key: key.to_owned() });
         }
         let is_followed = providers::is_followed(definition);
         let resolved = match self.providers.resolve(&value) {
