@@ -2,8 +2,12 @@
 //!
 //! A wrapped copy of a ring key is the object `keys/KEY_ID-GENERATION-MASTER_ID-RANDOM`, in blocks in the clear.
 //!
-//! - A writer that finds no ring key makes one, and stores it before it uses it. Writers that race make one each, and all
+//! - A writer uses a ring key that only its current master key has ever wrapped: all its copies are of generation 1. So a
+//!   former master key opens no later object, not even with an old copy of the folder.
+//! - A writer that finds no such key makes one, and stores it before it uses it. Writers that race make one each, and all
 //!   of them stay. So no write needs a condition.
+//! - A writer makes a key only for its first object. While a master key is changed, nodes wrap each other's keys, and
+//!   would otherwise make new ones without end. A writer that cannot open every stored key makes none.
 //! - A writer whose current master key has not wrapped the latest copy that it can open stores a copy of the next
 //!   generation.
 //! - A writer removes copies of earlier generations than its own, except those under its other master keys, which other
@@ -28,6 +32,8 @@ use crate::store::{MAX_DELETED, Store, retrying};
 pub(crate) const FOLDER: &str = "keys";
 /// A writer looks at the stored keys again after this time, and replaces a copy that was lost or damaged.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(600);
+/// The generation of the copy with which a ring key is made. No other copy has it.
+const FIRST_GENERATION: u32 = 1;
 /// A copy is far smaller.
 const MAX_COPY_BYTES: u64 = 64 * 1024;
 
@@ -70,6 +76,13 @@ struct Stored {
     opened: Result<usize, BucketError>,
 }
 
+/// The stored keys after a writer has tended them.
+struct Maintained {
+    count: RingKeys,
+    /// A key that no other master key than the current one has wrapped.
+    exclusive: Option<RingKey>,
+}
+
 #[derive(Debug)]
 pub(crate) struct Ring {
     masters: Arc<dyn KeyWrap>,
@@ -107,13 +120,14 @@ impl Ring {
         if let Some((key, _)) = current.as_ref().filter(|(_, seen)| seen.elapsed() < REFRESH_INTERVAL) {
             return Ok(key.clone());
         }
-        self.maintain(store).await?;
-        let first = self.keys.lock().values().next().cloned();
-        let key = match first {
+        let Maintained { count, exclusive } = self.maintain(store).await?;
+        let previous = current.as_ref().map(|(key, _)| key.clone());
+        let any = self.keys.lock().values().next().filter(|_| count.unreadable > 0).cloned();
+        let key = match exclusive.or(previous).or(any) {
             Some(key) => key,
             None => {
                 let key = RingKey::generate();
-                self.store_copy(store, &key, 1).await?;
+                self.store_copy(store, &key, FIRST_GENERATION).await?;
                 self.keys.lock().insert(key.id(), key.clone());
                 key
             }
@@ -125,11 +139,14 @@ impl Ring {
     /// Stores every ring key under the current master key, and removes the copies that are no longer needed.
     pub(crate) async fn refresh(&self, store: &Store) -> Result<RingKeys, BucketError> {
         let _one_at_a_time = self.current.lock().await;
-        self.maintain(store).await
+        Ok(self.maintain(store).await?.count)
     }
 
-    /// Counts the ring keys, and changes nothing.
+    /// Counts the ring keys, and changes nothing. Takes one request if this node has opened all of them before.
     pub(crate) async fn survey(&self, store: &Store) -> Result<RingKeys, BucketError> {
+        if list(store).await?.keys().all(|id| self.known(*id).is_some()) {
+            return self.count(&BTreeMap::new());
+        }
         self.count(&self.load(store).await?)
     }
 
@@ -148,12 +165,13 @@ impl Ring {
         }
     }
 
-    async fn maintain(&self, store: &Store) -> Result<RingKeys, BucketError> {
+    async fn maintain(&self, store: &Store) -> Result<Maintained, BucketError> {
         let stored = self.load(store).await?;
         let count = self.count(&stored)?;
         let master_ids = self.masters.master_ids();
         let keys: Vec<RingKey> = self.keys.lock().values().cloned().collect();
         let mut superseded = Vec::new();
+        let mut exclusive = None;
         for key in keys {
             let stored = stored.get(&key.id());
             if stored.is_some_and(|stored| matches!(stored.opened, Err(BucketError::WrongKey { .. }))) {
@@ -162,10 +180,14 @@ impl Ring {
             }
             let copies = stored.map_or(&[][..], |stored| &stored.copies[..]);
             let opened = stored.and_then(|stored| stored.opened.as_ref().ok()).map(|place| &copies[*place]);
+            let is_original = |copy: &Wrapped| copy.generation == FIRST_GENERATION && copy.master_id == master_ids[0];
+            if opened.is_some() && copies.iter().all(is_original) {
+                exclusive.get_or_insert_with(|| key.clone());
+            }
             let generation = match opened {
                 Some(copy) if copy.master_id == master_ids[0] => copy.generation,
                 _ => {
-                    let next = copies.first().map_or(1, |latest| latest.generation.saturating_add(1));
+                    let next = copies.first().map_or(FIRST_GENERATION, |latest| latest.generation).saturating_add(1);
                     self.store_copy(store, &key, next).await?;
                     next
                 }
@@ -179,7 +201,7 @@ impl Ring {
                 tracing::warn!(%error, "copies of the bucket's keys under a former master key remain");
             }
         }
-        Ok(count)
+        Ok(Maintained { count, exclusive })
     }
 
     async fn store_copy(&self, store: &Store, key: &RingKey, generation: u32) -> Result<(), BucketError> {
@@ -198,14 +220,8 @@ impl Ring {
     }
 
     async fn load_once(&self, store: &Store) -> Result<BTreeMap<KeyId, Stored>, BucketError> {
-        let mut listed: BTreeMap<KeyId, Vec<Wrapped>> = BTreeMap::new();
-        for entry in retrying(|| store.list(FOLDER, Some)).await? {
-            if let Some((id, copy)) = parse_name(entry.name).filter(|_| entry.size <= MAX_COPY_BYTES) {
-                listed.entry(id).or_default().push(copy);
-            }
-        }
         let mut stored = BTreeMap::new();
-        for (id, mut copies) in listed {
+        for (id, mut copies) in list(store).await? {
             copies.sort_by_key(|copy| Reverse(copy.generation));
             let opened = match self.open_latest(store, id, &copies).await {
                 Err(error @ (BucketError::Store { .. } | BucketError::Newer { .. })) => return Err(error),
@@ -243,6 +259,17 @@ pub(crate) async fn count_without_master(store: &Store) -> Result<RingKeys, Buck
     let entries = retrying(|| store.list(FOLDER, Some)).await?;
     let total = entries.into_iter().filter_map(|entry| parse_name(entry.name)).collect::<BTreeMap<_, _>>().len();
     Ok(RingKeys { total, unreadable: total })
+}
+
+/// The stored copies of each ring key.
+async fn list(store: &Store) -> Result<BTreeMap<KeyId, Vec<Wrapped>>, BucketError> {
+    let mut listed: BTreeMap<KeyId, Vec<Wrapped>> = BTreeMap::new();
+    for entry in retrying(|| store.list(FOLDER, Some)).await? {
+        if let Some((id, copy)) = parse_name(entry.name).filter(|_| entry.size <= MAX_COPY_BYTES) {
+            listed.entry(id).or_default().push(copy);
+        }
+    }
+    Ok(listed)
 }
 
 fn parse_name(name: String) -> Option<(KeyId, Wrapped)> {

@@ -32,9 +32,11 @@ fn node(home: &TempDir, masters: &'static str) -> Bucket {
     Bucket::open(&BucketConfig::directory(home.path().to_owned()), keys).unwrap()
 }
 
-/// Generation and master key of each stored copy.
+/// Generation and master key of each stored copy of the ring key that encrypts `c/a`.
 async fn copies(home: &TempDir) -> Vec<String> {
-    let listed = node(home, "").list("keys").await.unwrap();
+    let id = u64::from_be_bytes(fs::read(home.path().join("c/a")).unwrap()[8..16].try_into().unwrap());
+    let mut listed = node(home, "").list("keys").await.unwrap();
+    listed.retain(|copy| copy.name.starts_with(&format!("keys/{id:016x}-")));
     listed.iter().map(|copy| copy.name.split('-').skip(1).take(2).collect()).collect()
 }
 
@@ -82,6 +84,24 @@ async fn a_change_of_the_master_key_rewrites_only_ring_keys_while_nodes_restart_
         assert_eq!(node(&home, masters).get("c/a").await.unwrap(), "x");
     }
     assert_eq!(fs::read(home.path().join("c/a")).unwrap(), object);
+}
+
+#[tokio::test]
+async fn a_former_master_key_opens_no_later_object_though_a_node_that_lagged_has_wrapped_the_new_ring_key() {
+    let (home, stolen) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    for masters in ["A", "AB", "BA", "AB", "BA", "B"] {
+        node(&home, masters).put(&format!("c/{masters}"), pieces("x")).await.unwrap();
+        for object in node(&home, "").list("").await.unwrap() {
+            let copy = stolen.path().join(&object.name);
+            fs::create_dir_all(copy.parent().unwrap()).unwrap();
+            fs::copy(home.path().join(&object.name), copy).unwrap();
+        }
+    }
+    assert!(node(&stolen, "A").get("c/A").await.is_ok());
+    assert!(matches!(node(&stolen, "A").get("c/B").await, Err(BucketError::WrongKey { .. })));
+    let before = node(&home, "B").ring_keys().await.unwrap();
+    node(&home, "B").put("c/later", pieces("x")).await.unwrap();
+    assert_eq!(node(&home, "B").ring_keys().await, Ok(RingKeys { unreadable: 0, ..before }), "a restart makes no key");
 }
 
 #[tokio::test]
