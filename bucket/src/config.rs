@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use weir_client::http::{Proxies, Url};
@@ -54,6 +55,8 @@ pub struct S3Config {
     pub proxies: Proxies,
     /// How the store can tell that an upload has arrived unchanged.
     pub payload_check: PayloadCheck,
+    /// The encryption that each upload asks of the store; `None` leaves it to the bucket's default.
+    pub server_encryption: Option<ServerEncryption>,
     /// The longest silence of the store within a request.
     pub timeout: Duration,
 }
@@ -65,7 +68,17 @@ impl S3Config {
     }
 }
 
-/// How the store can tell that an upload has arrived unchanged.
+/// Encryption by the store. It is independent of the node's master key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServerEncryption {
+    /// The value of the header `x-amz-server-side-encryption`: `AES256`, `aws:kms` or `aws:kms:dsse`.
+    pub algorithm: String,
+    /// The key in KMS, if not the account's default.
+    pub kms_key_id: Option<String>,
+}
+
+/// How the store can tell that an upload has arrived unchanged. A store that demands a checksum header, as with Object
+/// Lock, gets one with each of these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PayloadCheck {
     /// By nothing but the connection, which is enough with TLS.
@@ -81,6 +94,8 @@ pub enum PayloadCheck {
 pub enum CredentialSource {
     /// Fixed keys.
     Keys(Keys),
+    /// Keys that another program may replace, as in a file.
+    Lookup(KeyLookup),
     /// A token in a file, which STS exchanges for keys.
     WebIdentity {
         /// The address of STS.
@@ -110,7 +125,7 @@ impl CredentialSource {
     /// The source's name, as in `bucket.credentials`.
     pub fn name(&self) -> &'static str {
         match self {
-            Self::Keys(_) => "keys",
+            Self::Keys(_) | Self::Lookup(_) => "keys",
             Self::WebIdentity { .. } => "web-identity",
             Self::Container { .. } => "container",
             Self::InstanceRole { .. } => "instance-role",
@@ -132,6 +147,24 @@ pub struct Keys {
 impl fmt::Debug for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Keys").finish_non_exhaustive()
+    }
+}
+
+/// Reads the present keys. An error is a cause in words, and holds no key. Only clones are equal.
+#[derive(Clone)]
+pub struct KeyLookup(pub Arc<dyn Fn() -> Result<Keys, String> + Send + Sync>);
+
+impl PartialEq for KeyLookup {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for KeyLookup {}
+
+impl fmt::Debug for KeyLookup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("KeyLookup").finish_non_exhaustive()
     }
 }
 

@@ -99,6 +99,8 @@ pub enum Fault {
     Tls,
     /// The object is in a storage class that cannot be read at once.
     Archived,
+    /// The store accepts no upload without a checksum header, as with Object Lock.
+    NeedsChecksum,
     /// The answer is not one that S3 would give.
     Unexpected,
     /// A read or a listing does not show an earlier write or deletion.
@@ -121,7 +123,11 @@ impl Fault {
                 "check bucket.access.key.id, bucket.secret.access.key and bucket.session.token, or the source in \
                  bucket.credentials"
             }
-            Self::Denied => "allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject under the prefix",
+            Self::Denied => {
+                "allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject under the prefix. If the bucket's \
+                 policy demands encryption, set bucket.server.side.encryption"
+            }
+            Self::NeedsChecksum => "try bucket.payload.check=crc64nvme, or sha256 for an older store",
             Self::WrongRegion => "set bucket.region to the bucket's region",
             Self::Clock => "set the clocks of this machine and of the store, as by NTP",
             Self::NoBucket => "create the bucket, or correct bucket.url",

@@ -30,7 +30,9 @@ mod tests;
 pub use bucket::{Bucket, Listed};
 pub use buffers::Buffers;
 pub use check::{Step, TRIAL_BYTES, Trial};
-pub use config::{Authorization, BucketConfig, CredentialSource, Keys, PayloadCheck, S3Config};
+pub use config::{
+    Authorization, BucketConfig, CredentialSource, KeyLookup, Keys, PayloadCheck, S3Config, ServerEncryption,
+};
 pub use error::{BucketError, Fault};
 pub use folder::{FILES_FOLDER, Folder, Stored, TABLES_FOLDER};
 pub use ring::{KeyWrap, RingKeys};

@@ -28,6 +28,7 @@
 //! | `store` | the bucket with this cluster's names, and the troubles of the store |
 //! | `loader`, `windows` | reads through the cache; one request for the small ranges of an object |
 //! | `splice` | new parts in the place of old ones |
+//! | `failed_deletions`, `ring_keys` | the troubles of deletions that fail, and of keys that this broker cannot open |
 //! | `search`, `epochs` | look-ups by time, and by leader epoch |
 //! | `starts` | replicas that start after the records in the bucket |
 //! | `download` | replicas of a restored cluster that are not tiered |
@@ -37,11 +38,13 @@ mod cache;
 pub mod decide;
 mod download;
 mod epochs;
+mod failed_deletions;
 mod figures;
 mod loader;
 mod packing;
 mod reader;
 mod retention;
+mod ring_keys;
 mod search;
 mod splice;
 mod starts;
@@ -176,6 +179,7 @@ impl Tiering {
         tiering.runtime.spawn(uploader::run(tiering.clone()));
         tiering.runtime.spawn(retention::delete_segments(tiering.clone()));
         tiering.runtime.spawn(retention::expire_parts(tiering.clone()));
+        tiering.runtime.spawn(ring_keys::run(tiering.clone()));
         tiering.runtime.spawn(starts::run(tiering.clone()));
         tiering.runtime.spawn(sweep::run(tiering.clone()));
         Ok(tiering)

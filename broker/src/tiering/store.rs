@@ -7,11 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use weir_bucket::layout::Folder;
-use weir_bucket::{Bucket, BucketError, Buffers, Listed};
+use weir_bucket::{Bucket, BucketError, Buffers, Listed, RingKeys};
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::troubles::{Severity, Trouble};
 
 use super::Figures;
+use super::failed_deletions::FailedDeletions;
 use super::figures::Requests;
 use crate::process::troubles::Troubles;
 
@@ -24,6 +25,9 @@ pub(crate) struct Store {
     /// The key of the trouble that a failed request raises and the next success clears.
     trouble: &'static str,
     is_failing: AtomicBool,
+    deletions: FailedDeletions,
+    /// Whether the last check has opened every ring key in the bucket.
+    opens_all_keys: AtomicBool,
     standing: Mutex<Standing>,
 }
 
@@ -52,7 +56,18 @@ impl Store {
         figures: Arc<Figures>,
         trouble: &'static str,
     ) -> Self {
-        Self { bucket, cluster_id, figures, troubles, trouble, is_failing: false.into(), standing: Mutex::default() }
+        let deletions = FailedDeletions::new(troubles.clone(), trouble);
+        Self {
+            bucket,
+            cluster_id,
+            figures,
+            troubles,
+            trouble,
+            is_failing: false.into(),
+            deletions,
+            opens_all_keys: false.into(),
+            standing: Mutex::default(),
+        }
     }
 
     /// The name of an object of this cluster.
@@ -85,7 +100,18 @@ impl Store {
 
     /// Whether this broker may drop segments because they are in the bucket.
     pub(crate) fn is_proved(&self) -> bool {
-        self.standing() == Standing::Proved
+        self.standing() == Standing::Proved && self.opens_all_keys.load(Ordering::Acquire)
+    }
+
+    /// Counts the ring keys. Its success says nothing about writes, so it ends no report.
+    pub(super) async fn ring_keys(&self) -> Result<RingKeys, BucketError> {
+        let outcome = self.bucket.ring_keys().await;
+        self.figures.lists.count((!matches!(outcome, Err(BucketError::Store { .. }))).then_some(0));
+        outcome
+    }
+
+    pub(super) fn set_opens_all_keys(&self, opens_all: bool) {
+        self.opens_all_keys.store(opens_all, Ordering::Release);
     }
 
     /// Whether another cluster owns the bucket, and may delete what this one needs.
@@ -125,7 +151,14 @@ impl Store {
     }
 
     pub(crate) async fn delete(&self, names: &[String]) -> Result<(), BucketError> {
-        self.noted(&self.figures.deletes, self.bucket.delete(names).await, |()| 0)
+        let outcome = self.bucket.delete(names).await;
+        self.figures.deletes.count(outcome.is_ok().then_some(0));
+        match &outcome {
+            Ok(()) if names.is_empty() => {}
+            Ok(()) => self.deletions.clear(),
+            Err(error) => self.deletions.on_failure(error),
+        }
+        outcome
     }
 
     fn noted<T>(
@@ -135,6 +168,7 @@ impl Store {
         bytes: impl FnOnce(&T) -> u64,
     ) -> Result<T, BucketError> {
         requests.count(outcome.as_ref().ok().map(bytes));
+        self.deletions.forget_old();
         match &outcome {
             Ok(_) if self.is_failing.swap(false, Ordering::Relaxed) => {
                 tracing::info!(bucket = self.bucket.url(), "the bucket answers again");
@@ -154,6 +188,8 @@ impl Store {
     }
 
     fn report_failure(&self, error: &BucketError) {
+        // This trouble covers them, and ends with the outage.
+        self.deletions.clear();
         let trouble = Trouble {
             severity: Severity::Problem,
             what: format!("The bucket {} fails: {error}", self.bucket.url()),

@@ -93,6 +93,7 @@ impl StandIn {
             ca_file: None,
             proxies: Proxies::default(),
             payload_check: PayloadCheck::Crc64Nvme,
+            server_encryption: None,
             timeout: Duration::from_secs(60),
         }
     }

@@ -77,6 +77,8 @@ fn config(own: Option<&S3Config>, aws: &Aws, bucket: &str, prefix: &str, proxies
         is_path_style: !fits_host || own.map_or(!is_amazon(&endpoint, &region), |own| own.is_path_style),
         ca_file: own.and_then(|own| own.ca_file.clone()),
         payload_check: own.map_or(payload_check, |own| own.payload_check),
+        // Another bucket may have another policy, and no right to the node's key in KMS.
+        server_encryption: own.filter(|own| own.bucket == bucket).and_then(|own| own.server_encryption.clone()),
         proxies: proxies.clone(),
         endpoint,
         region,

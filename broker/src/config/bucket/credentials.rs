@@ -2,12 +2,13 @@
 //! next one, and the instance role is used only if `bucket.credentials` names it.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
-use weir_bucket::{Authorization, CredentialSource, Keys};
+use weir_bucket::{Authorization, CredentialSource, KeyLookup, Keys};
 use weir_client::http::{Url, http_url};
 
 use super::{Given, Sources, of_amazon};
-use crate::config::{ConfigError, Key, Text, key};
+use crate::config::{ConfigError, Key, Settings, Text, key};
 
 pub(super) const SOURCE: Key<Text> = key!("bucket.credentials");
 pub(super) const KEY_ID: Key<Text> = key!("bucket.access.key.id");
@@ -51,15 +52,36 @@ fn first_that_is_set(sources: Sources<'_>, region: &str) -> Found {
 fn keys(sources: Sources<'_>) -> Found {
     let mut names = [KEY_ID, SECRET, TOKEN].map(Key::name);
     let mut values = [KEY_ID, SECRET, TOKEN].map(|key| sources.get(key, &[]));
+    let mut lookup = lookup(sources.settings);
     if values.iter().all(Option::is_none) {
+        lookup = None;
         names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
         values = names.map(|name| sources.variable(name));
     }
     match values.map(|given| given.map(|given| given.value)) {
         [None, None, None] => Ok(None),
-        [Some(id), Some(secret), token] => Ok(Some(CredentialSource::Keys(Keys { id, secret, token }))),
+        [Some(id), Some(secret), token] => {
+            Ok(Some(lookup.map_or(CredentialSource::Keys(Keys { id, secret, token }), CredentialSource::Lookup)))
+        }
         _ => Err(incomplete(sources, &format!("The keys are incomplete: set both {} and {}", names[0], names[1]))),
     }
+}
+
+/// Resolves the keys again at each call; `None` unless a config provider supplies one of them.
+fn lookup(settings: &Settings) -> Option<KeyLookup> {
+    let keys = [KEY_ID, SECRET, TOKEN];
+    if keys.iter().all(|key| settings.passed_on(key) == settings.set(key)) {
+        return None;
+    }
+    let written = keys.map(|key| settings.passed_on(&key).unwrap_or_default().to_owned());
+    let providers = settings.providers().clone();
+    Some(KeyLookup(Arc::new(move || {
+        let [id, secret, token] = written.each_ref().map(|text| match providers.resolve(text) {
+            Ok(value) => Ok(value.trim().to_owned()),
+            Err(error) => Err(format!("a key {error}")),
+        });
+        Ok(Keys { id: id?, secret: secret?, token: Some(token?).filter(|token| !token.is_empty()) })
+    })))
 }
 
 fn web_identity(sources: Sources<'_>, region: &str) -> Found {

@@ -15,7 +15,7 @@ mod tests;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use weir_bucket::{BucketConfig, PayloadCheck, S3Config};
+use weir_bucket::{BucketConfig, PayloadCheck, S3Config, ServerEncryption};
 use weir_client::http::{Url, http_url};
 
 use super::effective::Layers;
@@ -26,6 +26,7 @@ const ENDPOINT: Key<Text> = key!("bucket.endpoint");
 const REGION: Key<Text> = key!("bucket.region");
 /// Kafka's switch for tiered topics. It is on by default where there is a bucket.
 const SYSTEM_ENABLE: Key<bool> = key!("remote.log.storage.system.enable");
+const KMS: &str = "aws:kms";
 const DEFAULT_REGION: &str = "us-east-1";
 /// S3 allows 1024 bytes for the whole name of an object.
 const MAX_PREFIX_BYTES: usize = 768;
@@ -168,6 +169,7 @@ fn s3(sources: Sources<'_>, url: &Given, place: &str) -> Result<S3Config, Config
         prefix: prefix.to_owned(),
         credentials: credentials::choose(sources, &region)?,
         ca_file: sources.get(key!("bucket.ca.location"), &["AWS_CA_BUNDLE"]).map(|given| given.value.into()),
+        server_encryption: server_encryption(sources)?,
         proxies: http_client::proxies(settings)?,
         timeout: Duration::from_millis(settings.get(key!("bucket.request.timeout.ms"))),
         endpoint,
@@ -175,6 +177,24 @@ fn s3(sources: Sources<'_>, url: &Given, place: &str) -> Result<S3Config, Config
         is_path_style,
         payload_check,
     })
+}
+
+/// A key in KMS implies `aws:kms`.
+fn server_encryption(sources: Sources<'_>) -> Result<Option<ServerEncryption>, ConfigError> {
+    let algorithm = sources.get(key!("bucket.server.side.encryption"), &[]).map(|given| given.value);
+    let Some(key) = sources.get(key!("bucket.kms.key.id"), &[]) else {
+        return Ok(algorithm
+            .filter(|it| it != "none")
+            .map(|algorithm| ServerEncryption { algorithm, kms_key_id: None }));
+    };
+    let algorithm = algorithm.unwrap_or_else(|| KMS.to_owned());
+    if !algorithm.starts_with(KMS) {
+        return Err(key.wrong("It needs bucket.server.side.encryption=aws:kms or aws:kms:dsse"));
+    }
+    if !key.value.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(key.wrong("It must be the id, the alias or the ARN of a key"));
+    }
+    Ok(Some(ServerEncryption { algorithm, kms_key_id: Some(key.value) }))
 }
 
 fn name_and_prefix<'a>(url: &Given, place: &'a str) -> Result<(&'a str, &'a str), ConfigError> {

@@ -67,13 +67,15 @@ impl Connector {
                 .explain()
         };
         if !head.status.is_success() {
-            return Err(match refusal(&text) {
+            return match refusal(&text) {
+                // Unlike S3, some stores report the deletion of a missing object.
+                StoreError::Missing if request.method() == Method::DELETE => Ok(HttpResponse::new(Bytes::new().into())),
                 // Only a read can miss an object.
                 StoreError::Missing if !is_for_object || request.method() != Method::GET => {
-                    StoreError::Failed(Fault::NoBucket, "the store answers 404 for the bucket".into())
+                    Err(StoreError::Failed(Fault::NoBucket, "the store answers 404 for the bucket".into()))
                 }
-                error => error,
-            });
+                error => Err(error),
+            };
         }
         // A deletion is answered with 200, and with an error for each object that stays.
         let errors = text.split("<Error>").skip(1).map(refusal);

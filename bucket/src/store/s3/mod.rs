@@ -1,6 +1,9 @@
 //! A store with S3's API. `object_store` signs the requests and reads the listings. It gets its connections and its
 //! credentials from us and never retries, so it dials nothing by itself.
 //!
+//! Two differences between stores need no setting: a demand for a checksum header, and the lack of DeleteObjects. The
+//! rejected request is repeated in the other form, which is kept once it has worked.
+//!
 //! | file | owns |
 //! |---|---|
 //! | `connector` | the requests of `object_store`, on the node's HTTP client |
@@ -16,18 +19,19 @@ mod signer;
 use std::error::Error;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::path::Path;
-use object_store::{GetOptions, GetRange, ObjectStore, PutOptions, RetryConfig};
+use object_store::{GetOptions, GetRange, ObjectStore, PutOptions, PutPayload, RetryConfig};
 use weir_client::TlsConfig;
 use weir_client::http::{HttpClient, Limits, Url, system_authorities};
 
 use super::{Entry, MAX_LISTED, Stream, too_many_objects};
-use crate::config::{PayloadCheck, S3Config};
+use crate::config::{PayloadCheck, S3Config, ServerEncryption};
 use crate::error::{BucketError, Fault, StoreError};
 use connector::{Connector, MAX_DOCUMENT_BYTES};
 use credentials::Credentials;
@@ -38,6 +42,10 @@ const LISTING_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 pub(super) struct S3 {
     store: AmazonS3,
+    /// The same store, with a checksum header on each upload and a request for each deleted object.
+    fallback: AmazonS3,
+    needs_checksum: AtomicBool,
+    lacks_bulk_delete: AtomicBool,
     /// With a slash at its end, unless it is empty.
     prefix: String,
     connector: Connector,
@@ -70,10 +78,25 @@ impl S3 {
             builder = builder.with_checksum_algorithm(Checksum::CRC64NVME);
         }
         let invalid = |error: &dyn Error| BucketError::Invalid(format!("bucket.url cannot be used: {error}"));
+        if let Some(ServerEncryption { algorithm, kms_key_id }) = &config.server_encryption {
+            // `object_store` exports these two keys only by their names.
+            for (key, value) in
+                [("aws_server_side_encryption", Some(algorithm)), ("aws_sse_kms_key_id", kms_key_id.as_ref())]
+            {
+                if let Some(value) = value {
+                    builder =
+                        builder.with_config(key.parse::<AmazonS3ConfigKey>().map_err(|error| invalid(&error))?, value);
+                }
+            }
+        }
+        let checksum =
+            if config.payload_check == PayloadCheck::Sha256 { Checksum::SHA256 } else { Checksum::CRC64NVME };
+        let fallback = builder.clone().with_checksum_algorithm(checksum).with_disable_bulk_delete(true);
+        let fallback = fallback.build().map_err(|error| invalid(&error))?;
         let store = builder.build().map_err(|error| invalid(&error))?;
         let prefix = Path::parse(&config.prefix).map_err(|error| invalid(&error))?;
         let prefix = if prefix.is_root() { String::new() } else { format!("{prefix}/") };
-        Ok(Self { store, prefix, connector })
+        Ok(Self { store, fallback, needs_checksum: false.into(), lacks_bulk_delete: false.into(), prefix, connector })
     }
 
     pub(super) fn clock_ahead_s(&self) -> Option<i64> {
@@ -81,8 +104,19 @@ impl S3 {
     }
 
     pub(super) async fn put(&self, name: &str, stored: Vec<Bytes>) -> Result<(), StoreError> {
-        let (path, payload) = (self.path(name), stored.into_iter().collect());
-        self.store.put_opts(&path, payload, PutOptions::default()).await.map(drop).map_err(unpack)
+        let path = self.path(name);
+        let payload: PutPayload = stored.into_iter().collect();
+        if !self.needs_checksum.load(Ordering::Relaxed) {
+            match put(&self.store, &path, payload.clone()).await {
+                Err(StoreError::Failed(Fault::NeedsChecksum, _)) => {}
+                outcome => return outcome,
+            }
+        }
+        put(&self.fallback, &path, payload).await?;
+        if !self.needs_checksum.swap(true, Ordering::Relaxed) {
+            tracing::info!("the store demands a checksum header, so every upload gets one");
+        }
+        Ok(())
     }
 
     pub(super) async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Stream, StoreError> {
@@ -120,14 +154,33 @@ impl S3 {
     }
 
     pub(super) async fn delete(&self, names: &[String]) -> Result<(), StoreError> {
+        if !self.lacks_bulk_delete.load(Ordering::Relaxed) {
+            match self.delete_in(&self.store, names).await {
+                // Stores reject DeleteObjects with 400, 404, 405 or 501, or demand an MD5 for it.
+                Err(StoreError::Failed(Fault::Unexpected | Fault::NoBucket | Fault::NeedsChecksum, _)) => {}
+                outcome => return outcome,
+            }
+        }
+        self.delete_in(&self.fallback, names).await?;
+        if !self.lacks_bulk_delete.swap(true, Ordering::Relaxed) {
+            tracing::info!("the store rejects DeleteObjects, so objects are deleted one at a time");
+        }
+        Ok(())
+    }
+
+    async fn delete_in(&self, store: &AmazonS3, names: &[String]) -> Result<(), StoreError> {
         let paths: Vec<_> = names.iter().map(|name| Ok(self.path(name))).collect();
-        let deleted = self.store.delete_stream(stream::iter(paths).boxed());
+        let deleted = store.delete_stream(stream::iter(paths).boxed());
         deleted.try_collect::<Vec<_>>().await.map(drop).map_err(unpack)
     }
 
     fn path(&self, name: &str) -> Path {
         Path::parse(format!("{}{name}", self.prefix)).expect("prefix and name were checked")
     }
+}
+
+async fn put(store: &AmazonS3, path: &Path, payload: PutPayload) -> Result<(), StoreError> {
+    store.put_opts(path, payload, PutOptions::default()).await.map(drop).map_err(unpack)
 }
 
 async fn within_listing_timeout<T>(listing: impl Future<Output = Result<T, StoreError>>) -> Result<T, StoreError> {

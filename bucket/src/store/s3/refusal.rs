@@ -48,12 +48,20 @@ impl Refusal<'_> {
             ("BadDigest" | "IncompleteBody" | "RequestTimeout" | "XAmzContentSHA256Mismatch", _) | (_, 408) => {
                 (Fault::CutBody, "an upload did not arrive as it was sent".into())
             }
+            ("InvalidRequest" | "MissingContentMD5", _) if self.names_checksum() => {
+                (Fault::NeedsChecksum, "the store demands a checksum".into())
+            }
             ("SlowDown" | "InternalError" | "OperationAborted", _) | (_, 429 | 500 | 502..) => {
                 (Fault::Busy, "the store is overloaded or failing".into())
             }
             _ => (Fault::Unexpected, "the store refuses a request".into()),
         };
         StoreError::Failed(fault, format!("{meaning} ({})", quoted(self.status, self.body)))
+    }
+
+    fn names_checksum(&self) -> bool {
+        let message = element(self.body, "Message").unwrap_or_default().to_ascii_lowercase();
+        ["content-md5", "x-amz-checksum"].iter().any(|header| message.contains(header))
     }
 
     fn regions(&self, other: Option<&str>) -> (Fault, String) {

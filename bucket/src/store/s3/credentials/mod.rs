@@ -1,5 +1,5 @@
 //! The keys that sign requests. Temporary ones are fetched at the first request and renewed at half their lifetime. While
-//! their source fails, they serve until they expire.
+//! their source fails, they serve until they expire. Keys in a file are read again every few seconds.
 
 mod sources;
 
@@ -21,6 +21,8 @@ use crate::error::{BucketError, Fault, StoreError};
 const LIMITS: Limits = Limits { max_body_bytes: 64 * 1024, timeout: Duration::from_secs(5) };
 /// The pause after a failure, during which requests get its error, or the former keys, at once.
 const RETRY_AFTER_S: i64 = 2;
+/// The age at which keys from a lookup are read again.
+const LOOKUP_INTERVAL_S: i64 = 2;
 
 /// Keys as a source gives them.
 struct Lease {
@@ -51,7 +53,7 @@ impl fmt::Debug for Credentials {
 impl Credentials {
     pub(super) fn new(config: &S3Config) -> Result<Self, BucketError> {
         let (tls, proxies) = match &config.credentials {
-            CredentialSource::Keys(_) => (None, Proxies::default()),
+            CredentialSource::Keys(_) | CredentialSource::Lookup(_) => (None, Proxies::default()),
             CredentialSource::WebIdentity { sts, .. } => (trust(config, sts)?, config.proxies.clone()),
             // These run beside the node, and a proxy would get its own machine's keys from them.
             CredentialSource::Container { url, .. } | CredentialSource::InstanceRole { endpoint: url } => {
@@ -78,6 +80,9 @@ impl Credentials {
                 StoreError::Failed(Fault::NoCredentials, format!("the source {source} gives no credentials: {cause}"))
             });
             state.update(outcome, now_s());
+            if matches!(self.source, CredentialSource::Lookup(_)) {
+                state.ask_again_s = now_s() + LOOKUP_INTERVAL_S;
+            }
         }
         state.current.clone()
     }
@@ -93,7 +98,8 @@ impl State {
             }
             Err(error) => {
                 if now_s < self.expires_s {
-                    tracing::warn!(%error, left_s = self.expires_s - now_s, "the bucket's credentials are not renewed");
+                    let left_s = (self.expires_s < i64::MAX).then(|| self.expires_s - now_s);
+                    tracing::warn!(%error, left_s, "the bucket's credentials are not renewed");
                     // Requests wait while the source is asked, so a source that hangs is asked seldom.
                     self.ask_again_s = (now_s + (self.expires_s - now_s) / 4).max(now_s + RETRY_AFTER_S);
                 } else {

@@ -18,6 +18,7 @@ const ROLES_PATH: &str = "/latest/meta-data/iam/security-credentials/";
 pub(super) async fn ask(source: &CredentialSource, client: &HttpClient) -> Result<Lease, String> {
     let lease = match source {
         CredentialSource::Keys(keys) => Lease { keys: keys.clone(), expires_s: None },
+        CredentialSource::Lookup(lookup) => Lease { keys: (lookup.0)()?, expires_s: None },
         CredentialSource::WebIdentity { sts, token_file, role_arn, session_name } => {
             assume_role(client, sts, &read_token(token_file)?, role_arn, session_name).await?
         }
