@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
-use weir_controller::autoscale::{Autoscaler, Fleet, Now, Outcome, Policy, ProvisionerCall, Status, Steps};
+use weir_controller::autoscale::{Autoscaler, Fleet, Now, Outcome, Policy, ProvisionerCall, Reports, Status, Steps};
 use weir_controller::decide::ControllerResponse::NoteFleet;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
@@ -78,7 +78,7 @@ impl Driver {
                 Now { monotonic_ms: elapsed_ms(), wall_ms: now_ms() },
                 &policy,
                 &image,
-                exchange.reports(began),
+                self.reports(began),
             );
             if began >= next_tiering {
                 next_tiering = began + TIERING_INTERVAL;
@@ -130,6 +130,15 @@ impl Driver {
                 () = sleep_until(deadline.into()) => {}
             }
         }
+    }
+
+    /// The brokers' reports, without the stray logs that a removal would keep anyway.
+    fn reports(&self, now: Instant) -> Reports {
+        let mut reports = self.node.controller_client.exchange().reports(now);
+        for load in reports.values_mut().filter(|load| load.stray_logs > 0 && self.provisioner.keeps_strays()) {
+            Arc::make_mut(load).stray_logs = 0;
+        }
+        reports
     }
 
     /// The settings of all brokers apply: those of this one alone would change with the active controller.

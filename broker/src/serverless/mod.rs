@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `sensor` | each broker | the measurement of its load |
 //! | `binding_limits` | each broker | the notes on limits that hold clients back |
+//! | `stray_logs` | each broker | the count of its logs that the metadata do not know |
 //! | `driver` | each controller, while it is the active one | the loop that asks the core and does what it says |
 //! | `orders`, `provisioner` | the same | the settings of an added broker; its start and its removal |
 //! | `earlier_topics` | the same | the tiering of topics that are older than the bucket |
@@ -21,7 +22,8 @@
 //!    those that leave, and the moves are ordinary reassignments.
 //! 5. An empty broker is retired. Then the provisioner removes it with its disk, and it is unregistered. Nothing else
 //!    releases a disk, and a broker with replicas is not started on a new one. A provisioner keeps a disk that it finds
-//!    to be ahead of the metadata, as after a restore.
+//!    to be ahead of the metadata, as after a restore. No broker is retired while it reports stray logs, or while
+//!    deletions are on hold.
 
 mod binding_limits;
 mod driver;
@@ -31,6 +33,7 @@ pub mod provisioner;
 pub(crate) mod published_ports;
 pub mod replayed;
 mod sensor;
+mod stray_logs;
 mod troubles;
 pub(crate) mod usage;
 

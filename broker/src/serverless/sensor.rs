@@ -18,6 +18,7 @@ use weir_storage::config::LogConfig;
 use weir_storage::manager::usable_bytes;
 
 use super::binding_limits::BindingLimits;
+use super::stray_logs::StrayLogs;
 use crate::broker::Broker;
 use crate::config::serverless::ENABLE;
 use crate::net::NetworkMetrics;
@@ -53,10 +54,14 @@ impl Sensor {
         let interval = Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs());
         std::thread::Builder::new().name("weir-sense".into()).spawn(move || {
             let (mut counters, mut binding) = (Counters::of(&network), BindingLimits::default());
+            let mut strays = StrayLogs::default();
             while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
                 let Some(broker) = Weak::upgrade(&broker) else { return };
                 let node = &broker.administration;
-                node.controller_client.exchange().report(measure(&broker, &network, &mut counters));
+                let load = measure(&broker, &network, &mut counters);
+                let count = strays.count(&broker, counters.time);
+                let load = BrokerLoad { stray_logs: count.unwrap_or(0), is_counting_strays: count.is_none(), ..load };
+                node.controller_client.exchange().report(load);
                 if let Some(limits) = &node.quotas.limits {
                     binding.report(limits, &node.troubles, counters.time);
                 }

@@ -12,6 +12,7 @@ use super::census::{Census, LastCensus};
 use super::demand::Demand;
 use super::disks::{Disks, noted_as_short};
 use super::hot_topics::HotTopics;
+use super::kept_disks::KeptDisks;
 use super::provisioning::Provisioning;
 use super::spreading::Spreading;
 use super::target::{Bounds, History, Target};
@@ -69,6 +70,7 @@ pub struct Autoscaler {
     history: History,
     traffic: Traffic,
     disks: Disks,
+    kept: KeptDisks,
     hot_topics: HotTopics,
     spreading: Spreading,
     provisioning: Provisioning,
@@ -87,6 +89,7 @@ impl Autoscaler {
             history: History::new(now_ms),
             traffic: Traffic::default(),
             disks: Disks::default(),
+            kept: KeptDisks::default(),
             hot_topics: HotTopics::default(),
             spreading: Spreading::new(),
             provisioning: Provisioning::default(),
@@ -122,7 +125,8 @@ impl Autoscaler {
         }
         let bounds = self.bounds(&census, &reports);
         let target = self.history.target(now, policy, &bounds);
-        let after = staffing::next_fleet(&census, target.brokers, &self.provisioning, &self.spreading);
+        self.kept.renew(image, &census.fleet, &reports, wall_ms);
+        let after = staffing::next_fleet(&census, target.brokers, &self.provisioning, &self.spreading, &self.kept);
         self.provisioning.follow(&census, &after);
         self.provisioning
             .note_whole(now_ms, weakness(&census, &reports).is_none() && census.replicas.moving.is_empty());
@@ -174,7 +178,7 @@ impl Autoscaler {
             steps.requests.push(UnregisterBrokerRequest { broker }.into());
         }
         steps.requests.extend(self.spreading.next(census, reports, &self.traffic));
-        steps.call = self.provisioning.next_call(census);
+        steps.call = self.provisioning.next_call(census, &self.kept);
         steps.permit = matches!(steps.call, Some(ProvisionerCall::Remove(_))).then_some(noted);
     }
 
@@ -209,6 +213,7 @@ impl Autoscaler {
         problems.extend(self.spreading.problems(census));
         problems.extend(staffing::problems(census, target.brokers, &self.spreading));
         problems.extend(self.disks.problems(reports));
+        problems.extend(self.kept.problems(&census.fleet));
         if floor > policy.ceiling {
             problems.push(format!("the floor of {floor} is above the ceiling: raise serverless.brokers.max"));
         }

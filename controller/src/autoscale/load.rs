@@ -31,6 +31,10 @@ pub struct BrokerLoad {
     pub free_bytes: Option<u64>,
     /// Time until its fullest disk refuses clients, if that is foreseen: 0 if it does already.
     pub full_in_s: Option<u64>,
+    /// Folders with records on its disks that the metadata do not know. They may be the only copy.
+    pub stray_logs: u64,
+    /// Whether it has yet to count them.
+    pub is_counting_strays: bool,
     /// Partitions that it leads with a follower out of sync. Replicas that a move adds do not count.
     pub lagging_partitions: u64,
     /// The most replicas that a new topic has lately asked it for in vain; 0 if none has.

@@ -12,6 +12,7 @@
 //! | `target`, `surplus` | the number of brokers, and its reason; the time at which spare brokers go |
 //! | `staffing` | the next stage of each added broker, and its zone |
 //! | `provisioning`, `instance` | the next call of the provisioner |
+//! | `kept_disks` | the disks that are not released although the metadata call them empty |
 //! | `spreading`, `traffic` | moves of replicas and leaderships; the load of each partition |
 //! | `disks`, `hot_topics` | brokers and retention for data that grows; partitions for topics that are hot |
 //! | `autoscaler`, `status`, `words` | the order of all this; its explanation |
@@ -21,6 +22,7 @@
 //!
 //! - A disk is released only after the metadata have retired its broker. They do that only for a broker without
 //!   replicas, and never give a replica to a retired one. Each removal needs a permit of the active controller.
+//! - No disk is released while deletions are on hold, or while its broker reports stray logs.
 //! - A broker that an operator started is never drained or removed. Only the provisioner's list tells it from one that was
 //!   started too late, so an id from `first_id` on is safe only as long as the list does not name it.
 //! - A broker counts against the ceiling until its id is free again, so instances that never start do not pile up.
@@ -36,6 +38,7 @@ mod demand;
 mod disks;
 mod hot_topics;
 mod instance;
+mod kept_disks;
 mod load;
 mod policy;
 mod provisioning;

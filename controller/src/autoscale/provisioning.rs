@@ -13,6 +13,7 @@ use std::sync::Arc;
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
 
 use super::census::Census;
+use super::kept_disks::KeptDisks;
 use super::words::span;
 use super::{Fleet, Instance, Stage, staffing};
 
@@ -168,9 +169,10 @@ impl Provisioning {
     }
 
     /// The next call, if one is due. Its outcome must go to [`Provisioning::on_outcome`].
-    pub(super) fn next_call(&mut self, census: &Census<'_>) -> Option<ProvisionerCall> {
+    pub(super) fn next_call(&mut self, census: &Census<'_>, kept: &KeptDisks) -> Option<ProvisionerCall> {
         let retired: BTreeSet<_> = census.fleet.in_stage(Stage::Retired).collect();
-        let errands = self.errands(census);
+        let mut errands = self.errands(census);
+        errands.retain(|errand| !matches!(errand, Errand::Remove(id) if !kept.may_release(id.0)));
         self.attempts.retain(|errand, _| matches!(errand, Errand::Remove(_)) || errands.contains(errand));
         let next_ms = |errand: &Errand| self.attempts.get(errand).map_or(i64::MIN, |it| it.next_ms);
         let errand = errands.into_iter().filter(|it| next_ms(it) <= census.now_ms).min_by_key(|it| (next_ms(it), *it));

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use weir_protocol::ids::BrokerId;
 
 use super::census::Census;
+use super::kept_disks::KeptDisks;
 use super::provisioning::Provisioning;
 use super::spreading::Spreading;
 use super::target::Target;
@@ -31,6 +32,7 @@ pub(super) fn next_fleet(
     target: usize,
     provisioning: &Provisioning,
     spreading: &Spreading,
+    kept: &KeptDisks,
 ) -> Fleet {
     let mut fleet = census.fleet.clone();
     // These two are steps of their own: the target was set without knowing of them.
@@ -45,7 +47,9 @@ pub(super) fn next_fleet(
             Stage::Serving if needs_successor(census, *id) && provisioning.answers() => {
                 fleet.0.insert(*id, Stage::Leaving)
             }
-            Stage::Leaving if census.replicas.on(*id) == 0 && !is_covered(census, &fleet, *id) => {
+            Stage::Leaving
+                if census.replicas.on(*id) == 0 && kept.may_release(*id) && !is_covered(census, &fleet, *id) =>
+            {
                 fleet.0.insert(*id, Stage::Retired)
             }
             Stage::Retired if provisioning.is_free(census, *id) => fleet.0.remove(id),

@@ -1,9 +1,11 @@
 //! The calls of a provisioner that fails or lies.
 
-use weir_controller::autoscale::{Now, ProvisionerCall, Reports};
+use weir_controller::autoscale::{BrokerLoad, Now, ProvisionerCall, Reports};
+use weir_controller::image::{ConfigResource, DELETION_HOLD};
 use weir_protocol::ids::BrokerId;
 
 use crate::autoscale::rig::{Rig, is_removal, is_start};
+use crate::decide::cluster::registration;
 
 fn wanting(floor: usize) -> Rig {
     let mut rig = Rig::single();
@@ -98,4 +100,27 @@ fn a_retired_broker_that_has_a_replica_all_the_same_is_emptied_first() {
     assert!(rig.run(20).times_of(is_removal).is_empty());
     rig.copies = true;
     assert_eq!((rig.run(5).replicas(0), rig.times_of(is_removal).len()), (vec![1], 1));
+}
+
+#[test]
+fn a_broker_with_stray_logs_is_kept_until_it_reports_none_even_if_it_stops() {
+    let mut rig = retiring();
+    rig.reports.insert(5000, BrokerLoad { is_counting_strays: true, ..BrokerLoad::default() });
+    assert_eq!(rig.run(5).fleet(), "5000=leaving");
+    rig.reports.insert(5000, BrokerLoad { stray_logs: 1, ..BrokerLoad::default() });
+    assert!(rig.run(5).problems().contains("broker 5000 is kept"));
+    rig.reports.clear();
+    assert!(rig.fence(5000).run(300).times_of(is_removal).is_empty());
+    rig.cluster.apply(registration(5000, None, false));
+    assert_eq!(rig.run(5).times_of(is_removal).len(), 1);
+}
+
+#[test]
+fn no_disk_is_released_while_deletions_are_on_hold() {
+    for fleet in ["5000=leaving", "5000=retired"] {
+        let mut rig = retiring().with_fleet(fleet);
+        rig.cluster = rig.cluster.with_config(ConfigResource::default_broker(), DELETION_HOLD, "restore,0,100000");
+        assert!(rig.run(99).times_of(is_removal).is_empty() && rig.problems().contains("on hold"), "{fleet}");
+        assert_eq!(rig.run(5).times_of(is_removal).len(), 1, "{fleet}");
+    }
 }

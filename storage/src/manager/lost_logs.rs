@@ -1,7 +1,9 @@
-//! Finds the partitions that have no usable log although their directory works.
+//! Finds the partitions that have no usable log although their directory works, and the logs without a partition.
 
 use std::collections::HashSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use weir_protocol::ids::{Offset, TopicPartition};
 
@@ -60,6 +62,28 @@ pub(super) fn broken(shared: &Shared) -> Vec<(TopicPartition, String)> {
     let mut broken: Vec<_> = slots.into_iter().filter_map(reason).collect();
     broken.sort();
     broken
+}
+
+/// The folders that were set aside and may hold records, in the directories that work.
+pub(super) fn strays(shared: &Shared) -> io::Result<Vec<PathBuf>> {
+    let mut strays = Vec::new();
+    for directory in shared.directories.iter().filter(|directory| directory.context.is_available()) {
+        let set_aside = folders(&directory.path)?.into_iter().filter(|(_, folder)| *folder == Folder::Stray);
+        let paths = set_aside.map(|(name, _)| directory.path.join(name));
+        strays.extend(paths.filter(|path| has_records(path).unwrap_or(true)));
+    }
+    strays.sort();
+    Ok(strays)
+}
+
+fn has_records(folder: &Path) -> io::Result<bool> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.path().extension().is_some_and(|extension| extension == "log") && entry.metadata()?.len() > 0 {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn is_in_service(shared: &Shared, log: &Arc<Log>) -> bool {

@@ -45,6 +45,7 @@ mod watcher;
 
 use std::collections::HashMap;
 use std::io;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
@@ -305,6 +306,11 @@ impl LogManager {
     /// Partitions without a usable log in a directory that works, each with the reason. Looks at the disks.
     pub fn broken_logs(&self) -> Vec<(TopicPartition, String)> {
         lost_logs::broken(&self.shared)
+    }
+
+    /// The `-stray` folders that may hold records. Lists the directories.
+    pub fn stray_folders(&self) -> io::Result<Vec<PathBuf>> {
+        lost_logs::strays(&self.shared)
     }
 
     /// The log of a partition, if it is in service.

@@ -48,6 +48,11 @@ pub trait Provisioner: Send + Sync {
     /// Whether each broker brings a disk of its own, so that more brokers store more.
     fn adds_disks(&self) -> bool;
 
+    /// Whether a removal keeps the stray logs of a broker. Otherwise a broker that has any is not removed.
+    fn keeps_strays(&self) -> bool {
+        false
+    }
+
     /// Called before each call, with the added brokers that the metadata know.
     fn follow(&self, _roster: Roster) {}
 

@@ -197,6 +197,10 @@ impl Provisioner for Processes {
         false
     }
 
+    fn keeps_strays(&self) -> bool {
+        true
+    }
+
     fn follow(&self, roster: Roster) {
         *self.roster.lock() = roster;
     }

@@ -93,7 +93,9 @@ impl World {
             deposed.wakes_ms = deposed.wakes_ms.min(self.now_ms);
         }
         let Some(mut deposed) = self.deposed.take_if(|it| it.wakes_ms <= self.now_ms) else { return Ok(()) };
-        let steps = deposed.driver.next(self.now_ms, &self.policy, &deposed.image, &Reports::new());
+        // It has last heard from its retired brokers that they have no stray logs.
+        let reports: Reports = deposed.retired().map(|id| (id, Default::default())).collect();
+        let steps = deposed.driver.next(self.now_ms, &self.policy, &deposed.image, &reports);
         if let Some(Steps { call: Some(call), permit, .. }) = steps {
             deposed.driver.outcome = Some(if permit.is_none() || self.bug == Some(Bug::RemoveWithoutPermit) {
                 self.call(call)?
