@@ -1,4 +1,5 @@
-//! Reports replicas whose log is gone or unusable as troubles. The metadata does not show them: such a replica may still lead.
+//! Reports replicas whose log is gone or unusable as troubles. The metadata may not show them: the last replica in sync
+//! still leads.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,7 +31,12 @@ pub(crate) fn report(broker: &Broker, image: &MetadataImage) {
         troubles.raise("vanished-logs", trouble);
     }
     let logs = Arc::downgrade(&broker.logs);
-    troubles.watch(move || broken(&logs.upgrade()?.broken_logs()));
+    let partitions = Arc::downgrade(&broker.partitions);
+    troubles.watch(move || {
+        let trouble = broken(&logs.upgrade()?.broken_logs())?;
+        partitions.upgrade()?.all().into_iter().for_each(|partition| partition.leave_if_folder_is_gone());
+        Some(trouble)
+    });
 }
 
 /// Partitions whose only replica is here, and has lost its folder.
@@ -59,12 +65,12 @@ fn broken(logs: &[(TopicPartition, String)]) -> Option<Trouble> {
         severity: Severity::Problem,
         what: format!("no usable log of {}", named(&logs.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>())),
         effect: format!(
-            "{first}: {reason}. Records that this broker still takes or serves for it do not outlast a restart."
+            "{first}: {reason}. This broker rejects writes to it, and records that it still serves do not outlast a restart."
         ),
         next: format!(
             "if `weir topic describe {}` shows another replica in sync, stop the broker, move what is left of the partition out \
              of its log directories and start it: it copies the partition again. Otherwise first save the records that can \
-             still be read, then mend the cause and restart the broker",
+             still be read, then fix the cause and restart the broker",
             first.topic
         ),
     })

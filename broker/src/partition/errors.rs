@@ -104,6 +104,7 @@ pub fn append_error(error: &AppendError) -> ErrorCode {
         AppendError::Io(_)
         | AppendError::DirOffline { .. }
         | AppendError::DiskFull { .. }
+        | AppendError::FolderGone
         | AppendError::OutOfHandles
         | AppendError::OutOfMemory => ErrorCode::KafkaStorageError,
         // The partition is being deleted; the metadata will say so.

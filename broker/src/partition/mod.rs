@@ -273,6 +273,18 @@ impl Partition {
         }
     }
 
+    /// Reports a replica whose folder is gone as lost, so that it leaves the ISR and another replica leads. The last replica
+    /// in sync stays: its open files may be the only way to read the records.
+    pub(crate) fn leave_if_folder_is_gone(&self) {
+        let registration = self.registration();
+        let has_successor = registration.isr.iter().any(|id| *id != self.local.id());
+        let is_reported = registration.directory_of(self.local.id()) == Some(DIRECTORY_LOST);
+        if has_successor && !is_reported && self.opened_log().is_some_and(|log| log.is_folder_gone()) {
+            let (topic_id, partition) = self.key();
+            self.local.report_directory(ReplicaDirectory { topic_id, partition, directory: DIRECTORY_LOST });
+        }
+    }
+
     fn open_log(&self) -> Result<Arc<Log>, PartitionError> {
         let topic_partition = self.topic_partition();
         let config = Arc::new(self.topic.config.load().log.clone());

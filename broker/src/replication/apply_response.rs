@@ -102,6 +102,8 @@ impl Fetcher {
             Err(FollowError::Log(error)) if error.is_awaiting_bucket() => drop(followed.state.on_failure(now_ms)),
             // Storage has logged it. The next fetch asks for no records.
             Err(FollowError::Append(AppendError::DiskFull { .. })) => drop(followed.state.on_failure(now_ms)),
+            // `weir health` names it.
+            Err(FollowError::Append(AppendError::FolderGone)) => drop(followed.state.on_failure(now_ms)),
             // The fetcher of the lane that the partition has just left was quicker. The next fetch goes on at once.
             Err(FollowError::Overtaken) => {}
             Err(error) => {

@@ -198,6 +198,9 @@ impl Log {
         if state.closed {
             return Err(AppendError::Closed);
         }
+        if state.folder_gone {
+            return Err(AppendError::FolderGone);
+        }
         let has_room = match origin {
             AppendOrigin::Client => !self.context.is_full(),
             AppendOrigin::Replication => self.takes_replication(config),

@@ -98,6 +98,9 @@ pub enum AppendError {
     /// The log was closed or deleted.
     #[error("the log is closed")]
     Closed,
+    /// Another program has removed the log's folder (KAFKA_STORAGE_ERROR).
+    #[error("the folder of the log is gone")]
+    FolderGone,
 }
 
 /// A record that breaks a rule of the topic.

@@ -178,7 +178,8 @@ impl Log {
         Ok(())
     }
 
-    /// The reason why the log can keep no records, if it is closed or its folder has been removed.
+    /// The reason why the log can keep no records, if it is closed or its folder has been removed. A log that
+    /// is found without its folder takes no more appends, even if a folder of that name appears again.
     pub(crate) fn defect(&self) -> Option<String> {
         let state = self.lock_as_it_is().ok()?;
         let (is_closed, dir) = (state.closed, Arc::clone(&state.dir));
@@ -186,7 +187,16 @@ impl Log {
         if is_closed {
             return Some("its log is closed".to_owned());
         }
-        matches!(dir.try_exists(), Ok(false)).then(|| format!("its folder {} is gone", dir.display()))
+        let is_missing = matches!(dir.try_exists(), Ok(false));
+        let mut state = self.lock_as_it_is().ok()?;
+        // A move or a deletion may have renamed it meanwhile.
+        state.folder_gone |= is_missing && Arc::ptr_eq(&state.dir, &dir);
+        state.folder_gone.then(|| format!("its folder {} is gone", dir.display()))
+    }
+
+    /// Whether the log has been found without its folder.
+    pub fn is_folder_gone(&self) -> bool {
+        self.lock_as_it_is().is_ok_and(|state| state.folder_gone)
     }
 
     /// Closes every open file. Files are opened again when they are needed.

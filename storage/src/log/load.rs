@@ -133,6 +133,7 @@ impl Log {
             verifications: Default::default(),
             generation: 0,
             closed: false,
+            folder_gone: false,
             abandoned: false,
             torn: None,
         };
@@ -203,6 +204,7 @@ impl Loader<'_> {
             verifications: Default::default(),
             generation: 0,
             closed: false,
+            folder_gone: false,
             abandoned: false,
             torn: None,
         };

@@ -35,6 +35,8 @@ pub(super) struct State {
     pub(super) closed: bool,
     /// The partition was deleted or moved away. Its folder may be removed at any moment, so it is not flushed.
     pub(super) abandoned: bool,
+    /// Another program has removed the folder. Open files would still take records, and lose them at the next stop.
+    pub(super) folder_gone: bool,
     /// Set if a truncation or a replacement of segments stopped half-way for lack of disk space, file handles or
     /// memory. The log is then read again before its next use.
     pub(super) torn: Option<Torn>,

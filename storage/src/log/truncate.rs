@@ -150,7 +150,13 @@ impl Log {
         let loaded = load_state(&how, &|| DeletedFiles::Remove);
         let loaded = loaded.map_err(|error| self.fail("reading a log again", error.into()))?;
         let (high_watermark, generation) = (state.high_watermark, state.generation.wrapping_add(1));
-        **state = State { generation, closed: state.closed, abandoned: state.abandoned, ..loaded };
+        **state = State {
+            generation,
+            closed: state.closed,
+            abandoned: state.abandoned,
+            folder_gone: state.folder_gone,
+            ..loaded
+        };
         self.cut_cleaned_mark(state.log_end, high_watermark);
         state.high_watermark = high_watermark.clamp(state.log_start, state.log_end);
         let high_watermark = state.high_watermark;
