@@ -102,7 +102,7 @@
 {{- end }}
 {{- $restored := dig "metadata" "annotations" "weir.restore" "" . }}
 {{- if and $values.restore (not $restored) }}
-{{- fail "A restore needs empty volumes, and this release has nodes. Install another release with restore=true, or see docs/kubernetes.md" }}
+{{- fail "A restore needs empty volumes, and this release has nodes. Install a new release with restore=true; if its volumes are lost, uninstall this one first" }}
 {{- end }}
 {{- if and $restored (ne (eq $restored "read-only") (eq (include "weir.restoreKind" $) "read-only")) }}
 {{- fail "restoreOptions.readOnly cannot change in a release. Install another release to restore in the other way" }}
