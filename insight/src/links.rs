@@ -195,6 +195,9 @@ pub struct LinkedPartition {
     pub source_end: Option<i64>,
     /// The offsets between both, without those that the source has deleted.
     pub lag: Option<u64>,
+    /// The records that a resync would drop here: the first and the last offset of each range.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub resync_drops: Vec<(i64, i64)>,
 }
 
 /// The state of a partition, or of a topic's worst partition.

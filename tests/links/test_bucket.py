@@ -1,4 +1,4 @@
-"""Copies in tiered topics, and the restore of a cluster with a link."""
+"""Copies in tiered topics, and links whose source or whose own cluster has gone back in time."""
 
 import base64
 import os
@@ -12,11 +12,14 @@ from harness import PATIENCE_S, eventually, unique
 from link import (
     Link,
     commit,
+    committed,
     filled,
+    health,
     read,
     send,
     settings_of,
     transaction,
+    trim,
     wait_for_offset,
     write,
     write_error,
@@ -49,6 +52,13 @@ def fill_segments(cluster, topic):
 def wait_until_the_start_is_only_in_the_bucket(cluster, topic):
     folder = cluster.nodes[1].folder / f"data/{topic}-0"
     eventually(lambda: any(folder.glob("*.log")) and not (folder / f"{0:020}.log").exists())
+
+
+def wait_until_the_disk_is_empty(cluster, topic):
+    def tiers():
+        return cluster.json("topic", "describe", topic)[0]["partitions"][0]["tiers"]
+
+    eventually(lambda: tiers()["local_start_offset"] == wire.offset(cluster, topic))
 
 
 def restore(cluster):
@@ -129,3 +139,112 @@ def test_a_diverged_tail_in_the_bucket_is_not_dropped(with_bucket, here):
     assert back.resync() == [] and wire.log(first, topic) == before
     first.weir("topic", "delete", topic, "--yes")
     assert back.has_copied(topic).end == 6
+
+
+def test_a_failback_finds_other_records_although_the_disk_is_empty(with_bucket, here):
+    first = with_bucket()
+    aligned, spanned = (filled(first, settings=TIERED) for _ in range(2))
+    Link(first, here, aligned, spanned).create().promote()
+    for topic, batches in ((aligned, (2, 2)), (spanned, (4,))):
+        write(first, topic, 2)
+        for count in batches:
+            write(here, topic, count)
+    before = {}
+    for topic in (aligned, spanned):
+        wait_until_the_disk_is_empty(first, topic)
+        before[topic] = read(first, topic)
+    back = Link(here, first, aligned, spanned).create("--reverse")
+    back.until(lambda it: [topic["state"] for topic in it["topics"]] == ["stopped"] * 2)
+    for topic, values in before.items():
+        back.problem(topic, "offsets 3 to 4", "in the bucket")
+        assert read(first, topic) == values
+    assert "offsets 3 to 4" in back.refusal("promote")
+
+
+def test_a_tiered_copy_follows_a_trim_of_records_that_have_left_its_disk(weir, with_bucket):
+    here, topic = with_bucket(), filled(weir, 10)
+    link = Link(weir, here, topic).create()
+    link.has_copied(topic)
+    here.weir("config", "set", "topic", topic, "remote.storage.enable=true", "local.retention.ms=1")
+    wait_until_the_disk_is_empty(here, topic)
+    link.command("pause")
+    trim(weir, topic, 6)
+    link.command("resume")
+    assert link.has_copied(topic).start == 6
+
+
+def test_a_standby_outlives_the_restore_of_its_source_and_copies_its_records_back(with_bucket, new_cluster):
+    first, standby, group = with_bucket(), new_cluster(), unique("group")
+    idle, written, given_up = (filled(first) for _ in range(3))
+    tiered = filled(first, settings=TIERED)
+    commit(first, group, written, 1)
+    link = Link(first, standby, idle, written, given_up, tiered).create()
+    before = {topic: link.has_copied(topic) for topic in (idle, written, given_up, tiered)}
+    wait_for_offset(standby, group, written, 1)
+    standby.nodes[1].kill()
+    restore(first)
+    later = write(first, written, 2)
+    commit(first, group, written, 5)
+    standby.nodes[1].start()
+    link.until(lambda it: sum(topic["state"] == "stopped" for topic in it["topics"]) == 3)
+    remark = link.problem(idle, "restored", "offsets 0 to 2", "drops offsets 0 to 2")
+    assert remark.index("weir link promote") < remark.index("weir link resync")
+    eventually(lambda: "may exist only here" in health(standby)[1])
+    assert health(standby)[0] != 0
+
+    # A topic that came back whole goes on, but follows no trim until the hold ends.
+    trim(first, tiered, 2)
+    write(first, tiered)
+    eventually(lambda: wire.offset(standby, tiered) == 6)
+    assert link.json("resync", "--dry-run")["dropped"] == {f"{it}-0": [[0, 2]] for it in (idle, written, given_up)}
+    assert all(wire.log(standby, topic) == before[topic] for topic in (idle, written, given_up))
+    assert committed(standby, group, written) == (1, "") and wire.offset(standby, tiered, which=wire.EARLIEST) == 0
+    assert link.resync(given_up) == [f"{given_up}-0"]
+    assert link.has_copied(given_up).start == 3
+    standby.weir("cluster", "resume-deletions", "--yes")
+    assert link.has_copied(tiered).start == 2
+
+    link.promote(idle, written, "--force")
+    back = Link(standby, first, idle, written).create("--reverse")
+    assert back.has_copied(idle) == before[idle]
+    back.problem(written, "drops offsets 3 to 4")
+    assert read(first, written) == later
+    back.resync()
+    assert back.has_copied(written) == before[written]
+
+
+def test_a_restored_copy_fetches_its_records_again_before_it_is_promoted(weir, with_bucket):
+    here, topic = with_bucket(), weir.topic()
+    values = write(weir, topic)
+    link = Link(weir, here, topic).create()
+    link.has_copied(topic)
+    restore(here)
+    values += write(weir, topic)
+    link.promote()
+    assert read(here, topic) == values
+
+
+def test_a_source_that_uses_a_leader_epoch_again_after_a_disk_snapshot_is_found(new_cluster, here, tmp_path):
+    source = new_cluster()
+    topic, node = source.topic(), source.nodes[1]
+    values = write(source, topic) + write(source, topic)
+    node.stop()
+    shutil.copytree(node.folder / "data", tmp_path / "snapshot")
+    node.start()
+    for _ in range(3):
+        write(source, topic)
+    link = Link(source, here, topic).create()
+    before = link.has_copied(topic)
+    link.command("pause")
+    node.stop()
+    shutil.rmtree(node.folder / "data")
+    shutil.copytree(tmp_path / "snapshot", node.folder / "data")
+    node.start()
+    for _ in range(4):
+        values += write(source, topic)
+    link.command("resume")
+    link.problem(topic, "drops offsets 6 to 14")
+    assert wire.log(here, topic) == before
+    link.resync()
+    link.has_copied(topic)
+    assert read(here, topic) == values

@@ -198,6 +198,37 @@ fn a_room_of_the_broker_imports_only_rooms_before_it() {
 }
 
 #[test]
+fn readers_reach_a_log_only_over_disk_and_bucket_together() {
+    const READERS: [&str; 7] = [
+        "link",
+        "queues",
+        "search",
+        "api/fetch",
+        "api/fetch.rs",
+        "api/list_offsets.rs",
+        "api/offset_for_leader_epoch.rs",
+    ];
+    /// The methods of a partition that give its log on disk, or tell of only one part of its log.
+    const OF_ONE_PART: [&str; 8] = [
+        "log",
+        "opened_log",
+        "log_as_leader",
+        "log_start",
+        "read_on_disk",
+        "end_of_epoch_on_disk",
+        "pointer",
+        "tiered_pointer",
+    ];
+    let places = READERS.map(|place| repository().join("broker/src").join(place));
+    for file in places.into_iter().flat_map(|place| if place.is_dir() { sources(&place) } else { vec![place] }) {
+        let source = fs::read_to_string(&file).unwrap();
+        let tokens = tokens(&source);
+        let call = tokens.windows(3).find(|it| it[0] == "." && OF_ONE_PART.contains(&it[1]) && it[2] == "(");
+        assert_eq!(call, None, "{} must ask `WholeLog`", file.display());
+    }
+}
+
+#[test]
 fn only_the_quorum_names_openraft() {
     let files = CRATES.iter().flat_map(|name| sources(&repository().join(name).join("src")));
     let outside = files.filter(|file| !file.starts_with(repository().join("controller/src/quorum")));

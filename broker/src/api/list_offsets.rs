@@ -22,11 +22,9 @@ use weir_storage::log::TimestampAndOffset;
 use super::call::Call;
 use crate::cluster::survey::Place;
 use crate::net::Dispatch;
-use crate::partition::decide::tier::log_start;
 use crate::partition::{Isolation, Partition, PartitionError, Placement, Reader};
 use crate::security::{Operation, Resource};
-use crate::tiering::decide::Draft;
-use crate::tiering::{Sought, usage};
+use crate::tiering::{LookUp, Position, Sought, WholeLog};
 
 /// First version whose answer has a field for the leader epoch; the codec fails if a lower version sets it.
 const FIRST_WITH_LEADER_EPOCH: i16 = 4;
@@ -93,7 +91,7 @@ pub(super) fn handle(call: Call, request: ListOffsetsRequest) -> Dispatch {
             let found = match call.node.partitions.find(&image, &topic.name, index) {
                 _ if let Err(code) = authorised => Err(code.into()),
                 Placement::Local(_) if is_held => Err(ErrorCode::NotLeaderOrFollower.into()),
-                Placement::Local(partition) => look_up(&partition, asked, reader, call.version()).map(|found| {
+                Placement::Local(partition) => look_up(&call, &partition, asked, reader).map(|found| {
                     found.unwrap_or_else(|sought| {
                         searches.push(Search { partition, sought, place: (response.topics.len(), at) });
                         Found::NOTHING
@@ -139,8 +137,8 @@ impl Search {
     async fn run(&self, call: &Call, reader: Reader, timeout_ms: i32) -> Result<Found, PartitionError> {
         let tiering = call.node.tiering.get().ok_or(ErrorCode::KafkaStorageError)?;
         let allowed = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
-        let search =
-            timeout(allowed.unwrap_or_else(|| tiering.search_timeout()), tiering.search(&self.partition, self.sought));
+        let search = WholeLog::new(&self.partition, Some(tiering)).find(self.sought);
+        let search = timeout(allowed.unwrap_or_else(|| tiering.search_timeout()), search);
         let found = search.await.map_err(|_| ErrorCode::RequestTimedOut)??;
         readable(found, self.partition.known_end(reader)?, || self.partition.readable_end(reader))
     }
@@ -163,11 +161,12 @@ fn asked_times(call: &Call, image: &MetadataImage, request: &ListOffsetsRequest)
 
 /// The answer, or the search in the bucket that it needs.
 fn look_up(
+    call: &Call,
     partition: &Partition,
     asked: &ListOffsetsPartition,
     reader: Reader,
-    version: i16,
 ) -> Result<Result<Found, Sought>, PartitionError> {
+    let version = call.version();
     if asked.timestamp < 0 && first_version_of(asked.timestamp).is_none_or(|first| version < first) {
         let message = format!("The timestamp {} has no meaning in version {version} of ListOffsets.", asked.timestamp);
         return Err(PartitionError::new(ErrorCode::UnsupportedVersion, message));
@@ -175,35 +174,23 @@ fn look_up(
     if reader != Reader::Follower {
         partition.refuse_if_cut_off()?;
     }
-    let (log, leader_epoch) = partition.log_as_leader(LeaderEpoch(asked.current_leader_epoch))?;
+    let log = WholeLog::new(partition, call.node.tiering.get());
+    let leader_epoch = log.check_leader(LeaderEpoch(asked.current_leader_epoch))?;
     // The next record of a copy has an epoch of the source, and clients take no position with a lower epoch than their last.
-    let leader_epoch = if partition.is_copy() { log.latest_epoch().unwrap_or(LeaderEpoch::NONE) } else { leader_epoch };
-    let (local_start, pointer) = (log.log_start_offset(), partition.tiered_pointer());
-    let at = |offset| -> Result<Found, PartitionError> {
-        let epoch = match pointer {
-            Some(pointer) if offset < local_start && offset == pointer.start.offset => pointer.start.epoch,
-            _ => log.epoch_for_offset(offset)?.unwrap_or(leader_epoch),
-        };
-        Ok(Found::at(offset, epoch))
-    };
+    let leader_epoch = if partition.is_copy() { log.last_epoch()?.unwrap_or(LeaderEpoch::NONE) } else { leader_epoch };
+    let at = |(offset, epoch): Position| Found::at(offset, epoch.unwrap_or(leader_epoch));
     let found = match asked.timestamp {
         LATEST => Found::at(partition.readable_end(reader)?, leader_epoch),
         // The log start does not depend on the high watermark.
-        EARLIEST => at(pointer.map_or(local_start, |pointer| log_start(&pointer, local_start)))?,
-        EARLIEST_LOCAL => at(pointer.map_or(local_start, |pointer| pointer.start.offset.max(local_start)))?,
+        EARLIEST => at(log.first()?),
+        EARLIEST_LOCAL => at(log.first_on_disk()?),
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD if !partition.is_tiered() => Found::NOTHING,
-        LATEST_TIERED => {
-            let last = pointer.filter(|pointer| pointer.end.manifest.is_some());
-            let last = last.map_or(Found::NOTHING, |pointer| Found::at(pointer.end.offset + -1, pointer.end.epoch));
-            Found { usage: Some(usage(partition, &log)?), ..last }
-        }
-        EARLIEST_PENDING_UPLOAD => at(Draft::first_offset(pointer.as_ref(), local_start))?,
+        LATEST_TIERED => Found { usage: Some(log.usage()?), ..log.last_uploaded().map_or(Found::NOTHING, at) },
+        EARLIEST_PENDING_UPLOAD => at(log.first_pending()?),
         timestamp => {
             let sought = if timestamp == MAX_TIMESTAMP { Sought::Newest } else { Sought::AtOrAfter(timestamp) };
-            if pointer.is_some() {
-                return Ok(Err(sought));
-            }
-            readable(sought.in_log(&log)?, partition.known_end(reader)?, || partition.readable_end(reader))?
+            let LookUp::Done(found) = log.find_now(sought)? else { return Ok(Err(sought)) };
+            readable(found, partition.known_end(reader)?, || partition.readable_end(reader))?
         }
     };
     Ok(Ok(found))

@@ -1,19 +1,19 @@
 //! OffsetForLeaderEpoch (23): the end offset of a leader epoch in the leader's log (KIP-101, KIP-320).
 
+use std::sync::Arc;
+
 use futures_util::future::join_all;
-use tokio::time::timeout;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
-use weir_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use weir_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use weir_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 use weir_storage::log::EpochEnd;
 
 use super::call::Call;
 use crate::net::Dispatch;
-use crate::partition::{PartitionError, Placement};
+use crate::partition::{Partition, Placement};
 use crate::security::{Operation, Resource};
-use crate::tiering::{EpochSearch, is_lost};
+use crate::tiering::{LookUp, WholeLog};
 
 pub(super) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -> Dispatch {
     let image = call.image();
@@ -25,12 +25,25 @@ pub(super) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -> Dispat
         let authorised =
             if is_broker { Ok(()) } else { call.authorise(Operation::Describe, Resource::Topic(&topic.topic)) };
         let partitions = topic.partitions.iter().enumerate().map(|(at, asked)| {
-            let placement = call.node.partitions.find(&image, &topic.topic, PartitionIndex(asked.partition));
-            let found = authorised.map_err(PartitionError::from).and_then(|()| on_disk(placement, asked, is_follower));
-            if let Ok((on_disk, Some(search))) = found {
-                searches.push(Search { search, on_disk, place: (response.topics.len(), at) });
-            }
-            answer(asked.partition, found.map(|(end, _)| end).map_err(|error| error.code))
+            let believed = LeaderEpoch(asked.current_leader_epoch);
+            let epoch = LeaderEpoch(asked.leader_epoch);
+            let found = match call.node.partitions.find(&image, &topic.topic, PartitionIndex(asked.partition)) {
+                _ if let Err(code) = authorised => Err(code),
+                Placement::Local(partition) => {
+                    let log = WholeLog::new(&partition, call.node.tiering.get());
+                    match log.end_of_epoch_now(believed, epoch, is_follower) {
+                        Ok(LookUp::Done(end)) => Ok(end),
+                        Ok(LookUp::NeedsBucket) => {
+                            searches.push(Search { partition, believed, epoch, place: (response.topics.len(), at) });
+                            Err(ErrorCode::OffsetNotAvailable)
+                        }
+                        Err(error) => Err(error.code),
+                    }
+                }
+                Placement::Elsewhere(_) => Err(ErrorCode::NotLeaderOrFollower),
+                Placement::Unknown => Err(ErrorCode::UnknownTopicOrPartition),
+            };
+            answer(asked.partition, found)
         });
         let partitions = partitions.collect();
         response.topics.push(OffsetForLeaderTopicResult::default().with_partitions(partitions).with_topic(topic.topic));
@@ -48,41 +61,19 @@ pub(super) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -> Dispat
     })
 }
 
-/// The disk's answer, and the search in the bucket if a consumer's epoch has ended there. A follower that has such an
-/// epoch starts from the bucket instead.
-fn on_disk(
-    placement: Placement,
-    asked: &OffsetForLeaderPartition,
-    is_follower: bool,
-) -> Result<(EpochEnd, Option<EpochSearch>), PartitionError> {
-    let partition = match placement {
-        Placement::Local(partition) => partition,
-        Placement::Elsewhere(_) => return Err(ErrorCode::NotLeaderOrFollower.into()),
-        Placement::Unknown => return Err(ErrorCode::UnknownTopicOrPartition.into()),
-    };
-    let (current, asked) = (LeaderEpoch(asked.current_leader_epoch), LeaderEpoch(asked.leader_epoch));
-    let end = partition.end_of_epoch(current, asked, is_follower)?;
-    Ok((end, EpochSearch::of(&partition, asked, end).filter(|_| !is_follower)))
-}
-
 /// A look-up that needs the bucket.
 struct Search {
-    search: EpochSearch,
-    on_disk: EpochEnd,
+    partition: Arc<Partition>,
+    believed: LeaderEpoch,
+    epoch: LeaderEpoch,
     /// Topic and partition index of its answer in the response.
     place: (usize, usize),
 }
 
 impl Search {
-    /// Waits no longer than a fetch would, because the consumer's other partitions wait too. It then asks again.
     async fn run(&self, call: &Call) -> Result<EpochEnd, ErrorCode> {
-        let tiering = call.node.tiering.get().ok_or(ErrorCode::OffsetNotAvailable)?;
-        match timeout(tiering.fetch_wait(), tiering.end_of_epoch(self.search)).await {
-            Ok(Ok(end)) => Ok(end),
-            // The consumer may be past that object.
-            Ok(Err(error)) if is_lost(&error) => Ok(self.on_disk),
-            Ok(Err(_)) | Err(_) => Err(ErrorCode::OffsetNotAvailable),
-        }
+        let log = WholeLog::new(&self.partition, call.node.tiering.get());
+        log.end_of_epoch(self.believed, self.epoch).await.map_err(|error| error.code)
     }
 }
 

@@ -12,7 +12,7 @@
 //!
 //! 1. The driver, which is the active broker with the lowest id, finds the topic at the source. The controller creates it
 //!    with leader epochs far above the source's (`controller/decide/links`). It refuses writes.
-//! 2. Each leader compares the end of its log with the source's by leader epochs, as a consumer does (KIP-320). Then it
+//! 2. Each leader compares the end of its log with the source's by leader epochs (KIP-320) and by its last batch. Then it
 //!    fetches, and appends the batches unchanged (`partition/copy.rs`). Followers replicate them like any others.
 //! 3. The driver copies the offsets of groups, up to the high watermarks here.
 //! 4. A promotion waits until the source is quiet and nothing lags. The controller then seals the topic: the leaders stop

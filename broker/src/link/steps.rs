@@ -20,7 +20,7 @@ use super::copy::Standing;
 use super::{LinkName, Links, commands, refused};
 use crate::partition::{Isolation, Partition, PartitionKey, Reader};
 use crate::peers::Purpose;
-use crate::tiering::on_disk;
+use crate::tiering::{WholeLog, on_disk};
 
 /// The version of the bodies, which are JSON.
 pub(crate) const VERSION: i16 = 0;
@@ -62,6 +62,8 @@ pub(super) enum Done {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Report {
+    /// The log start.
+    pub(super) start: Option<Offset>,
     /// The high watermark; `None` until a new leader knows it.
     pub(super) end: Option<Offset>,
     /// The first offset of the oldest open transaction.
@@ -202,10 +204,9 @@ fn led_here(
 fn report(Led { partition, leader_epoch, .. }: &Led, standing: Option<Standing>) -> (PartitionKey, Report) {
     let reader = Reader::Consumer { isolation: Isolation::ReadUncommitted, takes_followers: false };
     let end = partition.check_leadership(*leader_epoch).and_then(|_| partition.readable_end(reader)).ok();
-    let log = partition.opened_log().filter(|log| log.last_stable_offset() < log.high_watermark());
-    let open = log.and_then(|log| log.open_transactions().ok()).unwrap_or_default();
-    let oldest_open = open.iter().map(|it| it.current_transaction_first_offset).min();
-    (partition.key(), Report { end, oldest_open, standing: standing.unwrap_or_default() })
+    let start = end.and_then(|_| WholeLog::new(partition, None).offsets().ok()).map(|offsets| offsets.start);
+    let oldest_open = partition.oldest_open_transaction();
+    (partition.key(), Report { start, end, oldest_open, standing: standing.unwrap_or_default() })
 }
 
 async fn seal_here(led: Vec<Led>) -> Option<Vec<(PartitionKey, Result<Seal, String>)>> {

@@ -13,7 +13,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{AppendOrigin, Log, StorageError};
 use weir_storage::producer_state::LAST_COORDINATOR_EPOCH;
 
-use super::decide::{EpochEnd, divergence, truncation};
+use super::decide::divergence;
 use super::follow::epoch_end;
 use super::replica::Held;
 use super::tenure::Tenure;
@@ -21,15 +21,6 @@ use super::{Partition, PartitionError};
 
 /// Time that a cut or a new start waits for running appends and reads.
 const CHANGE_PATIENCE: Duration = Duration::from_millis(200);
-
-/// The extent of a copy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct CopyPosition {
-    pub(crate) start: Offset,
-    pub(crate) end: Offset,
-    /// The source's leader epoch of the last record, or -1.
-    pub(crate) epoch: LeaderEpoch,
-}
 
 /// A copy that has ended.
 #[derive(Clone, Copy, Debug)]
@@ -65,19 +56,29 @@ impl Partition {
         }
     }
 
-    /// The extent of the copy, if this broker leads it in `leader_epoch`.
-    pub(crate) fn copy_position(&self, leader_epoch: LeaderEpoch) -> Result<CopyPosition, PartitionError> {
+    /// Readies the log for the source's next batch, if this broker leads the copy in `leader_epoch`. A topic that was this
+    /// cluster's own may end with an epoch in which nothing was written.
+    pub(crate) fn prepare_copy(&self, leader_epoch: LeaderEpoch) -> Result<(), PartitionError> {
         self.as_copy(leader_epoch, |held| {
             let log = held.log();
-            let end = log.log_end_offset();
-            // A topic that was this cluster's own may end with an epoch in which nothing was written.
-            log.truncate_to(end, weir_coordinator::clock::now_ms()).map_err(storage_error)?;
-            Ok(CopyPosition {
-                start: log.log_start_offset(),
-                end,
-                epoch: log.latest_epoch().unwrap_or(LeaderEpoch::NONE),
-            })
+            log.truncate_to(log.log_end_offset(), weir_coordinator::clock::now_ms()).map(drop).map_err(storage_error)
         })
+    }
+
+    /// The time of the last append here, or a later one if that segment has left the disk.
+    pub(crate) fn last_write_ms(&self) -> Option<i64> {
+        self.opened_log()?.last_write_ms()
+    }
+
+    /// The first offset of the oldest transaction that is open below the high watermark.
+    pub(crate) fn oldest_open_transaction(&self) -> Option<Offset> {
+        let log = self.opened_log().filter(|log| log.last_stable_offset() < log.high_watermark())?;
+        log.open_transactions().ok()?.iter().map(|open| open.current_transaction_first_offset).min()
+    }
+
+    /// Whether its disk is too full for the next batch of a link.
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.opened_log().is_some_and(|log| log.context().is_full())
     }
 
     /// Appends batches of the source, if the log still ends at `end`.
@@ -110,14 +111,6 @@ impl Partition {
     /// Drops all records; the next one is copied to `at`.
     pub(crate) fn restart_copy(&self, leader_epoch: LeaderEpoch, at: Offset) -> Result<(), PartitionError> {
         self.change_copy(leader_epoch, |log| self.local.logs.start_over(log, at).map_err(storage_error))
-    }
-
-    /// The offset from which this log differs from the source's, whose nearest epoch to our last one is `source`. It may
-    /// differ earlier too, which a second comparison shows after a cut.
-    pub(crate) fn divergence_from(&self, source: EpochEnd) -> Result<Offset, PartitionError> {
-        let log = self.log()?;
-        let own = epoch_end(&log, source.epoch)?.filter(|_| source.epoch != LeaderEpoch::NONE);
-        Ok(truncation(source, own, log.log_end_offset()).to)
     }
 
     /// Whether this is a copy that no longer continues a follower's log, which ends at `end` with `last_epoch`. A cut

@@ -134,6 +134,10 @@ impl Partition {
                 following.may_be_stale = false;
                 return Ok(appended);
             }
+            if (Offset(0)..log.log_start_offset()).contains(&log_start_offset) && self.lacks_start_of_copy(log) {
+                self.local.logs.start_over(log, log_start_offset)?;
+                return Ok(appended);
+            }
             if !records.is_empty() {
                 let info = self.append_fetched(log, records, fetched.leader_epoch, log_start_offset, now_ms)?;
                 appended.bytes = info.bytes;
@@ -153,6 +157,13 @@ impl Partition {
             }
             Ok(appended)
         })
+    }
+
+    /// Whether a follower whose leader starts earlier must start there too: a link has fetched the records of an empty copy
+    /// again, as after a restore.
+    fn lacks_start_of_copy(&self, log: &Log) -> bool {
+        let is_empty = log.log_start_offset() == log.log_end_offset();
+        is_empty && !self.is_tiered() && log.config().first_own_epoch != LeaderEpoch::NONE
     }
 
     /// Appends fetched records. If the leader has deleted records up to the middle of a batch, an empty log that starts

@@ -75,7 +75,6 @@ use crate::partition::decide::{Role, RoleHolder};
 
 pub(crate) use acknowledge::until_flushed;
 pub use append::{Appended, ProduceOrigin};
-pub(crate) use copy::CopyPosition;
 pub use errors::{PartitionError, append_error, read_error};
 pub use follow::{Fetched, FollowError, FollowerAppend, FollowerLog};
 pub(crate) use leader_work::{LeaderWork, LeaderWorkers};

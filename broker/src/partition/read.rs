@@ -1,5 +1,7 @@
 //! Reading from a partition: followers read up to the log end, consumers up to the committed records.
 
+use std::ops::Range;
+
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::TimestampType;
 use weir_protocol::records::batch::BatchHeader;
@@ -85,11 +87,24 @@ impl From<PartitionError> for ReadFailure {
 }
 
 impl Partition {
-    /// Reads at most `max_bytes` from `from`; with `min_one`, at least one whole batch (KIP-74). An offset that is only in
-    /// the bucket fails with OFFSET_MOVED_TO_TIERED_STORAGE.
-    pub fn read(
+    /// Reads the disk from `from` on.
+    #[cfg(test)]
+    pub(crate) fn read(
         &self,
         from: Offset,
+        believed: LeaderEpoch,
+        reader: Reader,
+        max_bytes: u32,
+        min_one: bool,
+    ) -> Result<Read, ReadFailure> {
+        self.read_on_disk(from..ReadUpperBound::LOG_END.0, believed, reader, max_bytes, min_one)
+    }
+
+    /// Reads at most `max_bytes` of these offsets; with `min_one`, at least one whole batch (KIP-74). An offset that is only
+    /// in the bucket fails with OFFSET_MOVED_TO_TIERED_STORAGE. Readers ask `tiering::WholeLog`, which calls this.
+    pub fn read_on_disk(
+        &self,
+        Range { start: from, end: upper }: Range<Offset>,
         believed: LeaderEpoch,
         reader: Reader,
         max_bytes: u32,
@@ -112,8 +127,9 @@ impl Partition {
         let end = match reader {
             Reader::Consumer { isolation: Isolation::ReadCommitted, .. } => last_stable_offset,
             Reader::Consumer { isolation: Isolation::ReadUncommitted, .. } => high_watermark,
-            Reader::Follower => ReadUpperBound::LOG_END.0,
+            Reader::Follower => upper,
         };
+        let end = end.min(upper);
         let nothing = Read {
             slice: None,
             record_count: 0,
@@ -155,8 +171,8 @@ impl Partition {
         time_of(&header_at(&log, offset.max(log.log_start_offset()))?)
     }
 
-    /// The end offset of the epoch `asked` in the leader's log. `believed` is the leader epoch that the client names.
-    pub fn end_of_epoch(
+    /// The end offset of the epoch `asked` on the leader's disk. `believed` is the leader epoch that the client names.
+    pub fn end_of_epoch_on_disk(
         &self,
         believed: LeaderEpoch,
         asked: LeaderEpoch,

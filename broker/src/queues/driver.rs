@@ -69,7 +69,7 @@ async fn load(queue: &Queue, owner: i64) -> Result<SharePartition, ErrorCode> {
     if stored.progress.end == Offset::NONE {
         stored.progress = Progress::at(first_offset(queue).await.map_err(|error| error.code)?);
     }
-    let valid_end = valid_end(queue, stored.progress.written_in).map_err(|error| error.code)?;
+    let valid_end = valid_end(queue, stored.progress.written_in).await.map_err(|error| error.code)?;
     let (group, name) = (&*queue.group, partition.topic_partition());
     if valid_end < stored.progress.end {
         let (was, now) = (stored.progress.end.get(), valid_end.get());
@@ -100,22 +100,26 @@ async fn first_offset(queue: &Queue) -> Result<Offset, PartitionError> {
         }
     };
     let sought = match settings.start {
-        Start::Earliest => return Ok(partition.log_start(partition.log()?.log_start_offset())),
+        Start::Earliest => return Ok(queue.whole_log().offsets()?.start),
         Start::Latest => return Ok(end),
         Start::Ago { duration_ms } => Sought::AtOrAfter(now_ms().saturating_sub(duration_ms).max(0)),
     };
-    let found = match &queue.parts.tiering {
-        Some(tiering) => tiering.search(partition, sought).await?,
-        None => sought.in_log(&*partition.log()?)?,
-    };
+    let found = queue.whole_log().find(sought).await?;
     Ok(found.map_or(end, |found| found.offset.min(end)))
 }
 
 /// The end of the records that this log has in common with that of the leader in `written_in`.
-fn valid_end(queue: &Queue, written_in: LeaderEpoch) -> Result<Offset, PartitionError> {
-    let (log, _) = queue.partition.log_as_leader(queue.leader_epoch)?;
-    let of_epoch = (written_in != LeaderEpoch::NONE).then(|| log.end_offset_for_epoch(written_in)).transpose()?;
-    Ok(of_epoch.map(|(_, end)| end).filter(|end| *end != Offset::NONE).unwrap_or(log.log_end_offset()))
+async fn valid_end(queue: &Queue, written_in: LeaderEpoch) -> Result<Offset, PartitionError> {
+    let log = queue.whole_log();
+    loop {
+        match log.end_of_epoch(queue.leader_epoch, written_in).await {
+            Err(error) if error.code == ErrorCode::OffsetNotAvailable => sleep(END_RETRY).await,
+            found => {
+                let (_, end) = found?;
+                return Ok(if end == Offset::NONE { log.offsets()?.end } else { end });
+            }
+        }
+    }
 }
 
 async fn keep_stored(queue: &Queue, owner: i64) -> Result<Infallible, ErrorCode> {
@@ -165,7 +169,7 @@ async fn keep_stored(queue: &Queue, owner: i64) -> Result<Infallible, ErrorCode>
 
 /// Finishes deleted records. No fetch reads those that wait for their time, and they would block their keys until then.
 fn follow_log_start(queue: &Queue, known: &mut Offset) -> Result<(), PartitionError> {
-    let log_start = queue.partition.log_start(queue.partition.log()?.log_start_offset());
+    let log_start = queue.whole_log().offsets()?.start;
     let has_moved = std::mem::replace(known, log_start) < log_start;
     if has_moved && queue.with_core(|core, _| core.progress().start < log_start)? == Some(true) {
         queue.skip_to(log_start)?;

@@ -12,7 +12,7 @@ use super::Queue;
 use super::settings::QueueSettings;
 use crate::net::read_slice;
 use crate::partition::{Isolation, PartitionError, Reader};
-use crate::tiering::{BucketRead, Wanted};
+use crate::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 
 /// The outcome of a read.
 pub(super) enum Found {
@@ -26,6 +26,13 @@ pub(super) enum Found {
     Before(Offset),
 }
 
+impl Queue {
+    /// The log of its partition.
+    pub(super) fn whole_log(&self) -> WholeLog<'_> {
+        WholeLog::new(&self.partition, self.parts.tiering.as_ref())
+    }
+}
+
 /// Reads about `max_bytes` from `from` on, and at least one batch.
 pub(super) async fn read(
     queue: &Queue,
@@ -33,36 +40,30 @@ pub(super) async fn read(
     from: Offset,
     max_bytes: u32,
 ) -> Result<Found, PartitionError> {
-    let (partition, reader) = (&queue.partition, Reader::Consumer { isolation, takes_followers: false });
+    let log = queue.whole_log();
+    let reader = Reader::Consumer { isolation, takes_followers: false };
     let failed = |error: &dyn std::fmt::Display| PartitionError::new(ErrorCode::KafkaStorageError, error);
-    let error = match partition.read(from, queue.leader_epoch, reader, max_bytes, true) {
-        Ok(read) => {
+    match log.read(ReadRequest::new(from, queue.leader_epoch, reader, max_bytes)).map_err(|failure| failure.error) {
+        Ok(WholeRead::Disk(read)) => {
             let Some(slice) = read.slice else { return Ok(Found::Nothing) };
             let bytes = read_slice(slice.into()).await.map_err(|error| failed(&error))?;
-            return Ok(Found::Batches(bytes, read.aborted_transactions));
+            Ok(Found::Batches(bytes, read.aborted_transactions))
         }
-        Err(failure) => failure.error,
-    };
-    let local_start = partition.log()?.log_start_offset();
-    match (error.code, &queue.parts.tiering) {
-        (ErrorCode::OffsetMovedToTieredStorage, Some(tiering)) => {
-            let (upper, sees_aborted) = (partition.known_end(reader)?, reader.sees_aborted());
-            match tiering.read(partition, Wanted { from, local_start, upper, max_bytes, min_one: true, sees_aborted }) {
-                BucketRead::Records(records) if !records.batches.is_empty() => {
-                    tiering.on_sent(records.batches.len());
-                    Ok(Found::Batches(records.batches.clone(), records.aborted_transactions()))
-                }
-                BucketRead::Records(_) | BucketRead::Later => Ok(Found::Later),
-                BucketRead::Failed(error) => Err(failed(&error)),
+        Ok(WholeRead::Bucket(read, FromBucket::Batches(batches))) if !batches.is_empty() => {
+            log.on_sent(&batches);
+            Ok(Found::Batches(batches, read.aborted_transactions))
+        }
+        Ok(WholeRead::Bucket(_, FromBucket::Batches(_) | FromBucket::Later)) => Ok(Found::Later),
+        Ok(WholeRead::Bucket(_, FromBucket::Unreadable(error))) => Err(error),
+        Err(error) => match error.code {
+            ErrorCode::OffsetOutOfRange => {
+                let start = log.offsets()?.start;
+                // A share consumer chooses no offsets, and Java's throws at this code.
+                if from < start { Ok(Found::Before(start)) } else { Err(failed(&error.code)) }
             }
-        }
-        (ErrorCode::OffsetOutOfRange, _) if from < partition.log_start(local_start) => {
-            Ok(Found::Before(partition.log_start(local_start)))
-        }
-        (ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch, _) => Err(ErrorCode::NotLeaderOrFollower.into()),
-        // A share consumer chooses no offsets, and Java's throws at these codes.
-        (ErrorCode::OffsetOutOfRange | ErrorCode::OffsetMovedToTieredStorage, _) => Err(failed(&error.code)),
-        _ => Err(error),
+            ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch => Err(ErrorCode::NotLeaderOrFollower.into()),
+            _ => Err(error),
+        },
     }
 }
 

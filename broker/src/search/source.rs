@@ -11,10 +11,10 @@ use weir_insight::search::{Bound, Chunk};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::batches;
-use weir_storage::log::{AbortedTxn, FileSlice, ReadError, ReadUpperBound, TimestampAndOffset};
+use weir_storage::log::{AbortedTxn, FileSlice, ReadError, TimestampAndOffset};
 
-use crate::partition::{Isolation, LogRef, Partition, PartitionError, Reader};
-use crate::tiering::{BucketRead, Sought, Tiering, Wanted};
+use crate::partition::{Isolation, Partition, PartitionError, Reader};
+use crate::tiering::{FromBucket, LookUp, ReadRequest, Sought, Tiering, WholeLog, WholeRead};
 
 /// The longest wait for a look-up by time in the bucket. The next attempt finds the objects in memory.
 const LOOK_UP_TIMEOUT: Duration = Duration::from_millis(500);
@@ -22,9 +22,9 @@ const LOOK_UP_TIMEOUT: Duration = Duration::from_millis(500);
 pub(super) struct Source<'a> {
     partition: &'a Arc<Partition>,
     tiering: Option<&'a Arc<Tiering>>,
-    log: LogRef,
+    log: WholeLog<'a>,
     leader_epoch: LeaderEpoch,
-    sees_aborted: bool,
+    reader: Reader,
     /// The readable offsets when the turn began.
     offsets: Range<i64>,
 }
@@ -60,12 +60,13 @@ impl<'a> Source<'a> {
         uncommitted: bool,
     ) -> Result<Self, PartitionError> {
         partition.refuse_if_cut_off()?;
-        let (log, leader_epoch) = partition.log_as_leader(LeaderEpoch::NONE)?;
+        let log = WholeLog::new(partition, tiering);
+        let leader_epoch = log.check_leader(LeaderEpoch::NONE)?;
         let isolation = if uncommitted { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
         let reader = Reader::Consumer { isolation, takes_followers: false };
-        let start = partition.log_start(log.log_start_offset()).get();
+        let start = log.offsets()?.start.get();
         let offsets = start..partition.readable_end(reader)?.get().max(start);
-        Ok(Self { partition, tiering, log, leader_epoch, sees_aborted: reader.sees_aborted(), offsets })
+        Ok(Self { partition, tiering, log, leader_epoch, reader, offsets })
     }
 
     /// Fails if the leadership has ended since the turn began: the log may have been truncated under a read.
@@ -93,12 +94,16 @@ impl<'a> Source<'a> {
 
     fn first_at(&self, time_ms: i64) -> Result<Option<TimestampAndOffset>, PartitionError> {
         let sought = Sought::AtOrAfter(time_ms);
-        if self.partition.tiered_pointer().is_none() {
-            return Ok(sought.in_log(&self.log)?);
+        if let LookUp::Done(found) = self.log.find_now(sought)? {
+            return Ok(found);
         }
-        let (tiering, partition, (answer, found)) = (self.tiering()?.clone(), self.partition.clone(), mpsc::channel());
-        let look_up = async move { drop(answer.send(tiering.search(&partition, sought).await)) };
-        let task = self.tiering()?.runtime().spawn(look_up);
+        let tiering = self.tiering.ok_or(ErrorCode::KafkaStorageError)?.clone();
+        let runtime = tiering.runtime().clone();
+        let partition = self.partition.clone();
+        let (answer, found) = mpsc::channel();
+        let task = runtime.spawn(async move {
+            drop(answer.send(WholeLog::new(&partition, Some(&tiering)).find(sought).await));
+        });
         let found = found.recv_timeout(LOOK_UP_TIMEOUT);
         task.abort();
         found.map_err(|_| PartitionError::new(ErrorCode::RequestTimedOut, "the bucket has not answered yet"))?
@@ -115,43 +120,25 @@ impl<'a> Source<'a> {
     }
 
     fn locate(&self, offsets: &Range<i64>, upper: Offset, max_bytes: u32) -> Result<Option<Located>, PartitionError> {
-        let (from, sees_aborted) = (Offset(offsets.start), self.sees_aborted);
-        let on_disk = if sees_aborted {
-            self.log.read_with_aborted(from, max_bytes, ReadUpperBound(upper), true)
-        } else {
-            self.log.read_records(from, max_bytes, ReadUpperBound(upper), true).map(|read| (read, Vec::new()))
-        };
-        match on_disk {
-            Ok((read, aborted)) => Ok(Some(Located {
+        let request = ReadRequest::new(Offset(offsets.start), LeaderEpoch::NONE, self.reader, max_bytes);
+        let request = ReadRequest { upper, needed_end: Offset(offsets.end), ..request };
+        match self.log.read(request).map_err(|failure| failure.error) {
+            Ok(WholeRead::Disk(read)) => Ok(Some(Located {
                 place: read.slice.map_or(Place::Nowhere, Place::Disk),
-                aborted,
+                aborted: read.aborted_transactions,
                 has_more: read.has_more,
             })),
-            Err(ReadError::OffsetOutOfRange { log_start, .. })
-                if (self.partition.log_start(log_start)..log_start).contains(&from) =>
-            {
-                // The bucket reads ahead up to this offset.
-                let local_start = log_start.min(Offset(offsets.end));
-                self.in_bucket(Wanted { from, local_start, upper, max_bytes, min_one: true, sees_aborted })
+            Ok(WholeRead::Bucket(read, FromBucket::Batches(bytes))) => {
+                let end = batches(&bytes).map_while(Result::ok).last().map(|(header, _)| header.next_offset());
+                let aborted = read.aborted_transactions;
+                Ok(end.map(|end| Located { place: Place::Bucket(bytes), aborted, has_more: end < upper.get() }))
             }
+            Ok(WholeRead::Bucket(_, FromBucket::Later)) => Ok(None),
             // The next step resolves its bounds anew, and so tells the client of the deletion.
-            Err(error @ ReadError::OffsetOutOfRange { .. }) => {
-                Err(PartitionError::new(ErrorCode::OffsetNotAvailable, error))
+            Err(error) if error.code == ErrorCode::OffsetOutOfRange => {
+                Err(PartitionError::new(ErrorCode::OffsetNotAvailable, "the records were deleted during the search"))
             }
-            Err(error) => Err(error.into()),
-        }
-    }
-
-    fn in_bucket(&self, wanted: Wanted) -> Result<Option<Located>, PartitionError> {
-        match self.tiering()?.read(self.partition, wanted) {
-            BucketRead::Records(records) => {
-                let end =
-                    batches(&records.batches).map_while(Result::ok).last().map(|(header, _)| header.next_offset());
-                let (aborted, place) = (records.aborted_transactions(), Place::Bucket(records.batches));
-                Ok(end.map(|end| Located { place, aborted, has_more: end < wanted.upper.get() }))
-            }
-            BucketRead::Later => Ok(None),
-            BucketRead::Failed(error) => Err(PartitionError::new(ErrorCode::KafkaStorageError, error)),
+            Ok(WholeRead::Bucket(_, FromBucket::Unreadable(error))) | Err(error) => Err(error),
         }
     }
 
@@ -166,15 +153,11 @@ impl<'a> Source<'a> {
                 &buffer[..size_bytes]
             }
             Place::Bucket(bytes) => {
-                self.tiering()?.on_sent(size_bytes);
+                self.log.on_sent(bytes);
                 bytes
             }
         };
         let aborted = located.aborted.iter().map(|it| (it.producer_id.get(), it.first_offset.get())).collect();
         Ok(Chunk { batches, aborted })
-    }
-
-    fn tiering(&self) -> Result<&'a Arc<Tiering>, PartitionError> {
-        self.tiering.ok_or_else(|| PartitionError::new(ErrorCode::KafkaStorageError, "the leader has no bucket"))
     }
 }

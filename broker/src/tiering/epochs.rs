@@ -11,13 +11,12 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::batch::batches;
 use weir_storage::log::EpochEnd;
 
-use super::Tiering;
 use super::loader::{Asker, Loader, Miss};
 use crate::partition::{Partition, PartitionKey};
 
 /// The search for an epoch that has ended before the first record on disk.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct EpochSearch {
+pub(super) struct EpochSearch {
     partition: PartitionKey,
     manifest: Extent,
     /// The start of the whole log.
@@ -28,7 +27,7 @@ pub(crate) struct EpochSearch {
 impl EpochSearch {
     /// The search for `asked`, unless the disk's answer `on_disk` is that of the whole log. A consumer that has read
     /// everything that was uploaded needs none, and so does not depend on the store.
-    pub(crate) fn of(partition: &Partition, asked: LeaderEpoch, (_, on_disk): EpochEnd) -> Option<Self> {
+    pub(super) fn of(partition: &Partition, asked: LeaderEpoch, (_, on_disk): EpochEnd) -> Option<Self> {
         let local_start = partition.opened_log()?.log_start_offset();
         let BucketPointer { end, .. } = partition.tiered_pointer()?;
         let start = partition.log_start(local_start);
@@ -37,7 +36,7 @@ impl EpochSearch {
     }
 
     /// The largest epoch that is not above the asked one, and the first offset of a later one.
-    async fn run(self, loader: &Arc<Loader>) -> Result<EpochEnd, BucketError> {
+    pub(super) async fn run(self, loader: &Arc<Loader>) -> Result<EpochEnd, BucketError> {
         let before_start = (self.asked, self.start);
         let Some(part) = loader.until_loaded(|| self.last_part(loader)).await? else { return Ok(before_start) };
         let index = loader.until_loaded(|| loader.index(&part, Asker::TASK)).await?;
@@ -66,13 +65,6 @@ impl EpochSearch {
                 part => return Ok(part),
             }
         }
-    }
-}
-
-impl Tiering {
-    /// Carries a search out. Its requests go on if it is dropped, so a client that asks again gets further.
-    pub(crate) async fn end_of_epoch(&self, search: EpochSearch) -> Result<EpochEnd, BucketError> {
-        search.run(&self.loader).await
     }
 }
 

@@ -17,7 +17,7 @@
 //!
 //! # A read
 //!
-//! 1. The partition refuses an offset that is not on disk, and `api/fetch` passes it to `reader`.
+//! 1. Every reader asks `whole_log`, the one log over disk and bucket. It passes an offset that is not on disk to `reader`.
 //! 2. `reader` follows manifest, pages and index to a chunk, as far as they are in the `cache`. It never waits: a miss
 //!    starts a request, and the fetch is answered with its other partitions, or waits in the purgatory.
 //! 3. Each read also asks for the chunks after its own, so a consumer finds them there.
@@ -53,6 +53,7 @@ mod sweep;
 #[cfg(test)]
 mod test_log;
 mod uploader;
+mod whole_log;
 mod windows;
 
 use std::ops::Range;
@@ -80,15 +81,13 @@ use crate::config::{Key, Text, key};
 use crate::partition::decide::Throttle;
 use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, PartitionTable};
 
-pub(crate) use epochs::EpochSearch;
 pub(crate) use figures::{Figures, Lag};
 pub(crate) use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
-pub(crate) use reader::{BucketRead, Wanted};
-pub(crate) use retention::usage;
 pub(crate) use search::Sought;
 pub(crate) use splice::{Edit, SpliceError};
 pub(crate) use store::{Standing, Store, is_lost, is_of_object};
 pub(crate) use uploader::Paused;
+pub(crate) use whole_log::{FromBucket, LookUp, Position, ReadRequest, WholeLog, WholeRead};
 
 use loader::Loader;
 use reader::ManifestsInUse;

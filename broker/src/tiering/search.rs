@@ -32,7 +32,7 @@ pub(crate) enum Sought {
 
 impl Sought {
     /// Searches the log on disk.
-    pub(crate) fn in_log(self, log: &Log) -> Result<Option<TimestampAndOffset>, ReadError> {
+    pub(super) fn in_log(self, log: &Log) -> Result<Option<TimestampAndOffset>, ReadError> {
         match self {
             Self::AtOrAfter(timestamp_ms) => log.offset_for_timestamp(timestamp_ms),
             Self::Newest => log.max_timestamp_offset(),
@@ -42,7 +42,7 @@ impl Sought {
 
 impl Tiering {
     /// Searches the whole log of a partition.
-    pub(crate) async fn search(
+    pub(super) async fn search(
         &self,
         partition: &Partition,
         sought: Sought,

@@ -130,7 +130,7 @@ pub use preferred_leaders::returnable_leaderships;
 pub use register_broker::{LogState, RegisterBrokerRequest, RegisterBrokerResponse};
 pub(crate) use report_logs::missing_reports;
 pub use report_logs::{LogReport, MAX_REPORTED_EPOCHS, Report, ReportLogsRequest, ReportLogsResponse, awaits_reports};
-pub use restore::{RestoreRequest, RestoreResponse};
+pub use restore::{RESTORE_EPOCH_MARGIN, RestoreRequest, RestoreResponse};
 pub use scram_credentials::{
     AlterScramCredentialsRequest, AlterScramCredentialsResponse, CredentialChange, StoreFirstCredentialsRequest,
     StoreFirstCredentialsResponse,

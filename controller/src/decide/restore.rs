@@ -25,8 +25,9 @@ use crate::record::{
     ProducerIdsRecord, RestoreStage, TopicLinkRecord, TopicRecord,
 };
 
-/// Each restore skips this many leader epochs. Clients may have seen later ones than the backup has.
-const EPOCH_MARGIN: i32 = 100_000;
+/// Each restore skips this many leader epochs. Clients may have seen later ones than the backup has. A link knows a
+/// restore by this jump, whichever release has made it.
+pub const RESTORE_EPOCH_MARGIN: i32 = 100_000;
 
 /// Each restore skips this many producer ids. The former cluster may have handed out more, and may still do so.
 const PRODUCER_ID_MARGIN: i64 = 1 << 32;
@@ -221,7 +222,7 @@ fn partitions(
     records: &mut Vec<MetadataRecord>,
 ) -> Result<(), ApiError> {
     let (topic_id, brokers) = (topic.id, image.brokers().filter(|broker| !broker.is_cordoned()).count());
-    let margin = EPOCH_MARGIN.saturating_mul(restores_since(image, backup).cast_signed());
+    let margin = RESTORE_EPOCH_MARGIN.saturating_mul(restores_since(image, backup).cast_signed());
     for (partition, former) in topic.partitions() {
         let factor = former.target_replication_factor().min(brokers).max(1);
         let placement = placer.place(i16::try_from(factor).unwrap_or(i16::MAX))?;

@@ -16,8 +16,8 @@ use crate::api::leaders::{Leader, node_endpoints};
 use crate::metering::clients::Direction;
 use crate::net::{Chunk, FileSlice, Response};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, NO_SESSION};
-use crate::partition::{Partition, PartitionError, Read, ReplicaSide};
-use crate::tiering::BucketRead;
+use crate::partition::{Partition, Read, ReplicaSide};
+use crate::tiering::{FromBucket, WholeLog};
 
 /// First version whose response contains the endpoints of the leaders that it names (KIP-951).
 const FIRST_VERSION_WITH_ENDPOINTS: i16 = 16;
@@ -171,19 +171,16 @@ fn partition_data(
             let records = read.slice.take().map(|slice| Chunk::Records(FileSlice::from(slice)));
             with_read(data, call, params, (&partition, &read), records)
         }
-        PartitionResult::FromBucket(partition, read, BucketRead::Records(records)) => {
-            call.node.tiering.get().inspect(|tiering| tiering.on_sent(records.batches.len()));
-            let read =
-                Read { record_count: records.count, aborted_transactions: records.aborted_transactions(), ..read };
-            let batches = (!records.batches.is_empty()).then_some(Chunk::Bytes(records.batches));
+        PartitionResult::FromBucket(partition, read, FromBucket::Batches(batches)) => {
+            WholeLog::new(&partition, call.node.tiering.get()).on_sent(&batches);
+            let batches = (!batches.is_empty()).then_some(Chunk::Bytes(batches));
             with_read(data, call, params, (&partition, &read), batches)
         }
-        PartitionResult::FromBucket(partition, read, BucketRead::Later) => {
+        PartitionResult::FromBucket(partition, read, FromBucket::Later) => {
             with_read(data, call, params, (&partition, &read), None)
         }
-        PartitionResult::FromBucket(_, _, BucketRead::Failed(error)) => {
-            let failure = PartitionError::new(ErrorCode::KafkaStorageError, error).into();
-            partition_data(call, wanted, PartitionResult::Failed(failure), params, leaders)
+        PartitionResult::FromBucket(_, _, FromBucket::Unreadable(error)) => {
+            partition_data(call, wanted, PartitionResult::Failed(error.into()), params, leaders)
         }
         PartitionResult::Elsewhere { replica, high_watermark, last_stable_offset, log_start_offset } => {
             let data = data

@@ -16,7 +16,7 @@ use crate::partition::decide::{EpochEnd, FollowerFetch};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
 use crate::partition::{Partition, PartitionError, PartitionKey, Placement, Read, ReadFailure, Reader, ReplicaSide};
 use crate::security::{Operation, Resource};
-use crate::tiering::{BucketRead, Wanted};
+use crate::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 
 /// The result of reading all partitions of a request.
 pub(super) struct FetchResults {
@@ -54,7 +54,7 @@ pub(super) enum PartitionResult {
     /// A read, possibly without records.
     Read(Arc<Partition>, Read),
     /// A read from the bucket, with the offsets of the log. The records may not have come yet.
-    FromBucket(Arc<Partition>, Read, BucketRead),
+    FromBucket(Arc<Partition>, Read, FromBucket),
     /// Another replica is closer to the consumer.
     Elsewhere { replica: BrokerId, high_watermark: Offset, last_stable_offset: Offset, log_start_offset: Offset },
     /// The follower's log diverges from this one.
@@ -112,7 +112,7 @@ impl PartitionResult {
         PartitionAnswer {
             error: match self {
                 PartitionResult::Failed(failure) => failure.error.code,
-                PartitionResult::FromBucket(_, _, BucketRead::Failed(_)) => ErrorCode::KafkaStorageError,
+                PartitionResult::FromBucket(_, _, FromBucket::Unreadable(error)) => error.code,
                 _ => ErrorCode::None,
             },
             records_bytes: self.records_bytes(),
@@ -125,7 +125,7 @@ impl PartitionResult {
     fn records_bytes(&self) -> usize {
         match self {
             PartitionResult::Read(_, read) => read.slice.as_ref().map_or(0, |slice| slice.length as usize),
-            PartitionResult::FromBucket(_, _, BucketRead::Records(records)) => records.batches.len(),
+            PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => batches.len(),
             _ => 0,
         }
     }
@@ -217,8 +217,8 @@ fn read_partitions(
                 results.is_unsettled |= takes_records && read.high_watermark < read.log_end_offset;
             }
             PartitionResult::Read(..) => {}
-            PartitionResult::FromBucket(_, _, BucketRead::Records(records)) => {
-                results.has_more |= !records.batches.is_empty();
+            PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => {
+                results.has_more |= !batches.is_empty();
             }
             // An error waits too: a client would ask again at once.
             PartitionResult::FromBucket(..) => results.awaits_bucket = true,
@@ -320,10 +320,7 @@ fn read_partition(
     params: &FetchParams,
     (max_bytes, min_one, is_first): (u32, bool, bool),
 ) -> Result<PartitionResult, ReadFailure> {
-    let here = || {
-        (partition.opened_log().map(|log| (log.high_watermark(), partition.log_start(log.log_start_offset()))))
-            .unwrap_or((Offset::NONE, Offset::NONE))
-    };
+    let log = WholeLog::new(&partition, call.node.tiering.get());
     match &params.requester {
         Requester::Follower { broker, broker_epoch, sent_after } if is_first => {
             let fetch = FollowerFetch {
@@ -337,65 +334,40 @@ fn read_partition(
                 sent_after: *sent_after,
             };
             if let Some(end) = partition.on_follower_fetch(&fetch, image)? {
-                let (high_watermark, log_start_offset) = here();
-                return Ok(PartitionResult::Diverging { end, high_watermark, log_start_offset });
+                let here = log.offsets()?;
+                return Ok(PartitionResult::Diverging {
+                    end,
+                    high_watermark: here.high_watermark,
+                    log_start_offset: here.start,
+                });
             }
         }
         Requester::Consumer { rack } if is_first && !rack.is_empty() => {
             if let Some(replica) = partition.preferred_replica(rack, wanted.fetch_offset, image) {
                 partition.check_leadership(wanted.current_leader_epoch)?;
-                let (high_watermark, log_start_offset) = here();
-                let last_stable_offset = partition.opened_log().map_or(high_watermark, |log| log.last_stable_offset());
+                let here = log.offsets()?;
                 return Ok(PartitionResult::Elsewhere {
                     replica,
-                    high_watermark,
-                    last_stable_offset,
-                    log_start_offset,
+                    high_watermark: here.high_watermark,
+                    last_stable_offset: here.last_stable,
+                    log_start_offset: here.start,
                 });
             }
         }
         Requester::Follower { .. } | Requester::Consumer { .. } => {}
     }
-    match partition.read(wanted.fetch_offset, wanted.current_leader_epoch, params.reader, max_bytes, min_one) {
-        Ok(read)
+    let request = ReadRequest::new(wanted.fetch_offset, wanted.current_leader_epoch, params.reader, max_bytes);
+    match log.read(ReadRequest { min_one, ..request })? {
+        WholeRead::Disk(read)
             if params.is_follower()
                 && read.slice.is_some()
                 && partition.is_cut_below(wanted.fetch_offset, wanted.last_fetched_epoch) =>
         {
             Err(failed(ErrorCode::NotLeaderOrFollower))
         }
-        Ok(read) => Ok(PartitionResult::Read(partition, read)),
-        Err(failure) if failure.error.code == ErrorCode::OffsetMovedToTieredStorage && !params.is_follower() => {
-            read_bucket(call, partition, wanted.fetch_offset, params, (max_bytes, min_one))
-        }
-        Err(failure) => Err(failure),
+        WholeRead::Disk(read) => Ok(PartitionResult::Read(partition, read)),
+        WholeRead::Bucket(read, found) => Ok(PartitionResult::FromBucket(partition, read, found)),
     }
-}
-
-#[cold]
-fn read_bucket(
-    call: &Call,
-    partition: Arc<Partition>,
-    from: Offset,
-    params: &FetchParams,
-    (max_bytes, min_one): (u32, bool),
-) -> Result<PartitionResult, ReadFailure> {
-    let tiering = call.node.tiering.get().ok_or_else(|| failed(ErrorCode::KafkaStorageError))?;
-    let (log, sees_aborted) = (partition.log()?, params.reader.sees_aborted());
-    let local_start = log.log_start_offset();
-    let read = Read {
-        slice: None,
-        record_count: 0,
-        has_more: true,
-        aborted_transactions: Vec::new(),
-        high_watermark: log.high_watermark(),
-        last_stable_offset: log.last_stable_offset(),
-        log_start_offset: partition.log_start(local_start),
-        log_end_offset: log.log_end_offset(),
-    };
-    let upper = if sees_aborted { read.last_stable_offset } else { read.high_watermark };
-    let records = tiering.read(&partition, Wanted { from, local_start, upper, max_bytes, min_one, sees_aborted });
-    Ok(PartitionResult::FromBucket(partition, read, records))
 }
 
 fn failed(code: ErrorCode) -> ReadFailure {

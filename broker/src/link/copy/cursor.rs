@@ -5,24 +5,30 @@
 //! ```
 //!
 //! So nothing is appended after an error, a new connection or a new leader at the source, before the copy is known again to
-//! be a part of the source's log.
+//! be a part of the source's log. A restore of the source ends its leader epoch, so a log start that rises between two
+//! comparisons is a trim.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use weir_controller::decide::EPOCH_MARGIN;
+use weir_controller::image::StepBack;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::messages::fetch_response::PartitionData;
 
-use super::decide::{SourceLog, Verdict, compare, take};
+use super::decide::{CopyPosition, SourceLog, Verdict, compare, has_lost_all, is_restored_between, take};
+use super::difference::{Comparison, Failure};
 use super::fetcher::Route;
+use super::progress::Starts;
 use super::{Copy, Halt};
+use crate::cluster::administration::Administration;
 use crate::link::source::checked;
+use crate::partition::PartitionError;
 use crate::partition::decide::has_gap;
-use crate::partition::{CopyPosition, PartitionError};
-use crate::tiering::Tiering;
+use crate::tiering::{Tiering, WholeLog};
 
 /// The pause after the first error; it doubles with each further one.
 const FIRST_BACKOFF: Duration = Duration::from_millis(20);
@@ -37,16 +43,25 @@ pub(super) struct Cursor {
     backoff: Duration,
     /// The source's log start, while the copy's is below it.
     pending_start: Option<Offset>,
+    /// The source's log start when the copy last started over.
+    first_start: Offset,
     /// The source's high watermark in its last answer.
     source_end: Offset,
+    /// The last comparison on this connection, with the first difference that it found. A stopped copy repeats it.
+    compared: Option<(Compared, Offset)>,
 }
+
+/// The facts of a comparison: the copy, the verdict of the epochs, and the source's log start.
+type Compared = (CopyPosition, Verdict, Offset);
 
 enum State {
     Due(Instant),
     Fetching {
         position: CopyPosition,
-        /// The next offset to fetch. If it is not the copy's end, the copy starts over there.
+        /// The next offset to fetch.
         offset: Offset,
+        /// Whether the copy starts over at that offset. It keeps its records until the source has answered.
+        starts_over: bool,
         /// The offset that the source's fetch session has.
         sent: Option<Offset>,
     },
@@ -55,7 +70,16 @@ enum State {
 impl Cursor {
     pub(super) fn new(Route { copy, source_epoch }: Route) -> Self {
         let state = State::Due(Instant::now());
-        Self { copy, source_epoch, state, backoff: FIRST_BACKOFF, pending_start: None, source_end: Offset::NONE }
+        Self {
+            copy,
+            source_epoch,
+            state,
+            backoff: FIRST_BACKOFF,
+            pending_start: None,
+            first_start: Offset::NONE,
+            source_end: Offset::NONE,
+            compared: None,
+        }
     }
 
     /// The time of its next comparison with the source, unless it is being fetched.
@@ -72,6 +96,7 @@ impl Cursor {
     /// Has it compared again before its next fetch.
     pub(super) fn doubt(&mut self) {
         self.state = State::Due(self.due().unwrap_or_else(Instant::now));
+        self.compared = None;
     }
 
     pub(super) fn halt(&mut self, halt: Halt) {
@@ -80,57 +105,157 @@ impl Cursor {
         self.copy.halt(halt);
     }
 
-    pub(super) fn position(&self) -> Result<CopyPosition, PartitionError> {
-        self.copy.partition.copy_position(self.copy.leader_epoch)
+    pub(super) fn position(&self, tiering: Option<&Arc<Tiering>>) -> Result<CopyPosition, PartitionError> {
+        self.copy.partition.prepare_copy(self.copy.leader_epoch)?;
+        let log = WholeLog::new(&self.copy.partition, tiering);
+        let offsets = log.offsets()?;
+        Ok(CopyPosition {
+            start: offsets.start,
+            end: offsets.end,
+            epoch: log.last_epoch()?.unwrap_or(LeaderEpoch::NONE),
+        })
     }
 
-    /// Begins to fetch, if the copy at `position` continues the source's log.
-    pub(super) fn resume(&mut self, position: CopyPosition, source: SourceLog) -> Result<(), Halt> {
-        let (copy, partition) = (&self.copy, &self.copy.partition);
-        let offset = match compare(position, source) {
-            Verdict::Continues => position.end,
-            Verdict::Overtaken if self.may_skip(position) => source.start,
-            Verdict::Overtaken => return Err(Halt::Overtaken { end: position.end, start: source.start }),
-            Verdict::Diverged(theirs) => {
-                let at = partition.divergence_from(theirs)?.min(position.end + -1).max(Offset(0));
-                let is_in_bucket = partition.pointer().is_some_and(|pointer| at < pointer.end.offset);
-                if is_in_bucket || !copy.accepts_loss() {
-                    return Err(Halt::Diverged { at, end: position.end, is_in_bucket });
-                }
-                tracing::warn!(partition = %partition.topic_partition(), %at, end = %position.end, "records that the source lacks are dropped, as an operator has asked");
-                // It stays due, and is compared again at once.
-                return Ok(partition.cut_copy(copy.leader_epoch, at)?);
+    /// Whether only the last batch can still tell a difference from the source, and has not been compared yet.
+    pub(super) fn needs_last_batch(&self, position: CopyPosition, source: SourceLog) -> bool {
+        let has_last = !position.is_empty() && source.start < position.end && position.end <= source.end;
+        has_last && compare(position, source) == Verdict::Continues && self.known_difference(position, source).is_none()
+    }
+
+    fn known_difference(&self, position: CopyPosition, source: SourceLog) -> Option<Offset> {
+        let facts = (position, compare(position, source), source.start);
+        self.compared.filter(|(compared, _)| *compared == facts).map(|(_, at)| at)
+    }
+
+    /// The offset from which the source lacks the copy's records, or has others; the copy's end if there is none.
+    pub(super) async fn first_difference(
+        &mut self,
+        comparison: &mut Comparison<'_>,
+        (position, source): (CopyPosition, SourceLog),
+        has_other_last_batch: bool,
+    ) -> Result<Offset, Failure> {
+        if let Some(at) = self.known_difference(position, source) {
+            return Ok(at);
+        }
+        let verdict = compare(position, source);
+        let mut at = position.end;
+        if has_other_last_batch || matches!(verdict, Verdict::Diverged(_)) && !position.is_empty() {
+            at = comparison.first_difference(self, position, source).await?.min(position.end + -1);
+        }
+        self.compared = Some(((position, verdict, source.start), at));
+        Ok(at)
+    }
+
+    /// Holds this cluster's deletions if the source has gone back in time since the last append: its settings have too, so
+    /// its retention may delete what only this copy still has.
+    pub(super) async fn hold_after_step_back(&self, position: CopyPosition, node: &Administration) {
+        let has_stepped_back = match self.copy.known_source_epoch() {
+            Some(known) => self.source_epoch < known || is_restored_between(known, self.source_epoch),
+            // A restore that is older than the link has cost the copy nothing.
+            None => {
+                let when_linked = LeaderEpoch(self.first_own_epoch().get() - EPOCH_MARGIN);
+                self.source_epoch < position.epoch
+                    || is_restored_between(position.epoch.max(when_linked), self.source_epoch)
             }
         };
-        if offset != position.end && position.start < position.end {
-            tracing::warn!(partition = %partition.topic_partition(), from = %position.end, to = %offset, "records that the source has deleted are skipped");
+        if !has_stepped_back || position.is_empty() {
+            return;
         }
-        copy.note_verified(source.end, || partition.opened_log()?.last_write_ms());
-        self.state = State::Fetching { position, offset, sent: None };
+        // An operator may have ended that hold.
+        let held_ms = node.image().last_deletion_hold().map(|hold| hold.since_ms);
+        if held_ms < self.copy.partition.last_write_ms()
+            && let Err(code) = node.hold_deletions(StepBack::RestoredSource).await
+        {
+            tracing::debug!(%code, "deletions cannot be held after a step back of a link's source");
+        }
+    }
+
+    /// Begins to fetch, if the copy at `position` continues the source's log. Both differ from the offset `at` on.
+    pub(super) fn resume(
+        &mut self,
+        (position, source): (CopyPosition, SourceLog),
+        at: Offset,
+        tiering: Option<&Arc<Tiering>>,
+    ) -> Result<(), Halt> {
+        let partition = &self.copy.partition;
+        let final_end = WholeLog::new(partition, tiering).final_end();
+        let obstacle = self.obstacle(position, source, at, final_end);
+        if let Some(halt) = &obstacle {
+            if !self.copy.accepts(halt) && !self.passes_by_itself(halt, position) {
+                return Err(halt.clone());
+            }
+            let keeps_older = position.start < at && at < position.end && !has_lost_all(position, source);
+            if final_end > if keeps_older { at } else { source.start } {
+                return Err(Halt::Here("the restore of this cluster ends with its next backups".to_owned()));
+            }
+            if !position.is_empty() {
+                tracing::warn!(partition = %partition.topic_partition(), reason = ?halt, "records of a copy are dropped");
+            }
+            if keeps_older {
+                // It stays due, and is compared again at once.
+                return Ok(partition.cut_copy(self.copy.leader_epoch, at)?);
+            }
+        }
+        let starts_over = obstacle.is_some();
+        self.copy.note_compared(source.end, self.source_epoch, !starts_over);
+        let offset = if starts_over { source.start } else { position.end };
+        self.pending_start = None;
+        self.state = State::Fetching { position, offset, starts_over, sent: None };
         Ok(())
     }
 
-    /// Whether the copy may begin at the source's start, although it ends before that.
-    fn may_skip(&self, position: CopyPosition) -> bool {
-        let topic = self.copy.partition.topic();
-        let is_unbegun = position.end == Offset(0) && !self.copy.has_begun();
-        let is_repartition = topic.config.load().link.as_ref().is_some_and(|link| link.is_repartition);
-        is_unbegun || is_repartition || self.copy.accepts_loss()
+    /// The reason why the copy cannot go on at its end. Its log is final below `final_end`.
+    fn obstacle(&self, position: CopyPosition, source: SourceLog, at: Offset, final_end: Offset) -> Option<Halt> {
+        let end = position.end;
+        let starts = Starts { copy: position.start, source: source.start };
+        let is_final = |offset| self.copy.partition.is_tiered() && offset < final_end;
+        let last_seen = self.copy.known_source_epoch().unwrap_or(position.epoch);
+        let is_restored = has_lost_all(position, source) && is_restored_between(last_seen, self.source_epoch);
+        if is_restored || at < end {
+            let at = if is_restored { position.start } else { at };
+            let is_in_bucket = is_final(if at == position.start { source.start } else { at });
+            return Some(Halt::Diverged { at, end, is_in_bucket, is_restored, starts: Some(starts) });
+        }
+        if end < source.start {
+            return Some(Halt::Overtaken { end, start: source.start, copy_start: Some(position.start) });
+        }
+        // The start of a new leader at the source may lag behind the one that the copy has followed.
+        let may_have_lost = position.is_empty() || is_restored_between(self.first_own_epoch(), self.copy.leader_epoch);
+        let is_incomplete = source.start < position.start && may_have_lost;
+        is_incomplete.then(|| Halt::Incomplete { starts, end, is_in_bucket: is_final(source.start) })
+    }
+
+    /// Whether the copy may start over at the source's start without an operator.
+    fn passes_by_itself(&self, halt: &Halt, position: CopyPosition) -> bool {
+        let config = self.copy.partition.topic().config.load();
+        match halt {
+            Halt::Overtaken { .. } => {
+                let is_unbegun = position.end == Offset(0) && !self.copy.has_begun();
+                is_unbegun || config.link.as_ref().is_some_and(|link| link.is_repartition)
+            }
+            Halt::Incomplete { is_in_bucket, .. } => position.is_empty() && !is_in_bucket,
+            _ => false,
+        }
+    }
+
+    fn first_own_epoch(&self) -> LeaderEpoch {
+        self.copy.partition.topic().config.load().log.first_own_epoch
     }
 
     /// Applies the source's answer. Returns the number of bytes that were appended.
     pub(super) async fn apply(&mut self, answer: &PartitionData, tiering: Option<&Tiering>) -> Result<usize, Halt> {
-        let State::Fetching { position, offset, .. } = &mut self.state else { return Ok(0) };
+        let State::Fetching { position, offset, starts_over, .. } = &mut self.state else { return Ok(0) };
         checked(answer.error_code).map_err(Halt::of_code)?;
         let (copy, records) = (&self.copy, answer.records.as_deref().unwrap_or_default());
         let (partition, config) = (&copy.partition, copy.partition.topic().config.load_full());
-        let taken = take(records, *offset, position.epoch, config.log.first_own_epoch);
+        let last_epoch = if *starts_over { LeaderEpoch::NONE } else { position.epoch };
+        let taken = take(records, *offset, last_epoch, config.log.first_own_epoch);
         let start = taken.first.min(*offset);
         if let (0, Some(halt)) = (taken.bytes, &taken.halt) {
             return Err(halt.clone());
         }
-        if start != position.end {
-            if *offset == position.end && position.start < position.end {
+        if *starts_over || start != position.end {
+            if !*starts_over && !position.is_empty() {
                 return Err(Halt::Unreadable {
                     offset: *offset,
                     reason: "it overlaps the copy's last batch".to_owned(),
@@ -141,11 +266,13 @@ impl Cursor {
             }
             partition.restart_copy(copy.leader_epoch, start)?;
             *position = CopyPosition { start, end: start, epoch: LeaderEpoch::NONE };
+            *starts_over = false;
+            self.first_start = *offset;
+            copy.note_started_over(self.source_epoch);
         }
         if taken.bytes > 0 {
             let batches = &records[..taken.bytes];
-            let is_gapped =
-                config.log.cleanup.compact && position.start < position.end && has_gap(position.end, batches);
+            let is_gapped = config.log.cleanup.compact && !position.is_empty() && has_gap(position.end, batches);
             if is_gapped && !copy.allows_gap(config.log.delete_retention_ms) {
                 return Err(Halt::Compacted { offset: position.end });
             }
@@ -172,19 +299,23 @@ impl Cursor {
         taken.halt.map_or(Ok(taken.bytes), Err)
     }
 
-    /// Moves the log start to the source's, as soon as the records up to there are replicated.
-    pub(super) async fn follow_start(&mut self, tiering: Option<&Tiering>) -> Result<(), PartitionError> {
+    /// Moves the log start to the source's, as soon as the records up to there are replicated. While deletions are held,
+    /// only a full disk lets it move.
+    pub(super) async fn follow_start(
+        &mut self,
+        tiering: Option<&Arc<Tiering>>,
+        is_held: bool,
+    ) -> Result<(), PartitionError> {
         let (Some(start), State::Fetching { position, .. }) = (self.pending_start, &mut self.state) else {
             return Ok(());
         };
         let partition = &self.copy.partition;
-        let log = partition.log()?;
-        if log.high_watermark() < start {
+        let offsets = WholeLog::new(partition, tiering).offsets()?;
+        // A copy that has just started over begins with a whole batch, whose first records the source may have trimmed.
+        if offsets.high_watermark < start || is_held && start > self.first_start && !partition.is_disk_full() {
             return Ok(());
         }
-        let is_behind = partition.log_start(log.log_start_offset()) < start;
-        drop(log);
-        if is_behind {
+        if offsets.start < start {
             if let Some(tiering) = tiering.filter(|_| partition.is_tiered()) {
                 tiering.commit_start(partition, start).await?;
             }

@@ -1,11 +1,26 @@
 //! Whether a copy continues the source's log, and which of the source's batches it can take. Pure.
 
+use weir_controller::decide::{EPOCH_MARGIN, RESTORE_EPOCH_MARGIN};
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_protocol::records::{BatchError, batches};
+use weir_protocol::records::{BatchError, BatchHeader, batches};
 
 use super::Halt;
-use crate::partition::CopyPosition;
 use crate::partition::decide::EpochEnd;
+
+/// The extent of a copy, over disk and bucket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct CopyPosition {
+    pub(super) start: Offset,
+    pub(super) end: Offset,
+    /// The source's leader epoch of the last record, or -1.
+    pub(super) epoch: LeaderEpoch,
+}
+
+impl CopyPosition {
+    pub(super) fn is_empty(self) -> bool {
+        self.start >= self.end
+    }
+}
 
 /// The source's log, as its leader tells it.
 #[derive(Clone, Copy, Debug)]
@@ -37,15 +52,39 @@ pub(super) fn compare(copy: CopyPosition, source: SourceLog) -> Verdict {
             Verdict::Diverged(EpochEnd { epoch, end_offset: source.end.min(copy.start.max(copy.end + -1)) })
         }
         _ if copy.end < source.start => Verdict::Overtaken,
-        // An empty copy has no record of its epoch.
-        Some(theirs) if theirs.end_offset < copy.end || theirs.epoch < copy.epoch && copy.start < copy.end => {
-            Verdict::Diverged(theirs)
-        }
+        Some(theirs) if theirs.end_offset < copy.end || theirs.epoch < copy.epoch => Verdict::Diverged(theirs),
         None if source.end < copy.end => {
             Verdict::Diverged(EpochEnd { epoch: LeaderEpoch::NONE, end_offset: source.end })
         }
         _ => Verdict::Continues,
     }
+}
+
+/// Whether a cluster was restored between two leader epochs of a partition. Its ids survive a restore, so only this jump
+/// tells of one. The larger jump of a link explains nothing, and elections add little.
+pub(super) fn is_restored_between(earlier: LeaderEpoch, later: LeaderEpoch) -> bool {
+    let jump = i64::from(later.get()) - i64::from(earlier.get());
+    let margin = i64::from(RESTORE_EPOCH_MARGIN);
+    let margins = (jump + margin / 2) / margin;
+    margins > 0 && margins % i64::from(EPOCH_MARGIN / RESTORE_EPOCH_MARGIN) != 0
+}
+
+/// Whether the source has none of the copy's records. A restore leaves a topic without a backup like that. So does a trim of
+/// all records, and a start alone cannot tell the two apart.
+pub(super) fn has_lost_all(copy: CopyPosition, source: SourceLog) -> bool {
+    let epoch_end = source.epoch_end.filter(|end| end.epoch != LeaderEpoch::NONE);
+    let common_end = epoch_end.map_or(copy.end, |end| end.end_offset.min(copy.end));
+    !copy.is_empty() && copy.start < source.start && common_end <= source.start
+}
+
+/// Whether two logs have different batches at `offset`. Compaction changes equal batches in different ways, so only those
+/// that it has left whole count.
+pub(super) fn are_different(ours: &BatchHeader, theirs: &BatchHeader, offset: Offset) -> bool {
+    let is_whole = |batch: &BatchHeader| {
+        let has_offset = (batch.base_offset..batch.next_offset()).contains(&offset.get());
+        has_offset && batch.records_count > batch.last_offset_delta && batch.delete_horizon().is_none()
+    };
+    is_whole(ours) && is_whole(theirs) && (ours.base_offset, ours.crc) != (theirs.base_offset, theirs.crc)
 }
 
 /// The batches at the beginning of an answer that can be appended together.
@@ -142,6 +181,33 @@ mod tests {
         let copy = CopyPosition { start: Offset(0), end: Offset(50), epoch: LeaderEpoch::NONE };
         let verdict = |end| compare(copy, SourceLog { start: Offset(0), end: Offset(end), epoch_end: None });
         assert_eq!([verdict(50), verdict(49)], [Verdict::Continues, Verdict::Diverged(ends(-1, 49))]);
+    }
+
+    #[test]
+    fn a_restore_is_told_from_elections_and_promotions_by_its_jump() {
+        let is_restored = |later| is_restored_between(LeaderEpoch(20), LeaderEpoch(later));
+        assert_eq!([100_000, 100_031, 300_002, 1_100_000].map(is_restored), [true; 4]);
+        assert_eq!([0, 20, 5_000, 1_000_000, 2_000_040].map(is_restored), [false; 5]);
+    }
+
+    #[test]
+    fn a_source_has_lost_all_if_it_starts_where_the_common_records_end() {
+        let copy = CopyPosition { start: Offset(10), end: Offset(50), epoch: LeaderEpoch(3) };
+        let has_lost = |(start, epoch_end)| {
+            has_lost_all(copy, SourceLog { start: Offset(start), end: Offset(90), epoch_end: Some(ends(3, epoch_end)) })
+        };
+        assert_eq!([(50, 50), (45, 45), (70, 70)].map(has_lost), [true; 3]);
+        assert_eq!([(49, 50), (20, 45), (10, 10)].map(has_lost), [false; 3]);
+    }
+
+    #[test]
+    fn only_whole_batches_at_the_offset_can_differ() {
+        let ours = BatchHeader::parse(&batch(10, 3)).unwrap();
+        let other = BatchHeader { crc: !ours.crc, ..ours };
+        let differs = |theirs| are_different(&ours, &theirs, Offset(11));
+        assert_eq!([other, BatchHeader { base_offset: 11, ..ours }].map(differs), [true; 2]);
+        let compacted = [BatchHeader { records_count: 1, ..other }, BatchHeader { base_offset: 12, ..other }];
+        assert!(!differs(ours) && compacted.map(differs) == [false; 2]);
     }
 
     /// A batch of two records.

@@ -12,6 +12,7 @@ use ahash::AHashMap;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use weir_client::{Address, ClientError, Isolation, SerialConnection};
+use weir_coordinator::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -20,12 +21,13 @@ use weir_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPa
 use weir_protocol::messages::{FetchRequest, FetchResponse, MetadataRequest, OffsetForLeaderEpochRequest, Request};
 
 use super::cursor::Cursor;
-use super::decide::SourceLog;
+use super::decide::{CopyPosition, SourceLog};
+use super::difference::{Comparison, Failure};
 use super::{Copier, Copy, Halt};
 use crate::link::source::{
     EARLIEST, LATEST, Offsets, Source, checked, explain, offsets_in, offsets_request, topic_name,
 };
-use crate::partition::CopyPosition;
+use crate::partition::Reader;
 use crate::partition::decide::EpochEnd;
 use crate::partition::fetch_session::INITIAL_EPOCH;
 use crate::process::runtime_thread::RuntimeThread;
@@ -38,8 +40,8 @@ const MAX_WAIT: Duration = Duration::from_millis(500);
 const STARVED_WAIT: Duration = Duration::from_secs(5);
 /// The time that an answer may take beyond that. A link may be slow.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30);
-const MAX_ANSWER_BYTES: i32 = 8 << 20;
-const MAX_PARTITION_BYTES: i32 = 2 << 20;
+pub(super) const MAX_ANSWER_BYTES: i32 = 8 << 20;
+pub(super) const MAX_PARTITION_BYTES: i32 = 2 << 20;
 /// The copy runs ahead of the followers here by at most twice this, so that they stay in sync.
 const WINDOW_BYTES: usize = 8 << 20;
 /// The longest wait for them. One that takes longer leaves the ISR.
@@ -191,11 +193,14 @@ impl Fetcher {
 
     /// Asks the source for the topic's id, the extent of its log and the end of the copy's last epoch.
     async fn compare_due(&mut self, connection: &mut SerialConnection) -> Result<(), String> {
-        let (now, mut due) = (Instant::now(), Vec::new());
+        let links = self.copier.links.clone();
+        let tiering = links.parts.tiering.as_ref();
+        let now = Instant::now();
+        let mut due = Vec::new();
         for (place, cursor) in
             self.cursors.iter_mut().enumerate().filter(|(_, it)| it.due().is_some_and(|at| at <= now))
         {
-            match cursor.position() {
+            match cursor.position(tiering) {
                 Ok(position) => {
                     due.push((place, cursor.copy.partition.topic_partition(), cursor.source_epoch, position))
                 }
@@ -213,6 +218,7 @@ impl Fetcher {
         let epoch_ends = epoch_ends(connection, &due).await?;
         // Last, so that the other answers are about these topics.
         let ids = self.topic_ids(connection, &asked).await?;
+        let mut logs = Vec::new();
         for (place, name, _, position) in &due {
             let cursor = &mut self.cursors[*place];
             let id = ids.get(&name.topic).filter(|id| **id == cursor.copy.source_topic_id);
@@ -222,15 +228,54 @@ impl Fetcher {
                 let epoch_end = (position.epoch != LeaderEpoch::NONE).then(|| answer(&epoch_ends, name)).transpose()?;
                 Ok(SourceLog { start, end, epoch_end })
             };
-            if let Err(halt) = source().map_err(Halt::of_code).and_then(|source| cursor.resume(*position, source)) {
-                if matches!(halt, Halt::Source(_)) {
-                    self.copier.doubts_leaders.notify_one();
-                }
-                cursor.halt(halt);
+            match source() {
+                Ok(source) => logs.push((*place, *position, source)),
+                Err(code) => self.halt(*place, Halt::of_code(code)),
             }
         }
+        self.resume(Comparison { connection, tiering }, logs).await?;
         self.answered = Instant::now();
         Ok(())
+    }
+
+    /// Lets the cursors at these places fetch whose copies continue the source's logs.
+    async fn resume(
+        &mut self,
+        mut comparison: Comparison<'_>,
+        logs: Vec<(usize, CopyPosition, SourceLog)>,
+    ) -> Result<(), String> {
+        let mut places = Vec::new();
+        let mut last_offsets = Vec::new();
+        for &(place, position, source) in &logs {
+            if self.cursors[place].needs_last_batch(position, source) {
+                places.push(place);
+                last_offsets.push((&self.cursors[place], position.end + -1));
+            }
+        }
+        let different = comparison.different_batches(&last_offsets).await?;
+        let different: AHashMap<_, _> = places.into_iter().zip(different).collect();
+        for (place, position, source) in logs {
+            let cursor = &mut self.cursors[place];
+            cursor.hold_after_step_back(position, &self.copier.links.parts.node).await;
+            let has_other_last_batch = different.get(&place).is_some_and(Option::is_some);
+            let resumed = match cursor.first_difference(&mut comparison, (position, source), has_other_last_batch).await
+            {
+                Ok(at) => cursor.resume((position, source), at, comparison.tiering),
+                Err(Failure::Partition(halt)) => Err(halt),
+                Err(Failure::Connection(cause)) => return Err(cause),
+            };
+            if let Err(halt) = resumed {
+                self.halt(place, halt);
+            }
+        }
+        Ok(())
+    }
+
+    fn halt(&mut self, place: usize, halt: Halt) {
+        if matches!(halt, Halt::Source(_)) {
+            self.copier.doubts_leaders.notify_one();
+        }
+        self.cursors[place].halt(halt);
     }
 
     async fn topic_ids(
@@ -327,9 +372,10 @@ impl Fetcher {
         self.is_starved = is_empty && self.cursors.iter().filter(|cursor| cursor.note_empty_answer()).count() > 0;
         copier.copied_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
         copier.throttle.charge(bytes, sent);
+        let is_held = copier.links.image().deletion_hold(now_ms()).is_some();
         for cursor in self.cursors.iter_mut().filter(|cursor| cursor.has_pending_start()) {
             // After a failure, the next answer tries again.
-            let _ = cursor.follow_start(tiering).await;
+            let _ = cursor.follow_start(copier.links.parts.tiering.as_ref(), is_held).await;
         }
         if self.windows[1].bytes >= WINDOW_BYTES {
             self.windows.swap(0, 1);
@@ -348,8 +394,8 @@ impl Fetcher {
 impl Window {
     fn add(&mut self, copy: &Arc<Copy>, bytes: usize) {
         self.bytes += bytes;
-        if let Some(log) = copy.partition.opened_log() {
-            self.ends.insert(Arc::as_ptr(copy).addr(), (copy.clone(), log.log_end_offset()));
+        if let Ok(end) = copy.partition.known_end(Reader::Follower) {
+            self.ends.insert(Arc::as_ptr(copy).addr(), (copy.clone(), end));
         }
     }
 
@@ -363,12 +409,12 @@ impl Window {
 }
 
 /// Sends a request at the newest version.
-async fn ask<R: Request>(connection: &mut SerialConnection, request: &R) -> Result<R::Response, String> {
+pub(super) async fn ask<R: Request>(connection: &mut SerialConnection, request: &R) -> Result<R::Response, String> {
     let version = connection.version_up_to::<R>(i16::MAX).map_err(|error| explain(&error))?;
     connection.call(request, version, FETCH_TIMEOUT).await.map_err(|error| explain(&error))
 }
 
-fn answer<T: std::marker::Copy>(
+pub(super) fn answer<T: std::marker::Copy>(
     answers: &AHashMap<TopicPartition, Result<T, ErrorCode>>,
     partition: &TopicPartition,
 ) -> Result<T, ErrorCode> {
@@ -376,7 +422,7 @@ fn answer<T: std::marker::Copy>(
 }
 
 /// The source's end of each copy's last epoch.
-async fn epoch_ends(
+pub(super) async fn epoch_ends(
     connection: &mut SerialConnection,
     due: &[(usize, TopicPartition, LeaderEpoch, CopyPosition)],
 ) -> Result<AHashMap<TopicPartition, Result<EpochEnd, ErrorCode>>, String> {

@@ -6,11 +6,13 @@
 //! | `fetcher` | one connection to one broker of the source, on a thread of its own |
 //! | `cursor` | a fetcher's place in one partition: its comparison with the source, and its appends |
 //! | `decide` | whether a copy continues the source's log, and which batches it can take |
+//! | `difference` | the search for the first record in which a copy and its source differ |
 //! | `progress` | the state of one partition's copy, and the reasons why it halts |
 //! | `throttle` | this broker's share of the link's rate |
 
 mod cursor;
 mod decide;
+mod difference;
 mod fetcher;
 mod progress;
 mod throttle;

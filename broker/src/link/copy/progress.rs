@@ -1,5 +1,6 @@
 //! The state of one partition's copy, for as long as this broker leads it in one epoch.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -30,13 +31,39 @@ pub(in crate::link) enum Halt {
     /// The source has another topic of this name.
     Recreated,
     /// The source lacks the records from `at` to `end` of the copy, or has others there.
-    Diverged { at: Offset, end: Offset, is_in_bucket: bool },
+    Diverged {
+        at: Offset,
+        end: Offset,
+        /// Whether the bucket keeps the copy from going back.
+        is_in_bucket: bool,
+        /// Whether the source has lost all of them in a restore.
+        #[serde(default)]
+        is_restored: bool,
+        /// `None` from a leader of an earlier release.
+        #[serde(default)]
+        starts: Option<Starts>,
+    },
     /// The source has deleted the records from the copy's `end` to its own `start`.
-    Overtaken { end: Offset, start: Offset },
+    Overtaken {
+        end: Offset,
+        start: Offset,
+        /// `None` from a leader of an earlier release.
+        #[serde(default)]
+        copy_start: Option<Offset>,
+    },
+    /// The source has records before the start of the copy, which ends at `end`. A restore of this cluster has lost them.
+    Incomplete { starts: Starts, end: Offset, is_in_bucket: bool },
     /// The source has compacted records from `offset` on, while the copy was behind for longer than tombstones are kept.
     Compacted { offset: Offset },
     /// No log of Weir can hold the batch at `offset`.
     Unreadable { offset: Offset, reason: String },
+}
+
+/// The log starts on both sides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::link) struct Starts {
+    pub(in crate::link) copy: Offset,
+    pub(in crate::link) source: Offset,
 }
 
 impl Halt {
@@ -45,9 +72,26 @@ impl Halt {
         !matches!(self, Self::Source(_) | Self::Here(_))
     }
 
-    /// Whether the copy can go on, if an operator accepts a loss.
-    fn is_loss(&self) -> bool {
-        matches!(self, Self::Diverged { is_in_bucket: false, .. } | Self::Overtaken { .. } | Self::Compacted { .. })
+    /// The offset from which a resync drops the copy's records up to its end; `None` if no resync ends this halt.
+    fn drops_from(&self) -> Option<Offset> {
+        match *self {
+            Self::Diverged { at, is_in_bucket: false, .. } => Some(at),
+            Self::Overtaken { copy_start, .. } => Some(copy_start.unwrap_or(Offset(0))),
+            Self::Incomplete { starts, is_in_bucket: false, .. } => Some(starts.copy),
+            Self::Compacted { .. } => Some(Offset(i64::MAX)),
+            _ => None,
+        }
+    }
+
+    /// The offsets of all records that a resync drops here. They include those that the source has trimmed meanwhile.
+    pub(in crate::link) fn dropped(&self) -> Vec<Range<Offset>> {
+        let Some(from) = self.drops_from() else { return Vec::new() };
+        let (trimmed, end) = match *self {
+            Self::Diverged { starts, end, .. } => (starts.map(|it| it.copy..it.source.min(from)), end),
+            Self::Overtaken { end, .. } | Self::Incomplete { end, .. } => (None, end),
+            _ => return Vec::new(),
+        };
+        trimmed.into_iter().chain(std::iter::once(from..end)).filter(|range| !range.is_empty()).collect()
     }
 
     /// Whether the source's offsets may name other records than those here.
@@ -88,7 +132,10 @@ struct Progress {
     has_begun: bool,
     /// The time from which the source may have records that the copy lacks; `None` while it is known to have none.
     behind_since_ms: Option<i64>,
-    accepts_loss: bool,
+    /// The offset from which an operator has let records be dropped.
+    accepted_from: Option<Offset>,
+    /// The source's leader epoch when it last had the copy's records.
+    source_epoch: Option<LeaderEpoch>,
 }
 
 /// The part of a copy's state that its leader reports.
@@ -121,15 +168,23 @@ impl Copy {
         }
     }
 
-    /// Lets the fetcher drop or skip records, if that is why the copy is stopped. Returns whether it is.
+    /// Lets the fetcher drop or skip the records that its stop names, and no others. Returns whether that ends the stop.
     pub(in crate::link) fn accept_loss(&self) -> bool {
         let mut progress = self.progress.lock();
-        progress.accepts_loss |= progress.halt.take_if(|(halt, _)| halt.is_loss()).is_some();
-        progress.accepts_loss
+        if let Some((halt, _)) = progress.halt.take_if(|(halt, _)| halt.drops_from().is_some()) {
+            progress.accepted_from = halt.drops_from();
+        }
+        progress.accepted_from.is_some()
     }
 
-    pub(super) fn accepts_loss(&self) -> bool {
-        self.progress.lock().accepts_loss
+    /// Whether an operator has accepted the loss that ends `halt`.
+    pub(super) fn accepts(&self, halt: &Halt) -> bool {
+        self.progress.lock().accepts(halt)
+    }
+
+    /// The source's leader epoch when this leader last found the copy's records there.
+    pub(super) fn known_source_epoch(&self) -> Option<LeaderEpoch> {
+        self.progress.lock().source_epoch
     }
 
     pub(super) fn is_verified(&self) -> bool {
@@ -149,9 +204,12 @@ impl Copy {
         let mut progress = self.progress.lock();
         progress.fall_behind();
         progress.is_verified = false;
-        if progress.accepts_loss && halt.is_loss() {
+        if progress.accepts(&halt) {
             // It was found before the operator's word.
             return;
+        }
+        if halt.is_stop() {
+            progress.accepted_from = None;
         }
         let earlier = progress.halt.take();
         let since = earlier.as_ref().map_or_else(Instant::now, |(_, since)| *since);
@@ -171,23 +229,37 @@ impl Copy {
     pub(super) fn note_pause(&self) {
         let mut progress = self.progress.lock();
         progress.fall_behind();
+        // The source may go back in time meanwhile.
+        progress.is_verified = false;
         progress.halt.take_if(|(halt, _)| !halt.is_stop());
     }
 
-    /// Notes that the log is a part of the source's, which ends at `source_end`. Its last append was at `written_ms`.
-    pub(super) fn note_verified(&self, source_end: Offset, written_ms: impl FnOnce() -> Option<i64>) {
+    /// Notes that fetches begin from a source that ends at `source_end`. A copy that is about to start over does not
+    /// continue the source's log yet.
+    pub(super) fn note_compared(&self, source_end: Offset, source_epoch: LeaderEpoch, continues: bool) {
         let mut progress = self.progress.lock();
         if progress.source_end.replace(source_end).is_none() {
-            progress.behind_since_ms = written_ms().or(Some(now_ms() + FIRST_COPY_GRACE_MS));
+            progress.behind_since_ms = self.partition.last_write_ms().or(Some(now_ms() + FIRST_COPY_GRACE_MS));
         }
-        progress.is_verified = true;
+        progress.is_verified = continues;
+        if continues {
+            progress.source_epoch = Some(source_epoch);
+        }
+    }
+
+    /// Notes that the copy begins anew, and so meets the gaps of old compactions as a first copy does.
+    pub(super) fn note_started_over(&self, source_epoch: LeaderEpoch) {
+        let mut progress = self.progress.lock();
+        progress.source_epoch = Some(source_epoch);
+        progress.behind_since_ms = Some(now_ms() + FIRST_COPY_GRACE_MS);
     }
 
     /// Notes an answer of the source that was applied, after which the copy ends at `end`.
     pub(super) fn note_copied(&self, end: Offset, source_end: Offset) {
         let mut progress = self.progress.lock();
         (progress.source_end, progress.halt) = (Some(source_end), None);
-        (progress.is_verified, progress.accepts_loss) = (true, false);
+        progress.is_verified = true;
+        progress.accepted_from = None;
         if end >= source_end {
             (progress.behind_since_ms, progress.has_begun) = (None, true);
         } else {
@@ -199,7 +271,7 @@ impl Copy {
     /// operator's word allows all gaps until the copy has caught up.
     pub(super) fn allows_gap(&self, kept_ms: i64) -> bool {
         let mut progress = self.progress.lock();
-        if progress.accepts_loss {
+        if progress.accepted_from.is_some() {
             progress.behind_since_ms = Some(i64::MAX);
         }
         progress.behind_since_ms.is_none_or(|since_ms| now_ms().saturating_sub(since_ms) <= kept_ms)
@@ -207,6 +279,10 @@ impl Copy {
 }
 
 impl Progress {
+    fn accepts(&self, halt: &Halt) -> bool {
+        self.accepted_from.zip(halt.drops_from()).is_some_and(|(accepted, from)| accepted <= from)
+    }
+
     fn fall_behind(&mut self) {
         self.behind_since_ms.get_or_insert_with(now_ms);
     }

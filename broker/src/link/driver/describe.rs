@@ -81,6 +81,7 @@ pub(super) fn preview(
                 end: None,
                 source_end: source.map(|it| it.end.get()),
                 lag,
+                resync_drops: Vec::new(),
             }
         });
         summed(&topic.name, topic.partitions as usize, CopyState::Copying, partitions.collect())
@@ -152,14 +153,16 @@ fn partition(index: PartitionIndex, pair: Pair<'_>, usual: CopyState) -> LinkedP
         None => usual,
     };
     let (end, source_end) = (pair.end().map(Offset::get), pair.source_end().map(Offset::get));
-    LinkedPartition { partition: index.get(), state: state.max(usual), end, source_end, lag: pair.lag() }
+    let dropped = halt.map(Halt::dropped).unwrap_or_default();
+    let resync_drops = dropped.iter().map(|range| (range.start.get(), range.end.get() - 1)).collect();
+    LinkedPartition { partition: index.get(), state: state.max(usual), end, source_end, lag: pair.lag(), resync_drops }
 }
 
 /// The problems of a topic that is being copied, each with whether it needs an operator. Partitions with the same kind of
 /// problem share a remark.
 pub(super) fn problems_of(link: &str, topic: &Topic, view: &View) -> Vec<(bool, Remark)> {
     let (name, mut halts, mut problems) = (&topic.name, Vec::<(&Halt, Vec<PartitionIndex>)>::new(), Vec::new());
-    let again = format!("`weir topic delete {name}` here has the link copy it anew");
+    let again = format!("`weir topic delete {name}` deletes all its records here, and has the link copy it anew");
     let is_quiet = view.topics.get(name).is_some_and(|it| it.is_current && it.quiet_for >= MARKERS_WRITTEN);
     for (index, _) in topic.partitions() {
         let pair = view.pair(name, (topic.id, index));
@@ -174,25 +177,43 @@ pub(super) fn problems_of(link: &str, topic: &Topic, view: &View) -> Vec<(bool, 
         // A source that is away is told once.
         let halt = standing.halt.as_ref().filter(|halt| view.unreached.is_none() || !matches!(halt, Halt::Source(_)));
         let Some(halt) = halt else { continue };
-        match halts.iter_mut().find(|(first, _)| discriminant(*first) == discriminant(halt)) {
+        match halts.iter_mut().find(|(first, _)| kind(first) == kind(halt)) {
             Some((_, indexes)) => indexes.push(index),
             None => halts.push((halt, vec![index])),
         }
     }
     problems.extend(halts.into_iter().map(|(halt, indexes)| {
         let others = if indexes.len() > 1 { format!(" and {} more", indexes.len() - 1) } else { String::new() };
-        let (reason, next) = explain(halt, link, name, &again);
+        let (reason, mut next) = explain(halt, link, name, &again);
+        if indexes.len() > 1 && !halt.dropped().is_empty() {
+            next += "; with --dry-run, resync names the offsets in the other partitions";
+        }
         (halt.is_stop(), Remark::new(format!("partition {name}-{}{others}", indexes[0]), reason, next))
     }));
     problems
 }
 
-/// The reason for a halt, and the way out.
+/// Halts of one kind have the same remedy.
+fn kind(halt: &Halt) -> impl Eq + use<> {
+    let details = match *halt {
+        Halt::Diverged { is_in_bucket, is_restored, .. } => (is_in_bucket, is_restored),
+        Halt::Incomplete { is_in_bucket, .. } => (is_in_bucket, false),
+        _ => (false, false),
+    };
+    (discriminant(halt), details)
+}
+
+/// The reason for a halt, and the remedies: first the one that keeps the records.
 fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String) {
     let (keep, resync) = (
         format!("`weir link promote {link} {topic} --force` keeps the copy as it is"),
         format!("`weir link resync {link} {topic}`"),
     );
+    let dropped = halt.dropped().into_iter().map(|range| format!("{} to {}", range.start, range.end + -1));
+    let drops = match Vec::from_iter(dropped).join(" and ") {
+        none if none.is_empty() => format!("{resync} drops no record here"),
+        offsets => format!("{resync} drops offsets {offsets} here"),
+    };
     let by_itself = "it goes on by itself";
     match halt {
         Halt::Source(cause) => (format!("the source gives no records: {cause}"), by_itself.to_owned()),
@@ -205,25 +226,45 @@ fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String
         ),
         Halt::Deleted => (
             "the source has deleted the topic".to_owned(),
-            format!("`weir topic delete {topic}` deletes the copy too; {keep}"),
+            format!("{keep}; `weir topic delete {topic}` deletes the copy too, with all its records"),
         ),
         Halt::Recreated => {
-            ("the source has deleted the topic, and created another of its name".to_owned(), format!("{again}; {keep}"))
+            ("the source has deleted the topic, and created another of its name".to_owned(), format!("{keep}; {again}"))
         }
-        Halt::Diverged { at, end, is_in_bucket } => (
+        Halt::Diverged { at, end, is_in_bucket, is_restored, .. } => {
+            let offsets = format!("the records at offsets {at} to {}", *end + -1);
+            let reason = if *is_restored {
+                format!("the source was restored from a backup, and lacks {offsets}: this copy may be the only one")
+            } else {
+                format!(
+                    "the source lacks {offsets}, or has others there, as after a restore, a lost disk, an unclean election or \
+                     a forced promotion"
+                )
+            };
+            let back = if *is_restored { ", and a link at the source with --reverse then copies it back" } else { "" };
+            let save = format!("{keep}{back}");
+            let next = if *is_in_bucket {
+                format!("{save}; or save the records that you need: they are in the bucket, so only {again}")
+            } else {
+                format!("{save}; or save the records that you need, then {drops}, and goes on")
+            };
+            (reason, next)
+        }
+        Halt::Overtaken { end, start, .. } => (
+            format!("the source has deleted offsets {end} to {} before they were copied", *start + -1),
+            format!("{keep}; {drops}, and goes on at {start}"),
+        ),
+        Halt::Incomplete { starts, is_in_bucket, .. } => (
             format!(
-                "the source lacks the records at offsets {at} to {}, or has others there, as after an unclean election or a forced promotion",
-                *end + -1
+                "the copy lacks offsets {} to {}, which the source has, as after a restore of this cluster",
+                starts.source,
+                starts.copy + -1
             ),
             if *is_in_bucket {
-                format!("they are in the bucket, so only {again}; {keep}")
+                format!("its start is stored in the bucket, so only {again}, as far as the source has them")
             } else {
-                format!("read them here if you need them, then {resync} drops them and goes on; {keep}")
+                format!("{drops}, and copies them again with the older ones; {keep}")
             },
-        ),
-        Halt::Overtaken { end, start } => (
-            format!("the source has deleted offsets {end} to {} before they were copied", *start + -1),
-            format!("{resync} drops the older records here too, and goes on at {start}; {keep}"),
         ),
         Halt::Compacted { offset } => (
             format!(
@@ -256,7 +297,13 @@ pub(super) fn trouble(link: &LinkDescription, view: &View) -> Option<Trouble> {
                 (1, _) => "has a stopped partition".to_owned(),
                 (stopped, _) => format!("has {stopped} stopped partitions"),
             };
-            (Severity::Problem, what, "This cluster differs from the source.")
+            let mut halts = view.copies.values().filter_map(|copy| copy.standing.halt.as_ref());
+            let effect = if halts.any(|halt| matches!(halt, Halt::Diverged { is_restored: true, .. })) {
+                "The source was restored without records that this cluster has. They may exist only here."
+            } else {
+                "This cluster differs from the source."
+            };
+            (Severity::Problem, what, effect)
         }
         LinkState::Paused => {
             (Severity::Note, format!("is paused, {lag} offsets behind its source"), "Nothing is copied.")

@@ -165,8 +165,9 @@ fn limit(image: &MetadataImage, link: &Link, view: &View, partition: &TopicParti
         LinkStage::Promoted { ends } => ends.get(usize::try_from(partition.partition.get()).ok()?).copied(),
         LinkStage::Copying | LinkStage::Sealing => {
             let copy = view.copies.get(&(topic.id, partition.partition))?;
-            let has_others = copy.standing.halt.as_ref().is_some_and(|halt| halt.has_other_records());
-            copy.end.filter(|_| !has_others)
+            // Until the leader has compared both logs, the source's offsets may be those after a restore.
+            let stop = copy.standing.halt.as_ref().filter(|halt| halt.is_stop());
+            copy.end.filter(|_| stop.map_or(copy.standing.is_verified, |stop| !stop.has_other_records()))
         }
     }
 }

@@ -178,8 +178,14 @@ fn outcome(
         let count = view.topics.get(&topic.name).map_or(0, |it| it.partitions.len()).max(ends.len());
         for index in 0..count {
             let end = ends.get(index).copied().unwrap_or(Offset(0));
-            let source_end = view.pair(&topic.name, (topic.id, PartitionIndex(index as i32))).furthest_source_end();
-            if let Some(source_end) = source_end.filter(|source_end| *source_end > end) {
+            let pair = view.pair(&topic.name, (topic.id, PartitionIndex(index as i32)));
+            promotion.remarks.extend(pair.lacking_before_start().map(|lacking| {
+                let reason =
+                    format!("it lacks offsets {} to {}, which the source has", lacking.start, lacking.end + -1);
+                let next = "keep the topic at the source, and read them there";
+                Remark::new(format!("partition {}-{index}", topic.name), reason, next)
+            }));
+            if let Some(source_end) = pair.furthest_source_end().filter(|source_end| *source_end > end) {
                 promotion.missing.insert(format!("{}-{index}", topic.name), (end.get(), source_end.get() - 1));
             }
         }

@@ -1,6 +1,7 @@
 //! The driver's knowledge after a round. A round that fails keeps what the earlier ones knew about the source.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -122,7 +123,14 @@ impl Pair<'_> {
 
     pub(super) fn lag(&self) -> Option<u64> {
         let from = self.end()?.max(self.source.map_or(Offset(0), |it| it.start));
-        Some(u64::try_from(self.source_end()? - from).unwrap_or(0))
+        let older = self.lacking_before_start().map_or(0, |lacking| (lacking.end - lacking.start).unsigned_abs());
+        Some(u64::try_from(self.source_end()? - from).unwrap_or(0).saturating_add(older))
+    }
+
+    /// The source's records before the start of the copy, unless the leader has found that a trim explains them.
+    pub(super) fn lacking_before_start(&self) -> Option<Range<Offset>> {
+        let (source, copy) = self.source.zip(self.copy.filter(|copy| !copy.standing.is_verified))?;
+        Some(source.start..copy.start?.min(source.end)).filter(|lacking| !lacking.is_empty())
     }
 
     /// Whether the copy has reached the source's first record, or the place of it.

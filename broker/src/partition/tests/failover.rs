@@ -146,7 +146,7 @@ fn a_sole_leader_knows_where_its_epoch_starts_before_anything_is_written_in_it()
     let check = |world: &World, end| {
         let (log, epoch) = world.partition(1).log_as_leader(LeaderEpoch::NONE).unwrap();
         assert_eq!(log.epoch_for_offset(Offset(end)).unwrap(), Some(epoch), "as ListOffsets tells it");
-        let asked = world.partition(1).end_of_epoch(epoch, epoch, false);
+        let asked = world.partition(1).end_of_epoch_on_disk(epoch, epoch, false);
         assert_eq!(asked.unwrap(), (epoch, Offset(end)), "as OffsetForLeaderEpoch tells it");
         epoch
     };
@@ -156,5 +156,5 @@ fn a_sole_leader_knows_where_its_epoch_starts_before_anything_is_written_in_it()
     world.elect(1, &[1]);
     let second = check(&world, 10);
     assert!(second.get() >= first.get() + 2);
-    assert_eq!(world.partition(1).end_of_epoch(second, first, false).unwrap(), (first, Offset(10)));
+    assert_eq!(world.partition(1).end_of_epoch_on_disk(second, first, false).unwrap(), (first, Offset(10)));
 }

@@ -4,14 +4,15 @@
 //! |---|---|
 //! | `define` | `create` and `alter`, and the options of both |
 //! | `promote` | `promote`, with its wait |
+//! | `resync` | `resync`, and the records that it drops |
 //! | `shown` | links as text |
 
 mod define;
 mod promote;
+mod resync;
 mod shown;
 
 use clap::{Args, Subcommand};
-use serde_json::json;
 use weir_admin::brokers::Unanswered;
 use weir_admin::finding::counted;
 use weir_admin::links;
@@ -66,16 +67,8 @@ enum Action {
     #[command(after_help = examples!["weir link resume old"])]
     Resume(Named),
     /// Let stopped partitions go on: drop the records that the source lacks, and skip those that it has deleted.
-    #[command(after_help = examples!["weir link resync old orders"])]
-    Resync {
-        #[command(flatten)]
-        link: Named,
-        /// Only these topics.
-        #[arg(add = candidates::topics())]
-        topics: Vec<String>,
-        #[command(flatten)]
-        confirmation: Confirmation,
-    },
+    #[command(after_help = examples!["weir link resync old orders --dry-run", "weir link resync old orders"])]
+    Resync(resync::Arguments),
     /// Delete a link. Its promoted topics stay.
     #[command(alias = "rm", after_help = examples!["weir link delete old"])]
     Delete {
@@ -121,10 +114,7 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
                 output::print(&shown::link(&link, partitions))
             }
         }
-        Action::Resync { link: Named { name }, topics, confirmation } => {
-            confirmation.ask(&format!("drop and skip records in the stopped partitions of link {name}?"))?;
-            resync(&cluster.connect().await?, name, topics, format).await
-        }
+        Action::Resync(arguments) => resync::run(&cluster.connect().await?, arguments, format).await,
         Action::Delete { link: Named { name }, with_topics, if_exists, confirmation } => {
             let topics = if with_topics { ", and its topics here that are not promoted" } else { "" };
             confirmation.ask(&format!("delete link {name}{topics}?"))?;
@@ -140,18 +130,6 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
                 Err(error) => Err(failed(format!("delete link {name}"))(error)),
             }
         }
-    }
-}
-
-async fn resync(client: &Client, name: String, topics: Vec<String>, format: Format) -> Result<(), CommandError> {
-    let request = LinkRequest::Resync { name: name.clone(), topics };
-    let partitions = change(client, &request).await.map_err(failed(format!("resync link {name}")))?;
-    match format {
-        Format::Json => output::print_json(&json!({ "partitions": partitions })),
-        Format::Table if partitions.is_empty() => {
-            output::print(&format!("no partition is stopped in a way that this ends: see `weir link describe {name}`"))
-        }
-        Format::Table => output::print(&format!("these partitions go on: {}", partitions.join(", "))),
     }
 }
 

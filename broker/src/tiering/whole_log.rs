@@ -1,0 +1,288 @@
+//! A partition's one log: the records in the bucket, and after them those on disk.
+//!
+//! The log on disk forgets its start, its leader epochs and its aborted transactions as segments leave it, and may be empty
+//! while the partition is not. So Fetch, ListOffsets, OffsetForLeaderEpoch, queues, search and links ask this type and never
+//! that log. `tests/floor_plan.rs` holds them to it. For a partition that is not tiered, each answer is the disk's.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use weir_protocol::bucket::BucketUsage;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_storage::log::{EpochEnd, TimestampAndOffset};
+
+use super::Tiering;
+use super::decide::Draft;
+use super::epochs::EpochSearch;
+use super::reader::{BucketRead, Wanted};
+use super::retention::usage;
+use super::search::Sought;
+use super::store::is_lost;
+use crate::partition::{Partition, PartitionError, Read, ReadFailure, Reader};
+
+/// The log of a partition, over disk and bucket.
+#[derive(Clone, Copy)]
+pub(crate) struct WholeLog<'a> {
+    partition: &'a Partition,
+    tiering: Option<&'a Arc<Tiering>>,
+}
+
+/// The offsets of a whole log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LogOffsets {
+    pub(crate) start: Offset,
+    pub(crate) last_stable: Offset,
+    pub(crate) high_watermark: Offset,
+    pub(crate) end: Offset,
+}
+
+/// The records that a reader asks for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReadRequest {
+    pub(crate) from: Offset,
+    /// The read stops before this offset, and before the end of what the reader may see.
+    pub(crate) upper: Offset,
+    /// Nothing is read ahead from this offset on.
+    pub(crate) needed_end: Offset,
+    /// The leader epoch that the client names, or -1.
+    pub(crate) believed: LeaderEpoch,
+    pub(crate) reader: Reader,
+    pub(crate) max_bytes: u32,
+    /// Whether a first batch is returned even if it is larger (KIP-74).
+    pub(crate) min_one: bool,
+}
+
+impl ReadRequest {
+    /// About `max_bytes` from `from` on, and at least one batch.
+    #[inline]
+    pub(crate) fn new(from: Offset, believed: LeaderEpoch, reader: Reader, max_bytes: u32) -> Self {
+        let upper = Offset(i64::MAX);
+        Self { from, upper, needed_end: upper, believed, reader, max_bytes, min_one: true }
+    }
+}
+
+/// The outcome of a read. Each has the log's offsets, and the aborted transactions among its batches.
+pub(crate) enum WholeRead {
+    /// The batches are a slice of a segment, if there are any.
+    Disk(Read),
+    /// The offset is only in the bucket.
+    Bucket(Read, FromBucket),
+}
+
+/// The bucket's part in a read.
+pub(crate) enum FromBucket {
+    /// Empty if the first batch is larger than the reader's limit.
+    Batches(Bytes),
+    /// The batches are on their way. Requests that wait on the partition are woken when they have come.
+    Later,
+    /// An object is missing or corrupt.
+    Unreadable(PartitionError),
+}
+
+/// The answer of a look-up that does not wait for the bucket.
+pub(crate) enum LookUp<T> {
+    Done(T),
+    NeedsBucket,
+}
+
+/// An offset, and the leader epoch of its record if that is known.
+pub(crate) type Position = (Offset, Option<LeaderEpoch>);
+
+impl<'a> WholeLog<'a> {
+    #[inline]
+    pub(crate) fn new(partition: &'a Partition, tiering: Option<&'a Arc<Tiering>>) -> Self {
+        Self { partition, tiering }
+    }
+
+    /// The leader epoch, if this broker leads, and in the epoch that the client names. From then on the log has that epoch.
+    pub(crate) fn check_leader(self, believed: LeaderEpoch) -> Result<LeaderEpoch, PartitionError> {
+        Ok(self.partition.log_as_leader(believed)?.1)
+    }
+
+    pub(crate) fn offsets(self) -> Result<LogOffsets, PartitionError> {
+        let log = self.partition.log()?;
+        Ok(LogOffsets {
+            start: self.partition.log_start(log.log_start_offset()),
+            last_stable: log.last_stable_offset(),
+            high_watermark: log.high_watermark(),
+            end: log.log_end_offset(),
+        })
+    }
+
+    /// Reads from the disk or from the bucket, and never waits for the bucket. A follower gets
+    /// OFFSET_MOVED_TO_TIERED_STORAGE instead of the bucket's records.
+    #[inline]
+    pub(crate) fn read(self, request: ReadRequest) -> Result<WholeRead, ReadFailure> {
+        let ReadRequest { from, upper, believed, reader, max_bytes, min_one, .. } = request;
+        match self.partition.read_on_disk(from..upper, believed, reader, max_bytes, min_one) {
+            Ok(read) => Ok(WholeRead::Disk(read)),
+            Err(failure)
+                if failure.error.code == ErrorCode::OffsetMovedToTieredStorage && reader != Reader::Follower =>
+            {
+                Ok(self.read_bucket(request)?)
+            }
+            Err(failure) => Err(failure),
+        }
+    }
+
+    #[cold]
+    fn read_bucket(self, request: ReadRequest) -> Result<WholeRead, PartitionError> {
+        let ReadRequest { from, max_bytes, min_one, .. } = request;
+        let offsets = self.offsets()?;
+        let sees_aborted = request.reader.sees_aborted();
+        let upper = request.upper.min(if sees_aborted { offsets.last_stable } else { offsets.high_watermark });
+        let local_start = self.partition.log()?.log_start_offset().min(request.needed_end);
+        let mut read = Read {
+            slice: None,
+            record_count: 0,
+            has_more: true,
+            aborted_transactions: Vec::new(),
+            high_watermark: offsets.high_watermark,
+            last_stable_offset: offsets.last_stable,
+            log_start_offset: offsets.start,
+            log_end_offset: offsets.end,
+        };
+        let wanted = Wanted { from, local_start, upper, max_bytes, min_one, sees_aborted };
+        let found = match self.tiering()?.read(self.partition, wanted) {
+            BucketRead::Records(records) => {
+                read.record_count = records.count;
+                read.aborted_transactions = records.aborted_transactions();
+                FromBucket::Batches(records.batches)
+            }
+            BucketRead::Later => FromBucket::Later,
+            BucketRead::Failed(error) => {
+                FromBucket::Unreadable(PartitionError::new(ErrorCode::KafkaStorageError, error))
+            }
+        };
+        Ok(WholeRead::Bucket(read, found))
+    }
+
+    /// Counts batches from the bucket that were sent to a client.
+    pub(crate) fn on_sent(self, batches: &Bytes) {
+        if let Some(tiering) = self.tiering {
+            tiering.on_sent(batches.len());
+        }
+    }
+
+    /// The leader epoch of the last record; `None` if the log is empty.
+    pub(crate) fn last_epoch(self) -> Result<Option<LeaderEpoch>, PartitionError> {
+        let log = self.partition.log()?;
+        let on_disk = log.newest_epochs(1)?.pop().filter(|_| log.log_start_offset() < log.log_end_offset());
+        Ok(on_disk.map(|entry| entry.epoch).or_else(|| {
+            let pointer = self.partition.tiered_pointer().filter(|pointer| !pointer.is_empty())?;
+            Some(pointer.end.epoch).filter(|epoch| *epoch != LeaderEpoch::NONE)
+        }))
+    }
+
+    /// The largest epoch that is not above `asked`, and its end (KIP-320). A follower gets the disk's answer: one whose
+    /// epoch has ended in the bucket starts from there instead.
+    pub(crate) fn end_of_epoch_now(
+        self,
+        believed: LeaderEpoch,
+        asked: LeaderEpoch,
+        is_follower: bool,
+    ) -> Result<LookUp<EpochEnd>, PartitionError> {
+        let on_disk = self.end_of_epoch_on_disk(believed, asked, is_follower)?;
+        let needs_bucket = !is_follower && EpochSearch::of(self.partition, asked, on_disk).is_some();
+        Ok(if needs_bucket { LookUp::NeedsBucket } else { LookUp::Done(on_disk) })
+    }
+
+    /// Does [`Self::end_of_epoch_now`] for a consumer. It waits for the bucket no longer than a fetch would, and then fails
+    /// with OFFSET_NOT_AVAILABLE. Its requests go on, so the next call gets further.
+    pub(crate) async fn end_of_epoch(
+        self,
+        believed: LeaderEpoch,
+        asked: LeaderEpoch,
+    ) -> Result<EpochEnd, PartitionError> {
+        let on_disk = self.end_of_epoch_on_disk(believed, asked, false)?;
+        let Some(search) = EpochSearch::of(self.partition, asked, on_disk) else { return Ok(on_disk) };
+        let tiering = self.tiering.ok_or(ErrorCode::OffsetNotAvailable)?;
+        match tokio::time::timeout(tiering.fetch_wait(), search.run(&tiering.loader)).await {
+            Ok(Ok(end)) => Ok(end),
+            // The consumer may be past that object.
+            Ok(Err(error)) if is_lost(&error) => Ok(on_disk),
+            Ok(Err(_)) | Err(_) => {
+                Err(PartitionError::new(ErrorCode::OffsetNotAvailable, "the bucket does not answer"))
+            }
+        }
+    }
+
+    fn end_of_epoch_on_disk(
+        self,
+        believed: LeaderEpoch,
+        asked: LeaderEpoch,
+        is_follower: bool,
+    ) -> Result<EpochEnd, PartitionError> {
+        let (epoch, end) = self.partition.end_of_epoch_on_disk(believed, asked, is_follower)?;
+        // The disk repeats an epoch that is older than all of its own. In a copy, no epoch is without records.
+        let uploaded = self.last_uploaded().filter(|(last, _)| self.partition.is_copy() && *last + 1 == end);
+        let last_epoch = uploaded.and_then(|(_, epoch)| epoch).filter(|epoch| *epoch != LeaderEpoch::NONE);
+        Ok((last_epoch.map_or(epoch, |last| last.min(epoch)), end))
+    }
+
+    /// Finds a record by its time, unless the bucket may have it.
+    pub(crate) fn find_now(self, sought: Sought) -> Result<LookUp<Option<TimestampAndOffset>>, PartitionError> {
+        if self.partition.tiered_pointer().is_some() {
+            return Ok(LookUp::NeedsBucket);
+        }
+        Ok(LookUp::Done(sought.in_log(&*self.partition.log()?)?))
+    }
+
+    /// Finds a record by its time. It waits for as long as the bucket is unavailable.
+    pub(crate) async fn find(self, sought: Sought) -> Result<Option<TimestampAndOffset>, PartitionError> {
+        match self.find_now(sought)? {
+            LookUp::Done(found) => Ok(found),
+            LookUp::NeedsBucket => self.tiering()?.search(self.partition, sought).await,
+        }
+    }
+
+    /// The first record.
+    pub(crate) fn first(self) -> Result<Position, PartitionError> {
+        self.position(self.offsets()?.start)
+    }
+
+    /// The first record on disk (KIP-405).
+    pub(crate) fn first_on_disk(self) -> Result<Position, PartitionError> {
+        let local_start = self.partition.log()?.log_start_offset();
+        self.position(self.partition.log_start(local_start).max(local_start))
+    }
+
+    /// The first record that is still to be uploaded (KIP-1023).
+    pub(crate) fn first_pending(self) -> Result<Position, PartitionError> {
+        let local_start = self.partition.log()?.log_start_offset();
+        self.position(Draft::first_offset(self.partition.tiered_pointer().as_ref(), local_start))
+    }
+
+    /// The last record that was uploaded (KIP-1005).
+    pub(crate) fn last_uploaded(self) -> Option<Position> {
+        let pointer = self.partition.tiered_pointer().filter(|pointer| pointer.end.manifest.is_some())?;
+        Some((pointer.end.offset + -1, Some(pointer.end.epoch)))
+    }
+
+    /// The offset below which the log is final: it cannot be truncated or start over there. That of a partition which is
+    /// not tiered ends soon after a restore.
+    pub(crate) fn final_end(self) -> Offset {
+        self.partition.pointer().map_or(Offset(0), |pointer| pointer.end.offset)
+    }
+
+    /// The sizes of the uploaded and the pending records. May wait for the disk.
+    pub(crate) fn usage(self) -> Result<BucketUsage, PartitionError> {
+        Ok(usage(self.partition, &*self.partition.log()?)?)
+    }
+
+    fn position(self, offset: Offset) -> Result<Position, PartitionError> {
+        let log = self.partition.log()?;
+        let epoch = match self.partition.tiered_pointer() {
+            Some(pointer) if offset < log.log_start_offset() && offset == pointer.start.offset => {
+                Some(pointer.start.epoch)
+            }
+            _ => log.epoch_for_offset(offset)?,
+        };
+        Ok((offset, epoch))
+    }
+
+    fn tiering(self) -> Result<&'a Arc<Tiering>, PartitionError> {
+        self.tiering.ok_or_else(|| PartitionError::new(ErrorCode::KafkaStorageError, "the leader has no bucket"))
+    }
+}
