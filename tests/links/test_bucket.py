@@ -33,12 +33,12 @@ TIERED = {"remote.storage.enable": "true", "local.retention.ms": 1, "segment.byt
 def with_bucket(new_cluster, tmp_path):
     """Starts a node with a directory as its bucket. Its key outlives its disk."""
 
-    def start():
+    def start(nodes=1):
         bucket, key = tmp_path / unique("bucket"), tmp_path / unique("key")
         bucket.mkdir()
         key.write_bytes(base64.b64encode(os.urandom(32)))
         times = {"bucket.upload.interval.ms": 1000, "log.retention.check.interval.ms": 300}
-        return new_cluster(settings={"bucket.url": bucket, "secrets.key.file": key, **times})
+        return new_cluster(nodes=nodes, settings={"bucket.url": bucket, "secrets.key.file": key, **times})
 
     return start
 
@@ -62,13 +62,16 @@ def wait_until_the_disk_is_empty(cluster, topic):
 
 
 def restore(cluster):
-    """Waits for a backup of all that the node knows, and brings the node back from it on an empty disk."""
-    node, now_s = cluster.nodes[1], time.time()
-    eventually(lambda: metric(node, "backup_timestamp_seconds") > now_s + 1)
-    node.kill()
-    shutil.rmtree(node.folder / "data")
-    node.launch("--restore")
-    eventually(node.is_ready)
+    """Waits for a backup of all that the cluster knows, and brings its nodes back from it on empty disks."""
+    nodes, now_s = cluster.nodes.values(), time.time()
+    eventually(lambda: metric(cluster.nodes[1], "backup_timestamp_seconds") > now_s + 1)
+    for node in nodes:
+        node.kill()
+        shutil.rmtree(node.folder / "data")
+    for node in nodes:
+        node.launch("--restore")
+    for node in nodes:
+        eventually(node.is_ready)
 
 
 def test_a_tiered_topic_is_copied_from_one_bucket_to_the_other(with_bucket, here):
@@ -213,8 +216,8 @@ def test_a_standby_outlives_the_restore_of_its_source_and_copies_its_records_bac
     assert back.has_copied(written) == before[written]
 
 
-def test_a_restored_copy_fetches_its_records_again_before_it_is_promoted(weir, with_bucket):
-    here, topic = with_bucket(), weir.topic()
+def test_every_replica_of_a_restored_copy_gets_its_records_again_before_it_is_promoted(weir, with_bucket):
+    here, topic = with_bucket(nodes=3), weir.topic()
     values = write(weir, topic)
     link = Link(weir, here, topic).create()
     link.has_copied(topic)
@@ -222,6 +225,15 @@ def test_a_restored_copy_fetches_its_records_again_before_it_is_promoted(weir, w
     values += write(weir, topic)
     link.promote()
     assert read(here, topic) == values
+    (partition,) = here.json("topic", "describe", topic)[0]["partitions"]
+    assert len(partition["replicas"]) == 3
+    for node in here.nodes.values():
+
+        def stored(node=node):
+            files = sorted(node.folder.glob(f"data/{topic}-0/*.log"))
+            return [batch for file in files for batch in wire.batches_in(file.read_bytes())]
+
+        eventually(lambda stored=stored: stored() == wire.log(weir, topic).batches)
 
 
 def test_a_source_that_uses_a_leader_epoch_again_after_a_disk_snapshot_is_found(new_cluster, here, tmp_path):
