@@ -63,6 +63,19 @@ pub async fn ask<Q: Question>(client: &Client, broker: BrokerId, question: &Q) -
     }
 }
 
+/// Asks the first broker that can be reached, once.
+pub async fn ask_any<Q: Question>(client: &Client, question: &Q) -> Result<Q::Answer, Unanswered> {
+    let failed = |error: ClientError| Unanswered::Failed(error.into());
+    let mut unreached = None;
+    for broker in client.refresh(Some(&[]), false).await.map_err(failed)?.brokers.keys() {
+        match client.connection(*broker).await {
+            Ok(_) => return ask(client, *broker, question).await,
+            Err(error) => unreached = Some(failed(error)),
+        }
+    }
+    Err(unreached.unwrap_or(Unanswered::Down))
+}
+
 /// Asks all brokers at once.
 pub async fn ask_all<Q: Question>(client: &Client, question: &Q) -> Result<Answers<Q::Answer>, ClientError> {
     let cluster = client.ask_any(&DescribeClusterRequest::default().with_include_fenced_brokers(true)).await?;

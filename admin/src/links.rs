@@ -1,21 +1,13 @@
 //! Asks a cluster about its links, and changes them.
 
-use weir_client::{Client, ClientError, PrivateApiError};
+use weir_client::{Client, PrivateApiError};
 use weir_insight::links::{LinkAnswer, LinkDescription, LinkRequest};
 
 use crate::brokers::{self, Unanswered};
 
 /// Puts a request to any broker that can be reached.
 pub async fn ask(client: &Client, request: &LinkRequest) -> Result<LinkAnswer, Unanswered> {
-    let failed = |error: ClientError| Unanswered::Failed(error.into());
-    let mut unreached = None;
-    for broker in client.refresh(Some(&[]), false).await.map_err(failed)?.brokers.keys() {
-        match client.connection(*broker).await {
-            Ok(_) => return brokers::ask(client, *broker, request).await,
-            Err(error) => unreached = Some(failed(error)),
-        }
-    }
-    Err(unreached.unwrap_or(Unanswered::Down))
+    brokers::ask_any(client, request).await
 }
 
 /// Every link as it was last seen, without its partitions.

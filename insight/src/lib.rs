@@ -12,6 +12,7 @@ pub mod rebalances;
 pub mod refusals;
 pub mod search;
 pub mod sign_in;
+pub mod topic_restore;
 pub mod topics;
 
 use serde::de::DeserializeOwned;

@@ -86,8 +86,8 @@ pub struct LogConfig {
     /// Whether the topic is internal. Its logs are compacted after fewer new bytes, because a coordinator reads them
     /// whole before it serves.
     pub internal: bool,
-    /// Batches of lower leader epochs were copied from another cluster; -1 if there are none. The ids of their producers
-    /// mean nothing here, so the log knows such a producer only while its transaction is open.
+    /// Batches of lower leader epochs were copied from another cluster or topic; -1 if there are none. The ids of their
+    /// producers mean nothing here, so the log knows such a producer only while its transaction is open.
     pub first_own_epoch: LeaderEpoch,
     /// `preallocate`: reserve the disk space of a segment when it is created.
     pub preallocate: bool,

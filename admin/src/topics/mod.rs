@@ -4,10 +4,12 @@
 //! |---|---|
 //! | `lookup` | a topic by its name |
 //! | `trim` | the offsets that a trim deletes |
+//! | `restore` | the restore from a backup, and whether a deletion could be undone |
 //! | `compaction` | the passes of the cleaner, in words |
 //! | `losses` | the records that a change of settings would delete |
 
 pub mod compaction;
 pub mod lookup;
 pub mod losses;
+pub mod restore;
 pub mod trim;

@@ -80,6 +80,7 @@ mod table;
 mod telemetry;
 mod throttling;
 mod topic_figures;
+mod topic_restore;
 mod topics;
 mod transactions;
 mod txn_offset_commit;

@@ -156,7 +156,14 @@ impl PrivateRow {
     /// Whether a connection's later requests wait for the answer. A few bytes ask for much work and memory here, and a
     /// quota is charged only afterwards.
     pub(super) fn runs_alone(&self) -> bool {
-        matches!(self.key, PrivateApi::Clients | PrivateApi::Groups | PrivateApi::Search | PrivateApi::Topics)
+        matches!(
+            self.key,
+            PrivateApi::TopicRestore
+                | PrivateApi::Clients
+                | PrivateApi::Groups
+                | PrivateApi::Search
+                | PrivateApi::Topics
+        )
     }
 }
 
@@ -188,6 +195,11 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(SignIn, sign_in::handle, [ClusterAction on Cluster, Alter on Cluster]),
     private_api!(Deliveries, deliveries::handle, [Describe on Cluster | Topic, Alter on Cluster, Read on Topic]),
     private_api!(Links, links::handle, [DescribeConfigs on Cluster, Alter on Cluster]),
+    private_api!(
+        TopicRestore,
+        topic_restore::handle,
+        [Alter on Cluster, Create on Cluster | Topic, Read on Topic, Describe on Topic | Group]
+    ),
     private_api!(LinkStep, links::handle_step, [ClusterAction on Cluster]),
 ];
 

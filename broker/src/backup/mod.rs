@@ -33,6 +33,7 @@ mod head;
 mod participant;
 mod restore;
 mod steps;
+mod topic_restore;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -51,6 +52,7 @@ use crate::tiering::Tiering;
 pub(crate) use generation::is_taken_over;
 pub(crate) use restore::{Restore, choose_cluster};
 pub(crate) use steps::{Answer, Call, VERSION};
+pub(crate) use topic_restore::Payer;
 
 /// The most calls that wait for this broker.
 const MAX_WAITING_CALLS: usize = 8;

@@ -16,6 +16,9 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
     let layers = layers(id, settings, image);
     let mut config = TopicConfig::new(layers, set);
     config.log.internal = is_internal(topic);
+    if let Some(origin) = image.topic_id(topic).and_then(|topic_id| image.bucket().origin(topic_id)) {
+        config.log.first_own_epoch = origin.first_own_epoch;
+    }
     if let Some(origin) = image.topic_link(topic) {
         let is_sealed = origin.stage == LinkStage::Sealing;
         let is_repartition = topic.ends_with("-repartition") && config.log.retention_ms < 0;

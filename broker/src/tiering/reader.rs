@@ -1,5 +1,6 @@
 //! Serves a consumer's fetch from the bucket. Runs on the network's threads, and never waits.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -80,7 +81,8 @@ pub(super) struct ManifestsInUse {
 
 struct Chosen {
     manifest: Extent,
-    end: Offset,
+    /// The restore of a trimmed topic lowers the start, and an earlier manifest lacks those records.
+    offsets: Range<Offset>,
     at: Instant,
 }
 
@@ -89,12 +91,19 @@ impl ManifestsInUse {
         Self { lifetime: sweep_interval, chosen: AHashMap::new() }
     }
 
-    /// A manifest that covers `from`, given the newest one and its end.
-    fn choose(&mut self, partition: PartitionKey, from: Offset, newest: (Extent, Offset), now: Instant) -> Extent {
-        if let Some(chosen) = self.chosen.get(&partition).filter(|it| from < it.end && now < it.at + self.lifetime) {
+    /// A manifest that covers `from`, given the newest one and its offsets.
+    fn choose(
+        &mut self,
+        partition: PartitionKey,
+        from: Offset,
+        newest: (Extent, Range<Offset>),
+        now: Instant,
+    ) -> Extent {
+        let covers = |it: &&Chosen| it.offsets.contains(&from) && now < it.at + self.lifetime;
+        if let Some(chosen) = self.chosen.get(&partition).filter(covers) {
             return chosen.manifest;
         }
-        self.chosen.insert(partition, Chosen { manifest: newest.0, end: newest.1, at: now });
+        self.chosen.insert(partition, Chosen { manifest: newest.0, offsets: newest.1, at: now });
         newest.0
     }
 
@@ -108,7 +117,8 @@ impl Tiering {
     pub(crate) fn read(&self, partition: &Partition, wanted: Wanted) -> BucketRead {
         // If the start has just passed the offset, the next read of the partition refuses it.
         let pointer = partition.pointer().filter(|it| (it.start.offset..it.end.offset).contains(&wanted.from));
-        let newest = pointer.and_then(|pointer| Some((pointer.end.manifest?, pointer.end.offset)));
+        let newest =
+            pointer.and_then(|pointer| Some((pointer.end.manifest?, pointer.start.offset..pointer.end.offset)));
         let Some(newest) = newest else { return BucketRead::Later };
         let manifest = self.manifests_in_use.lock().choose(partition.key(), wanted.from, newest, Instant::now());
         if wanted.max_bytes == 0 && !wanted.min_one {
@@ -360,7 +370,10 @@ mod tests {
         let mut in_use = ManifestsInUse::new(lifetime);
         let mut choose = |from, end: i64, at| {
             let newest = Extent { object: ObjectId { sweep: 0, random: end as u64 }, position: 0, length: 0 };
-            in_use.choose((TopicId::nil(), PartitionIndex(0)), Offset(from), (newest, Offset(end)), at).object.random
+            in_use
+                .choose((TopicId::nil(), PartitionIndex(0)), Offset(from), (newest, Offset(0)..Offset(end)), at)
+                .object
+                .random
         };
         let chosen = [choose(0, 10, now), choose(9, 20, now), choose(10, 30, now), choose(11, 40, now + lifetime)];
         assert_eq!(chosen, [10, 10, 30, 40]);

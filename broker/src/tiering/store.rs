@@ -75,6 +75,11 @@ impl Store {
         folder.name(&self.cluster_id, object)
     }
 
+    /// The bucket itself, for code that also runs during a restore at the start. Its requests are not counted.
+    pub(crate) fn bucket(&self) -> &Bucket {
+        &self.bucket
+    }
+
     /// Memory for large objects.
     pub(super) fn buffers(&self) -> &Buffers {
         self.bucket.buffers()

@@ -26,9 +26,14 @@ struct Declined;
 impl Failure for Declined {}
 
 impl Confirmation {
+    /// Whether a question would be shown, so that its facts are worth a request.
+    pub(crate) fn will_ask(self) -> bool {
+        !self.yes && is_typed() && io::stdin().is_terminal() && io::stderr().is_terminal()
+    }
+
     /// Returns once `question`, such as "delete topic orders with 3 partitions?", is answered with yes.
     pub(crate) fn ask(self, question: &str) -> Result<(), CommandError> {
-        if self.yes || !is_typed() || !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        if !self.will_ask() {
             return Ok(());
         }
         let mut answer = String::new();

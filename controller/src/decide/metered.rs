@@ -30,7 +30,7 @@ pub struct ClusterLimits {
     pub allowance: Option<f64>,
 }
 
-/// CreateTopics, CreatePartitions or DeleteTopics, with the client whose quota pays for it.
+/// CreateTopics, RestoreTopic, CreatePartitions or DeleteTopics, with the client whose quota pays for it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MeteredRequest {
     /// The client's user.
@@ -141,6 +141,11 @@ pub(super) fn decide(
         (_, ControllerResponse::CreateTopics(response)) => {
             for topic in &mut response.topics {
                 let Ok(created) = &topic.outcome else { continue };
+                tally.add(topic.name.clone(), created.num_partitions as usize, &mut topic.outcome);
+            }
+        }
+        (_, ControllerResponse::RestoreTopic(topic)) => {
+            if let Ok(created) = &topic.outcome {
                 tally.add(topic.name.clone(), created.num_partitions as usize, &mut topic.outcome);
             }
         }

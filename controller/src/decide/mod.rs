@@ -54,6 +54,7 @@ mod preferred_leaders;
 mod register_broker;
 mod report_logs;
 mod restore;
+mod restore_topic;
 mod scram_credentials;
 mod security_version;
 mod topic_name;
@@ -131,6 +132,7 @@ pub use register_broker::{LogState, RegisterBrokerRequest, RegisterBrokerRespons
 pub(crate) use report_logs::missing_reports;
 pub use report_logs::{LogReport, MAX_REPORTED_EPOCHS, Report, ReportLogsRequest, ReportLogsResponse, awaits_reports};
 pub use restore::{RESTORE_EPOCH_MARGIN, RestoreRequest, RestoreResponse};
+pub use restore_topic::{EarlierStart, RestoreTopicRequest, UndoTrimRequest, UndoTrimResponse};
 pub use scram_credentials::{
     AlterScramCredentialsRequest, AlterScramCredentialsResponse, CredentialChange, StoreFirstCredentialsRequest,
     StoreFirstCredentialsResponse,
@@ -343,6 +345,10 @@ requests! {
     Backups(BackupsRequest) -> BackupsResponse = backups::decide;
     /// Begin or end the hold on deletions.
     HoldDeletions(HoldDeletionsRequest) -> Option<DeletionHold> = hold_deletions::decide;
+    /// Create a topic from a backup.
+    RestoreTopic(RestoreTopicRequest) -> CreateTopicResult = restore_topic::decide;
+    /// Give the partitions of a tiered topic their earlier starts back.
+    UndoTrim(UndoTrimRequest) -> UndoTrimResponse = restore_topic::undo_trim;
     /// Change a link, or its topics.
     LinkChange(LinkChangeRequest) -> LinkChangeResponse = links::decide;
     /// Change topics as far as a client's quota allows.

@@ -16,13 +16,14 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, ProducerId};
 
 use super::manual_assignment::new_partition;
 use super::placement::ReplicaPlacer;
+use super::restore_topic::needs_pointers;
 use super::{
     ApiError, Context, Decision, FeatureUpdate, FeatureUpdateType, REMOVED_VOTERS, check_brokers, config_changes,
 };
 use crate::image::{BUCKET_VERSION_FEATURE, ConfigResource, FLEET, MetadataImage, SHORT_OF_DISK, Topic};
 use crate::record::{
     BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, MetadataRecord, PartitionRecord,
-    ProducerIdsRecord, RestoreStage, TopicLinkRecord, TopicRecord,
+    ProducerIdsRecord, RestoreStage, TopicLinkRecord, TopicOriginRecord, TopicRecord,
 };
 
 /// Each restore skips this many leader epochs. Clients may have seen later ones than the backup has. A link knows a
@@ -36,7 +37,7 @@ const PRODUCER_ID_MARGIN: i64 = 1 << 32;
 const MAX_STEP_RECORDS: usize = 20_000;
 
 /// Settings that describe the former cluster's nodes, disks and moves.
-const LEFT_BEHIND: [&str; 8] = [
+pub(super) const LEFT_BEHIND: [&str; 8] = [
     FLEET,
     SHORT_OF_DISK,
     REMOVED_VOTERS,
@@ -130,7 +131,8 @@ fn step(image: &MetadataImage, request: &RestoreRequest, context: &Context<'_>) 
         (RestoreRequest::Settings { cut_ms, backup }, RestoreStage::Begun) => settings(image, backup, *cut_ms, context),
         (RestoreRequest::Topics { backup }, RestoreStage::Chosen { .. }) => topics(image, backup, context),
         (RestoreRequest::Release, RestoreStage::None) => {
-            let released = image.restored_pointers().take(MAX_STEP_RECORDS);
+            let released = image.restored_pointers().filter(|(topic_id, _)| !needs_pointers(image, *topic_id));
+            let released = released.take(MAX_STEP_RECORDS);
             Ok(released
                 .map(|(topic_id, partition)| BucketPointerRecord { topic_id, partition, pointer: None }.into())
                 .collect())
@@ -177,6 +179,7 @@ fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context:
         | MetadataRecord::RegisterBroker(_)
         | MetadataRecord::Topic(_)
         | MetadataRecord::TopicLink(_)
+        | MetadataRecord::TopicOrigin(_)
         | MetadataRecord::Partition(_)
         | MetadataRecord::ProducerIds(_)
         | MetadataRecord::Backups(_)
@@ -202,6 +205,8 @@ fn topics(image: &MetadataImage, backup: &MetadataImage, context: &Context<'_>) 
         records.push(TopicRecord { name: topic.name.clone(), topic_id: topic.id }.into());
         let origin = backup.links().of_topic(topic.id);
         records.extend(origin.map(|link| TopicLinkRecord { topic_id: topic.id, link: link.clone() }.into()));
+        let restored = backup.bucket().origin(topic.id).cloned();
+        records.extend(restored.map(|origin| TopicOriginRecord { topic_id: topic.id, origin }.into()));
         let resource = ConfigResource::topic(topic.name.clone());
         let configs = backup.topic_configs(&topic.name).into_iter().flat_map(|configs| configs.iter());
         for (name, value) in configs.filter(|(name, _)| !LEFT_BEHIND.contains(&&***name)) {

@@ -5,6 +5,7 @@
 use imbl::OrdMap;
 use weir_protocol::ids::{PartitionIndex, TopicId};
 
+use super::origins::Origins;
 use super::{MetadataImage, ReplayError};
 use crate::record::{
     BackupsRecord, BucketPointer, BucketPointerRecord, BucketStateRecord, ConfigRecord, ConfigResourceType,
@@ -27,6 +28,7 @@ type Key = (TopicId, PartitionIndex);
 pub struct BucketImage {
     pub(super) state: BucketStateRecord,
     pub(super) backups: BackupsRecord,
+    pub(super) origins: Origins,
     pointers: OrdMap<Key, BucketPointer>,
 }
 
@@ -72,9 +74,11 @@ impl BucketImage {
     pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
         let state = (self.state != BucketStateRecord::default()).then(|| self.state.into());
         let backups = (self.backups != BackupsRecord::default()).then(|| self.backups.clone().into());
-        state.into_iter().chain(backups).chain(self.pointers().map(|((topic_id, partition), pointer)| {
-            BucketPointerRecord { topic_id, partition, pointer: Some(*pointer) }.into()
-        }))
+        state.into_iter().chain(backups).chain(self.origins.to_records()).chain(self.pointers().map(
+            |((topic_id, partition), pointer)| {
+                BucketPointerRecord { topic_id, partition, pointer: Some(*pointer) }.into()
+            },
+        ))
     }
 }
 

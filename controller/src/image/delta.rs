@@ -125,7 +125,9 @@ impl MetadataDelta {
             access_changed: before.acls != after.acls || before.accounts != after.accounts,
             quotas_changed: before.client_quotas != after.client_quotas,
             pointers: before.bucket.differences(&after.bucket).collect(),
-            bucket_changed: before.bucket.state != after.bucket.state || before.bucket.backups != after.bucket.backups,
+            bucket_changed: before.bucket.state != after.bucket.state
+                || before.bucket.backups != after.bucket.backups
+                || before.bucket.origins != after.bucket.origins,
             linked_topics: after.links.topics_changed_since(&before.links).collect(),
             links_changed: before.links != after.links,
             ..Self::default()
@@ -191,7 +193,9 @@ impl MetadataDelta {
             | MetadataRecord::RemoveAccessKey(_) => self.access_changed = true,
             MetadataRecord::ClientQuota(_) => self.quotas_changed = true,
             MetadataRecord::BucketPointer(record) => drop(self.pointers.insert((record.topic_id, record.partition))),
-            MetadataRecord::BucketState(_) | MetadataRecord::Backups(_) => self.bucket_changed = true,
+            MetadataRecord::BucketState(_) | MetadataRecord::Backups(_) | MetadataRecord::TopicOrigin(_) => {
+                self.bucket_changed = true
+            }
             MetadataRecord::Link(_) => self.links_changed = true,
             MetadataRecord::TopicLink(record) => drop(self.linked_topics.insert(record.topic_id)),
             MetadataRecord::NoOp(_)

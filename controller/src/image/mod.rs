@@ -18,6 +18,7 @@ mod deletion_hold;
 mod delta;
 mod fleet;
 mod links;
+mod origins;
 mod partition;
 mod replay;
 mod snapshot;

@@ -201,6 +201,7 @@ impl MetadataImage {
                 Ok(())
             }
             MetadataRecord::TopicLink(record) => self.put_topic_link(record),
+            MetadataRecord::TopicOrigin(record) => self.put_origin(record),
             MetadataRecord::ClientQuota(record) => {
                 self.client_quotas.apply(record);
                 Ok(())
@@ -309,6 +310,7 @@ impl MetadataImage {
         self.topics_fingerprint ^= topic_id.as_u128();
         self.configs.topics.remove(&topic.name);
         self.links.topics.remove(&topic_id);
+        self.bucket.origins.remove(topic_id);
         self.bucket.forget(topic_id);
         if has_collision_chars(&topic.name) {
             let unified = unify_collision_chars(&topic.name);

@@ -9,7 +9,7 @@ use super::{RecordBody, WEIR_RECORD_TYPES_START};
 
 /// The offsets of a partition that are in the bucket, and the manifest that lists their parts.
 ///
-/// Neither the start nor the end ever goes back, and the records between them never change.
+/// The end never goes back, and the start only if a trimmed topic is restored. The records between them never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BucketPointer {
     /// Moved by retention and DeleteRecords.

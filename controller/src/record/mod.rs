@@ -24,6 +24,7 @@ mod partition;
 mod producer_ids;
 mod scram;
 mod topic;
+mod topic_origin;
 
 pub use access_key::{AccessKeyRecord, RemoveAccessKeyRecord};
 pub use acl::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
@@ -45,6 +46,7 @@ pub use partition::{LeaderRecoveryState, PartitionChangeRecord, PartitionRecord}
 pub use producer_ids::ProducerIdsRecord;
 pub use scram::{FirstCredentialsRecord, RemoveUserScramCredentialRecord, UserScramCredentialRecord};
 pub use topic::{RemoveTopicRecord, TopicRecord};
+pub use topic_origin::{TopicOrigin, TopicOriginRecord};
 
 use uuid::Uuid;
 use weir_protocol::codec::{self, ReadError, Reader, Writer};
@@ -185,6 +187,8 @@ metadata_records! {
     Link(LinkRecord),
     /// A topic belongs to a link, or has reached another stage; Weir's own.
     TopicLink(TopicLinkRecord),
+    /// A topic was restored from a backup; Weir's own.
+    TopicOrigin(TopicOriginRecord),
     /// The cluster has announced a backup, or depends on another one; Weir's own.
     Backups(BackupsRecord),
 }

@@ -33,6 +33,7 @@ mod preferred_leaders;
 mod register_broker;
 mod report_logs;
 mod restore;
+mod restore_topic;
 mod security;
 mod unregister_broker;
 mod update_features;

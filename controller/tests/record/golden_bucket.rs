@@ -1,6 +1,9 @@
 //! Bytes of the records of the bucket, which are Weir's own.
 
-use weir_controller::record::{BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd, PointerStart};
+use weir_controller::record::{
+    BackupId, BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd, PointerStart, TopicOrigin,
+    TopicOriginRecord,
+};
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 
@@ -37,4 +40,19 @@ fn the_state_of_the_bucket() {
         "01a59c0100000000070000000000000009ffffffffffffffff00",
         BucketStateRecord { sweep: 7, generation: 9, ..Default::default() }.into(),
     );
+}
+
+#[test]
+fn the_origin_of_a_restored_topic() {
+    let origin = TopicOrigin {
+        ancestors: vec![id(2)],
+        name: "t".into(),
+        backup: BackupId { generation: 3, number: 4, cut_ms: 5 },
+        first_own_epoch: LeaderEpoch(6),
+        after_number: 7,
+    };
+    let ids = "010203040506070800000000000000010201020304050607080000000000000002";
+    let backup = "0000000000000003000000040000000000000005";
+    let record = TopicOriginRecord { topic_id: id(1), origin: origin.into() };
+    is(&format!("01a99c0100{ids}0274{backup}000000060000000700"), record.into());
 }

@@ -9,7 +9,7 @@
 //!
 //! Each replica starts from its pointer as any new replica does, so no tiered log is downloaded.
 
-mod pointers;
+pub(super) mod pointers;
 mod source;
 
 use std::sync::Arc;

@@ -71,6 +71,23 @@ pub(super) async fn with_pointers(
     Ok(image)
 }
 
+/// The pointers of some partitions of one topic, for a restore in a running cluster. `state` is that cluster's. Open
+/// transactions are aborted, also in the copy of a link.
+pub(in crate::backup) async fn of_topic(
+    bucket: &Bucket,
+    cluster_id: &str,
+    name: HeadName,
+    state: BucketStateRecord,
+    partitions: &[Saved],
+    is_tiered: bool,
+) -> Pointers {
+    let writer = Writer { bucket, cluster_id, name, state, links: Links::default() };
+    let (copied, others): (Vec<_>, Vec<_>) = partitions.iter().partition(|saved| !saved.copies.is_empty());
+    let mut pointers = if is_tiered { writer.tiered(&copied).await? } else { writer.compacted(&copied).await? };
+    pointers.extend(others.iter().map(|saved| (saved.key(), starting_at(saved.pointer, saved.end))));
+    Ok(pointers)
+}
+
 /// The pointer of a log that has no record on disk below `end`.
 fn starting_at(pointer: Option<BucketPointer>, end: Offset) -> BucketPointer {
     pointer.filter(|pointer| pointer.end.offset >= end).unwrap_or_else(|| covering(end, end, None))
@@ -122,10 +139,12 @@ impl Writer<'_> {
     }
 
     async fn tiered(&self, partitions: &[&Saved]) -> Pointers {
-        let drafts = stream::iter(partitions).map(|saved| self.draft(saved)).buffered(PARALLEL_READS);
+        let drafts: Vec<_> = partitions.iter().map(|saved| self.draft(saved)).collect();
+        let drafts = stream::iter(drafts).buffered(PARALLEL_READS);
         let mut drafts: Vec<Draft> = drafts.try_collect().await?;
         let copies = partitions.iter().flat_map(|saved| &saved.copies);
-        let mut copies = stream::iter(copies).map(|copy| self.get(Folder::Copies, copy.at)).buffered(PARALLEL_READS);
+        let copies: Vec<_> = copies.map(|copy| self.get(Folder::Copies, copy.at)).collect();
+        let mut copies = stream::iter(copies).buffered(PARALLEL_READS);
         let mut object = DataObject::new(new_object_id(self.state.sweep));
         for (saved, draft) in partitions.iter().zip(&mut drafts) {
             let (markers, closed) = self.abort_markers(saved)?;

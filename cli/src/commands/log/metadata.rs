@@ -136,6 +136,9 @@ fn fields_of(record: &MetadataRecord) -> Fields {
         ],
         MetadataRecord::BucketState(it) => fields![sweep: it.sweep, generation: it.generation],
         MetadataRecord::Backups(it) => fields![seen: it.seen, announced: it.announced, borrowed: it.borrowed],
+        MetadataRecord::TopicOrigin(it) => {
+            fields![name: it.origin.name, ancestors: it.origin.ancestors.len(), backup: it.origin.backup]
+        }
         MetadataRecord::Link(it) => fields![
             name: it.name,
             source: it.link.as_ref().map(|link| &link.access.summary),

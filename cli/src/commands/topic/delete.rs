@@ -1,6 +1,7 @@
 //! `weir topic delete`.
 
 use clap::Args;
+use weir_admin::topics::restore::Undo;
 use weir_client::{Admin, TopicSelector};
 use weir_protocol::error_code::ErrorCode;
 
@@ -28,7 +29,10 @@ pub(super) struct Arguments {
 
 /// Deletes every topic that can be deleted, and reports the failures at the end.
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    arguments.confirmation.ask(&format!("delete {} and all records in it?", arguments.names.join(", ")))?;
+    if arguments.confirmation.will_ask() {
+        let remedy = Undo::of(admin.client(), &arguments.names).await.remedy();
+        arguments.confirmation.ask(&format!("{remedy}delete {} and all records in it?", arguments.names.join(", ")))?;
+    }
     let targets: Vec<_> = arguments.names.iter().cloned().map(TopicSelector::Name).collect();
     let doing = || format!("delete {}", arguments.names.join(", "));
     let answers = admin.delete_topics(&targets).await.map_err(|error| CommandError::client(doing(), error))?;

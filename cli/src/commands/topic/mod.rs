@@ -9,6 +9,7 @@ mod describe;
 mod list;
 mod offsets;
 mod redrive;
+mod restore;
 mod tiering;
 mod trim;
 
@@ -19,7 +20,7 @@ use crate::connection::ClusterOptions;
 use crate::error::CommandError;
 use crate::input::help::examples;
 
-/// Create, list, describe, alter, compact, trim and delete topics.
+/// Create, list, describe, alter, compact, trim, delete and restore topics.
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir topic create orders --partitions 6",
@@ -55,6 +56,9 @@ enum Action {
     /// Delete topics and everything in them.
     #[command(alias = "rm")]
     Delete(delete::Arguments),
+    /// Bring back a deleted or trimmed topic from a backup, with its offsets.
+    #[command(alias = "undelete")]
+    Restore(restore::Arguments),
 }
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
@@ -74,6 +78,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Clean(clean) => clean::run(&admin, &clean, format).await,
         Action::Redrive(redrive) => redrive::run(&admin, &redrive, format).await,
         Action::Trim(trim) => trim::run(&admin, &trim, format).await,
+        Action::Restore(restore) => restore::run(&admin, restore, format).await,
         Action::Delete(delete) => delete::run(&admin, &delete, format).await,
     }
 }

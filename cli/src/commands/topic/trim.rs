@@ -3,6 +3,7 @@
 use clap::Args;
 use serde::Serialize;
 use weir_admin::log_position::LogPosition;
+use weir_admin::topics::restore::Undo;
 use weir_admin::topics::trim::Trim;
 use weir_client::Admin;
 
@@ -46,8 +47,11 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let mut starts = previous.clone();
     let mut failures = Vec::new();
     if !first_kept.is_empty() {
-        let count = trim.offsets();
-        arguments.confirmation.ask(&format!("delete the oldest {count} records of topic {name} for good?"))?;
+        if arguments.confirmation.will_ask() {
+            let undo = Undo::of(admin.client(), std::slice::from_ref(name)).await;
+            let loss = format!("delete the oldest {} records of topic {name}{}?", trim.offsets(), undo.finality());
+            arguments.confirmation.ask(&(undo.remedy() + &loss))?;
+        }
         let failed = |error| CommandError::client(format!("delete records of topic {name}"), error);
         for (partition, deleted) in admin.delete_records(first_kept).await.map_err(failed)? {
             match deleted {

@@ -211,6 +211,8 @@ pub(crate) enum Scenario {
     NewReplica,
     /// Three nodes with 1,000 partitions come back from their bucket.
     Restore,
+    /// A large tiered topic is deleted and restored.
+    TopicRestore,
     /// Many tiered partitions with a record a second each: the number of PUTs.
     SlowPartitions,
     /// Memory for a million uploaded parts.

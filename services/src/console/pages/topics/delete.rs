@@ -1,6 +1,7 @@
 //! Deletes a topic. The form carries its id, so an old form spares a new topic of the same name.
 
 use maud::html;
+use weir_admin::topics::restore::Undo;
 use weir_client::TopicSelector;
 use weir_client::host::SCHEMAS_TOPIC;
 
@@ -34,7 +35,9 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
         }
     };
     let plan = Plan::new(TopicSelector::Id(id), Command::new("topic delete").word(name));
-    let plan = plan.destroys(format!("Delete {name} and all its records for good."));
+    let undo = Undo::of(visit.client(), &[name.to_owned()]).await;
+    let loss = format!("Delete {name} and all its records{}. {}", undo.finality(), undo.remedy());
+    let plan = plan.destroys(loss.trim_end().to_owned());
     let delete = |topic| async move {
         for (_, outcome) in visit.admin().delete_topics(&[topic]).await? {
             outcome?;

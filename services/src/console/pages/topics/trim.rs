@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use weir_admin::failure::reason;
 use weir_admin::log_position::LogPosition;
+use weir_admin::topics::restore::Undo;
 use weir_admin::topics::trim::Trim;
 use weir_client::TopicMetadata;
 use weir_protocol::error_code::ErrorCode;
@@ -48,8 +49,10 @@ async fn plan(visit: &Visit, topic: &TopicMetadata) -> Result<Plan<Trim>, Proble
     let trim = Trim::plan(visit.client(), chosen, before).await?;
     let (offsets, preview) = (figures::counted(trim.offsets(), "offset"), preview(&trim));
     let command = Command::new("topic trim").word(name).option("before", written).options("partition", only);
-    let loss = format!("Delete the records of {name} before {written} for good: {offsets} at present.");
-    Ok(Plan::new(trim, command).preview(preview).destroys(loss))
+    let undo = Undo::of(visit.client(), &[name.to_owned()]).await;
+    let loss = format!("Delete the records of {name} before {written}{}: {offsets} at present.", undo.finality());
+    let loss = format!("{loss} {}", undo.remedy());
+    Ok(Plan::new(trim, command).preview(preview).destroys(loss.trim_end().to_owned()))
 }
 
 fn preview(Trim { starts, first_kept }: &Trim) -> Markup {

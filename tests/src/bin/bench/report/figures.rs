@@ -289,6 +289,7 @@ static OTHERS: &[Figure] = &[
     less_is_better("old.away.p99", "  while the store is away", "ms").against("old.none.p99"),
     less_is_better("replica.seconds", "a new replica of a partition in the bucket: until it is in sync", "s"),
     less_is_better("restore.seconds", "a restore of three nodes: until 1,000 partitions serve", "s"),
+    less_is_better("restore.topic.seconds", "the restore of a deleted topic: until every partition serves", "s"),
     less_is_better("uploads.puts", "slow partitions: PUTs of a broker in an upload interval", ""),
     less_is_better("uploads.memory", "memory for a million uploaded parts", "MB"),
     less_is_better("encryption.off.cpu", "produce 64 KiB batches without encryption", CPU_PER_GB),

@@ -50,7 +50,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 64] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 65] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     // These three measure both brokers in turns.
     (Scenario::Loads, "loads", loads::plain, false),
@@ -118,6 +118,7 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 64] = [
     (Scenario::OldRecords, "a consumer of old records", bucket::old_records::measure, false),
     (Scenario::NewReplica, "a new replica of a tiered partition", bucket::new_replica::measure, false),
     (Scenario::Restore, "a restore from the bucket", bucket::restore::measure, false),
+    (Scenario::TopicRestore, "the restore of a deleted topic", bucket::topic_restore::measure, false),
     (Scenario::SlowPartitions, "uploads of many slow partitions", bucket::slow_partitions::measure, false),
     (Scenario::ManyParts, "a million uploaded parts", bucket::many_parts::measure, false),
     (Scenario::Encryption, "encryption at rest", encryption::measure, false),

@@ -33,6 +33,7 @@ const PAGES: &[&str] = &[
     "docs/inspecting.md",
     "docs/encryption.md",
     "docs/restore.md",
+    "docs/topic-restore.md",
     "docs/web.md",
     "docs/schemas.md",
     "docs/formats.md",

@@ -24,6 +24,7 @@ mod scaling;
 mod schemas;
 mod share_groups;
 mod telemetry;
+mod topic_restore;
 mod trim;
 mod validation;
 
@@ -127,6 +128,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     with_bucket("stop-copying", 1, bucket::stop_copying),
     with_bucket("local-retention", 2, bucket::local_retention),
     with_bucket("trim-in-bucket", 2, bucket::trim),
+    with_bucket("topic-restore", 1, topic_restore::trimmed_and_deleted),
     with_bucket("master-key", 1, bucket::master_key),
     fixed(with_bucket("disaster", 1, bucket::disaster)),
     serverless("resize", 3, scaling::resize),

@@ -1,0 +1,247 @@
+"""`weir topic restore` brings back deleted and trimmed topics in a running cluster."""
+
+import time
+from contextlib import closing
+
+import pytest
+from confluent_kafka import TopicPartition
+from harness import PATIENCE_S, eventually, unique
+from rig import COMPACTED, TIERED, values
+
+# Uploads wait, so the records are only in the backups' tails.
+NOT_UPLOADED = {"remote.storage.enable": "true", "retention.ms": -1, "remote.copy.lag.ms": 3_600_000, "remote.copy.lag.bytes": -1}
+
+
+@pytest.fixture(scope="module")
+def cluster(module_site):
+    return module_site.start(nodes=3)
+
+
+@pytest.fixture
+def bucket(module_site):
+    return module_site.bucket
+
+
+def restore(cluster, *arguments, **options):
+    return cluster.json("topic", "restore", *arguments, **options)
+
+
+def refusal(cluster, *arguments, **options):
+    status, text = cluster.attempt("topic", "restore", *arguments, **options)
+    assert status == 1, text
+    return text
+
+
+def delete(cluster, *topics):
+    cluster.weir("topic", "delete", *topics, "--yes")
+    cluster.settle()
+
+
+def trim(cluster, topic, before):
+    cluster.weir("topic", "trim", topic, "--before", before, "--yes")
+    cluster.settle()
+
+
+def commit(cluster, group, topic, offset):
+    with closing(cluster.consumer(group)) as consumer:
+        consumer.commit(offsets=[TopicPartition(topic, 0, offset, "mark")], asynchronous=False)
+
+
+def committed(cluster, group, topic):
+    with closing(cluster.consumer(group)) as consumer:
+        found = consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)[0]
+        return found.offset, found.metadata
+
+
+def now():
+    return f"@{int(time.time() * 1000)}"
+
+
+def test_deleted_topics_come_back_with_their_offsets_settings_and_groups(cluster, bucket):
+    kinds = (TIERED, NOT_UPLOADED, COMPACTED)
+    topics = [cluster.create(unique("orders"), kind | {"max.message.bytes": 77_777}, partitions=2) for kind in kinds]
+    written = {}
+    for topic in topics:
+        for number in range(2):
+            cluster.write(topic, [b"value-%d" % number], key=b"key-%d" % number)
+        commit(cluster, f"{topic}-readers", topic, 1)
+        written[topic] = cluster.records(topic)
+    bucket.until_backups()
+    delete(cluster, *topics)
+
+    for topic in topics:
+        report = restore(cluster, topic)
+        assert report["change"] == "created"
+        assert report["partitions"] == [{"partition": 0, "start": 0, "end": 2}, {"partition": 1, "start": 0, "end": 0}]
+        assert cluster.records(topic) == written[topic]
+        assert committed(cluster, f"{topic}-readers", topic) == (1, "mark")
+        assert "max.message.bytes" in cluster.weir("topic", "describe", topic)
+
+        cluster.write(topic, [b"later"], key=b"later")
+        commit(cluster, f"{topic}-readers", topic, 2)
+        assert restore(cluster, topic)["change"] == "none"
+        assert cluster.records(topic) == written[topic] | {2: b"later"}
+        assert committed(cluster, f"{topic}-readers", topic)[0] == 2
+    cluster.until_health(True)
+
+
+def test_a_producer_of_the_former_topic_loses_no_record_and_its_open_transaction_is_aborted(cluster, bucket):
+    topics = [cluster.create(unique("orders"), kind) for kind in (TIERED, COMPACTED)]
+    plain = cluster.producer()
+    transactional = cluster.producer({"transactional.id": unique()})
+    transactional.init_transactions(PATIENCE_S)
+    transactional.begin_transaction()
+    for producer, value in ((plain, b"first"), (transactional, b"open")):
+        for topic in topics:
+            producer.produce(topic, value, value)
+        assert producer.flush(PATIENCE_S) == 0
+    bucket.until_backups()
+
+    for topic in topics:
+        assert "aborted" in " ".join(restore(cluster, topic, "--as", f"{topic}-copy")["notes"])
+        # Its sequence begins at 0 again, like that of the inherited batch.
+        plain.produce(f"{topic}-copy", b"second", b"second")
+        assert plain.flush(PATIENCE_S) == 0
+        assert cluster.read(f"{topic}-copy") == [b"first", b"second"]
+    transactional.abort_transaction(PATIENCE_S)
+
+
+def test_a_trim_is_undone_in_place_and_later_records_stay(cluster, bucket):
+    cases = [(TIERED, 25), (TIERED, 30), (NOT_UPLOADED, 25), (NOT_UPLOADED, 30)]
+    topics = {cluster.create(unique("orders"), kind): before for kind, before in cases}
+    written = values("order", 30)
+    for start in (0, 10, 20):
+        for topic in topics:
+            cluster.write(topic, written[start : start + 10], settings={"linger.ms": 100})
+    for topic in topics:
+        trim(cluster, topic, 3)
+    bucket.until_backups()
+    for topic, before in topics.items():
+        trim(cluster, topic, before)
+        cluster.write(topic, [b"later"])
+        # This read leaves the trimmed manifest in the leader's memory.
+        assert cluster.read(topic) == written[before:] + [b"later"]
+    bucket.until_backups()
+
+    for topic, before in topics.items():
+        report = restore(cluster, topic)
+        assert (report["change"], report["partitions"]) == ("in_place", [{"partition": 0, "start": 3, "end": before}])
+        # The earlier trim was meant.
+        assert restore(cluster, topic)["change"] == "none"
+        cluster.write(topic, [b"last"])
+        assert cluster.records(topic) == dict(list(enumerate([*written, b"later", b"last"]))[3:])
+        cluster.weir("topic", "alter", topic, "--set", "remote.copy.lag.ms=0", "--set", "local.retention.ms=1")
+    for topic in topics:
+        cluster.until_uploaded(topic, off_disk=True)
+        assert cluster.read(topic) == written[3:] + [b"later", b"last"]
+    cluster.until_health(True)
+
+
+def test_a_retention_that_would_delete_the_records_again_is_named(cluster, bucket):
+    topic = cluster.create(unique("orders"), TIERED)
+    written = cluster.write(topic, values("order", 20), timestamp=int(time.time() * 1000) - 7_200_000)
+    cluster.until_uploaded(topic)
+    bucket.until_backups()
+    cluster.weir("topic", "alter", topic, "--set", "retention.ms=1h")
+    eventually(lambda: cluster.partitions(topic)[0]["start_offset"] == 20)
+
+    assert "raise retention.ms" in refusal(cluster, topic)
+    assert "-c retention.ms" in refusal(cluster, topic, "--as", f"{topic}-copy", "-c", "retention.ms=1h")
+    cluster.weir("topic", "alter", topic, "--set", "retention.ms=-1")
+    cluster.settle()
+    assert restore(cluster, topic)["change"] == "in_place"
+    assert cluster.read(topic) == written
+
+
+def test_a_time_chooses_the_backup_and_refusals_name_the_next_step(cluster, bucket):
+    topic = cluster.create(unique("orders"), TIERED)
+    plain = cluster.create(unique("plain"))
+    first = cluster.write(topic, values("first", 5))
+    cluster.write(plain, [b"plain"])
+    bucket.until_backups()
+    assert "--as NEW" in refusal(cluster, topic)
+    delete(cluster, topic, plain)
+    cluster.create(topic, TIERED)
+    cluster.write(topic, [b"of another topic"])
+    bucket.until_backups()
+
+    assert "no kept backup has a topic of this name; the backups are from" in refusal(cluster, "never")
+    assert "no copy of its records" in refusal(cluster, plain)
+    assert "internal topic" in refusal(cluster, "__consumer_offsets", "--as", "offsets")
+    assert "the oldest is of" in refusal(cluster, topic, "--at", "30d")
+    assert "choose a free name with --as NEW" in refusal(cluster, topic)
+    assert "remote.storage.enable" in refusal(cluster, topic, "--as", "untiered", "-c", "remote.storage.enable=false")
+    report = restore(cluster, topic, "--as", f"{topic}-old")
+    assert cluster.read(f"{topic}-old") == first
+    assert restore(cluster, topic, "--as", f"{topic}-old")["change"] == "none"
+
+    assert report["backup"] == restore(cluster, topic, "--as", f"{topic}-then", "--at", report["backup"])["backup"]
+    assert cluster.read(f"{topic}-then") == first
+    restore(cluster, topic, "--as", f"{topic}-now", "--at", now())
+    assert cluster.read(f"{topic}-now") == [b"of another topic"]
+
+
+def test_restored_records_outlive_their_backup_a_second_restore_and_the_cluster(site):
+    cluster = site.start(settings={"bucket.backup.retention.ms": 6000, "bucket.sweep.interval.ms": 1000})
+    written = {}
+    for topic, kind in (("orders", TIERED), ("state", COMPACTED), ("trimmed", TIERED), ("witness", TIERED)):
+        cluster.create(topic, kind)
+    for topic in ("orders", "state", "trimmed"):
+        written[topic] = cluster.write(topic, [topic.encode()], key=b"key")
+    cluster.until_uploaded("trimmed")
+    for _ in range(2):
+        site.bucket.until_backups()
+        delete(cluster, "orders", "state")
+        trim(cluster, "trimmed", "latest")
+        for topic in written:
+            assert restore(cluster, topic)["change"] != "none"
+
+    # Once a later object has gone, the sweep has judged those of the restored topics without their backups.
+    cluster.write("witness", [b"witness-record"])
+    cluster.until_uploaded("witness")
+    delete(cluster, "witness")
+    eventually(lambda: not site.bucket.holds(b"witness-record"), 2 * PATIENCE_S)
+    cluster.stop()
+    cluster.start()
+    assert {topic: cluster.read(topic) for topic in written} == written
+
+    cluster.kill()
+    restored = site.start("--restore", "--take-over")
+    assert {topic: restored.read(topic) for topic in written} == written
+    assert restore(restored, "orders")["change"] == "none"
+
+
+def test_a_damaged_head_is_skipped_and_a_cluster_without_a_bucket_says_so(site):
+    cluster = site.start()
+    cluster.create("orders", TIERED)
+    written = cluster.write("orders", values("order", 5))
+    site.bucket.until_backups(3)
+    delete(cluster, "orders")
+    site.bucket.until_backups()
+    newest = max(head for head in site.bucket.objects("backups/heads") if b"orders" in head.read_bytes())
+    newest.write_bytes(newest.read_bytes()[:-9])
+    assert "is damaged" in " ".join(restore(cluster, "orders")["notes"])
+    assert cluster.read("orders") == written
+
+    assert "no bucket.url" in refusal(site.start(settings={"bucket.url": None}), "orders")
+
+
+def test_a_restore_needs_the_rights_for_both_names_and_for_each_group(site):
+    cluster = site.start(secured=True)
+    cluster.create("secret", TIERED)
+    cluster.write("secret", values("secret", 5))
+    for group in ("mine", "theirs"):
+        commit(cluster, group, "secret", 3)
+    site.bucket.until_backups()
+    delete(cluster, "secret")
+
+    user = cluster.user("--topic open --operation create --operation read", "--group mine --operation read")
+    assert "not authorised" in refusal(cluster, "secret", "--as", "open", user=user)
+    cluster.allow(user, "--topic secret --operation read")
+    assert "not authorised" in refusal(cluster, "secret", user=user)
+    report = restore(cluster, "secret", "--as", "open", user=user)
+    assert [(group["group"], group["outcome"]) for group in report["groups"]] == [("mine", "restored")]
+    assert committed(cluster, "theirs", "open")[0] < 0
+
+    restore(cluster, "secret", "--as", "open")
+    assert committed(cluster, "theirs", "open")[0] == 3

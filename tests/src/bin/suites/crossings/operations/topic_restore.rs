@@ -1,0 +1,68 @@
+//! Trims and deletes a tiered topic of its own, and restores it each time.
+
+use std::io;
+use std::time::SystemTime;
+
+use rand::Rng;
+use rand::rngs::StdRng;
+use weir_protocol::compression::Codec;
+use weir_protocol::records::BatchBuilder;
+
+use weir_tests::bucket::Partition;
+
+use super::{Outcome, effect, linger};
+use crate::crossings::PATIENCE;
+use crate::crossings::stage::{Stage, eventually, require};
+
+const BATCHES: i64 = 4;
+const RECORDS_PER_BATCH: i64 = 5;
+
+pub(super) fn trimmed_and_deleted(stage: &Stage, random: &mut StdRng) -> Outcome {
+    let topic = format!("undone-{}", random.random::<u32>());
+    let configs = "-c remote.storage.enable=true -c local.retention.ms=500 -c retention.ms=-1";
+    let replicas = stage.sites.len().min(3);
+    stage.insist(&format!("topic create {topic} -p 1 -r {replicas} {configs} --if-not-exists"))?;
+    let is_restored = lose_and_restore(stage, random, &topic);
+    stage.insist(&format!("topic delete {topic} --if-exists --yes"))?;
+    effect(is_restored?)
+}
+
+/// Returns whether both restores were carried out.
+fn lose_and_restore(stage: &Stage, random: &mut StdRng, topic: &str) -> io::Result<bool> {
+    let partition = Partition::new(&stage.bootstrap(), topic, 0);
+    for _ in 0..BATCHES {
+        let mut batch = BatchBuilder::new(Codec::None);
+        for _ in 0..RECORDS_PER_BATCH {
+            batch.append(now_ms(), None, Some(&random.random::<[u8; 8]>()), &[]).map_err(io::Error::other)?;
+        }
+        partition.append(&batch.build().map_err(io::Error::other)?.freeze())?;
+        linger(random, 500);
+    }
+    let written = partition.read()?;
+    if stage.tiering()?.wait_for_backup().is_err() {
+        return Ok(false);
+    }
+    // A backup between the trim and its restore lacks the first records, so the deletion is undone from an earlier one.
+    let at = format!("--at @{}", now_ms());
+    let before = random.random_range(1..=BATCHES * RECORDS_PER_BATCH);
+    let steps = [
+        (format!("topic trim {topic} --before {before} --yes"), format!("topic restore {topic}")),
+        (format!("topic delete {topic} --if-exists --yes"), format!("topic restore {topic} {at}")),
+    ];
+    for (loss, restore) in steps {
+        stage.insist(&loss)?;
+        linger(random, 300);
+        if !stage.attempt(&restore)? {
+            return Ok(false);
+        }
+        eventually(PATIENCE, || {
+            let read = partition.read()?;
+            require(read == written, || format!("after `{loss}`, {} of {} records are back", read.len(), written.len()))
+        })?;
+    }
+    Ok(true)
+}
+
+fn now_ms() -> i64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64
+}
