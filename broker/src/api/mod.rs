@@ -18,6 +18,7 @@ mod api_versions;
 mod authorisation_tests;
 mod autoscale;
 mod backup;
+mod bucket_usage;
 mod call;
 mod client_quotas;
 mod clients;

@@ -181,6 +181,7 @@ macro_rules! private_api {
 static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(Accounts, accounts::handle, [Describe on Cluster, Alter on Cluster]),
     private_api!(Autoscale, autoscale::handle, [Describe on Cluster]),
+    private_api!(BucketUsage, bucket_usage::handle, [Describe on Cluster]),
     private_api!(Usage, usage::handle, [DescribeConfigs on Cluster]),
     private_api!(Groups, group_lags::handle, [Describe on Group, Describe on Topic]),
     private_api!(Rebalances, rebalances::handle, [Describe on Group, Describe on Topic]),

@@ -1,6 +1,6 @@
 //! The pure rules of tiering: where an upload begins, which parts have expired, and which objects are garbage.
 
-use weir_bucket::layout::{Entry, Manifest, Part};
+use weir_bucket::layout::{Contained, Entry, Manifest, Part};
 use weir_controller::decide::Upload;
 use weir_controller::image::BucketImage;
 use weir_controller::record::{BucketPointer, PointerStart};
@@ -175,6 +175,14 @@ pub fn is_settled(image: &BucketImage, object: ObjectId) -> bool {
 /// The manifest that names a part which ends at `end`, if the part was committed and has not expired.
 pub fn manifest_over(image: &BucketImage, topic_id: TopicId, partition: PartitionIndex, end: Offset) -> Option<Extent> {
     image.pointer(topic_id, partition).filter(|it| it.start.offset < end && end <= it.end.offset)?.end.manifest
+}
+
+/// The manifests that may name a part or a page of an object: that of its own log, and those of the topics that were restored
+/// from it.
+pub fn manifests_over(image: &BucketImage, item: &Contained) -> Vec<((TopicId, PartitionIndex), Extent)> {
+    let Contained { topic_id, partition, end, .. } = *item;
+    let topics = [topic_id].into_iter().chain(image.heirs(topic_id));
+    topics.filter_map(|topic| Some(((topic, partition), manifest_over(image, topic, partition, end)?))).collect()
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use weir_insight::bucket_usage::Space;
 
 /// The requests of one kind.
 #[derive(Debug, Default)]
@@ -40,6 +41,10 @@ pub(crate) struct Figures {
     pub(crate) deletes: Requests,
     /// Replicas that started after the records in the bucket.
     pub(crate) starts: AtomicU64,
+    /// The size of the batches that were copied into new objects.
+    pub(crate) rewritten_bytes: AtomicU64,
+    /// The number of this broker's last sweep, and the sizes after it.
+    pub(super) space: Mutex<Option<(u32, Space)>>,
     /// By topic. Measured with the deletion of segments, which goes on while the store is away.
     pub(crate) lags: Mutex<BTreeMap<Arc<str>, Lag>>,
 }

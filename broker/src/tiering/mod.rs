@@ -13,7 +13,8 @@
 //!    whose epoch is over, so whatever fails before that step leaves only objects that nothing names.
 //! 4. `retention` lets every replica delete the segments below the pointer's end. The leader also raises the pointer's
 //!    start.
-//! 5. `sweep` deletes the objects that no pointer has reached for an interval.
+//! 5. `sweep` deletes the objects that no pointer has reached for an interval, and that no kept backup needs.
+//! 6. `rewrite` copies what is left of objects that are mostly dead, and merges small parts.
 //!
 //! # A read
 //!
@@ -44,6 +45,7 @@ mod loader;
 mod packing;
 mod reader;
 mod retention;
+mod rewrite;
 mod ring_keys;
 mod search;
 mod splice;

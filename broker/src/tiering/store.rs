@@ -155,6 +155,16 @@ impl Store {
         Ok(objects)
     }
 
+    /// Passes each object below `path` to `add`, however many there are.
+    pub(super) async fn fold<T: Clone + Send + 'static>(
+        &self,
+        path: &str,
+        empty: T,
+        add: fn(&mut T, Listed),
+    ) -> Result<T, BucketError> {
+        self.noted(&self.figures.lists, self.bucket.fold(path, empty, add).await, |_| 0)
+    }
+
     pub(crate) async fn delete(&self, names: &[String]) -> Result<(), BucketError> {
         let outcome = self.bucket.delete(names).await;
         self.figures.deletes.count(outcome.is_ok().then_some(0));

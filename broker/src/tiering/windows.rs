@@ -16,7 +16,7 @@ use weir_protocol::bucket::Extent;
 const WINDOW_BYTES: u32 = 512 << 10;
 
 /// The largest range that is taken from a window. Windows overlap by this, so that each such range is within one.
-const SMALL_BYTES: u32 = 64 << 10;
+pub(super) const SMALL_BYTES: u32 = 64 << 10;
 
 /// The memory of an entry beside its bytes, roughly.
 const ENTRY_BYTES: u64 = 256;

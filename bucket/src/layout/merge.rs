@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use weir_protocol::bucket::Extent;
+use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::{batches, crc_matches};
 
 use super::{Aborted, CHUNK_BYTES, Chunk, Entry, LayoutError, Part, PartIndex, require};
@@ -24,6 +25,18 @@ impl Part {
         let part = Self::new(entry.start, content, Vec::new(), entry.newest_ms).ok().filter(|it| it.end == entry.end);
         let part = part.ok_or(LayoutError::Contradictory("the batches of a part do not end with it"))?;
         Ok(Self { index, first_epoch: entry.first_epoch, max_timestamp: entry.max_timestamp, ..part })
+    }
+
+    /// The part without the batches that end at `start` or before it, unless that leaves none.
+    pub fn without_batches_before(self, start: Offset) -> Self {
+        let all = batches(&self.batches).map_while(Result::ok);
+        let cut: usize = all.take_while(|(header, _)| header.next_offset() <= start.get()).map(|it| it.1.len()).sum();
+        let rest = self.batches.slice(cut..);
+        let first = batches(&rest).next().and_then(Result::ok).map(|(header, _)| Offset(header.base_offset).min(start));
+        let Some(first) = first.filter(|first| cut > 0 && *first > self.start) else { return self };
+        let aborted = self.index.aborted.iter().filter(|it| it.last_offset >= first).copied().collect();
+        let newest_ms = self.index.chunks.iter().map(|chunk| chunk.newest_ms).max().unwrap_or(self.max_timestamp);
+        Self::new(first, rest, aborted, newest_ms).unwrap_or(self)
     }
 
     /// Whether `next` can become one part with this one, without any change for a reader.

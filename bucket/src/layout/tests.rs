@@ -168,3 +168,93 @@ proptest! {
         drop(decode_contents(&spoil(stored.read(page.at))));
     }
 }
+
+impl Stored {
+    /// Merges the parts with these offsets into one, in a new object.
+    fn merge(&mut self, offsets: std::ops::Range<i64>) {
+        let mut entries: Vec<_> = offsets.map(|offset| self.find(offset).0).collect();
+        entries.dedup();
+        let parts: Vec<_> = entries.iter().map(|it| Part::stored(it, &self.read(it.whole_extent())).unwrap()).collect();
+        let mut object = DataObject::new(ObjectId { sweep: 2, random: self.objects.len() as u64 });
+        let new = [object.add_part(TOPIC, PARTITION, Part::merged(&parts).unwrap())];
+        let spliced = splice(&self.manifest.entries, Offset(0), &new, |page| decode_page(page, &self.read(page.at)));
+        self.manifest.entries = spliced.unwrap();
+        object.add_pages(&mut self.manifest);
+        self.objects.insert(object.id(), object.finish().concat().into());
+    }
+
+    /// Whether the contents of its object list a page, or list the last part below it.
+    fn keeps(&self, page: &Entry) -> bool {
+        let object = &self.objects[&page.at.object];
+        let range = contents_range(&object[..HEADER_BYTES as usize]).unwrap();
+        let contents = decode_contents(&object[range.start as usize..range.end as usize]).unwrap();
+        let last_part = self.find(page.end.get() - 1).0.at;
+        let is_listed =
+            |at: Extent| at.object == page.at.object && contents.iter().any(|it| it.position == at.position);
+        is_listed(page.at) || is_listed(last_part)
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(16))]
+
+    #[test]
+    fn splices_between_uploads_keep_every_record_and_a_small_manifest(
+        steps in prop::collection::vec((1..40_i64, any::<u16>(), 1..20_i64), 1..40),
+    ) {
+        let (mut stored, mut end) = (Stored::new(), 0);
+        for (uploads, place, length) in steps {
+            (end..end + uploads).for_each(|offset| stored.append(offset, batch(offset, 1), Vec::new()));
+            end += uploads;
+            let start = i64::from(place) % end;
+            stored.merge(start..end.min(start + length));
+        }
+        let (mut walk, mut all) = (Walk::new(stored.manifest.entries.clone()), Vec::new());
+        loop {
+            match walk.step(|_| true) {
+                Step::Part(part) => all.extend_from_slice(&stored.read(part.at)),
+                Step::Page(page) => {
+                    prop_assert!(page.level <= 3 && stored.keeps(&page));
+                    walk.enter(decode_page(&page, &stored.read(page.at)).unwrap());
+                }
+                Step::End => break,
+            }
+        }
+        prop_assert!(all == (0..end).flat_map(|offset| batch(offset, 1)).collect::<Vec<_>>());
+        prop_assert!(stored.manifest.bytes() == all.len() as u64 && stored.manifest.entries.len() < 4 * PAGE_ENTRIES);
+    }
+}
+
+#[test]
+fn a_splice_reads_no_page_that_it_covers_and_leaves_no_gap() {
+    let entries = Stored::with_parts(33).manifest.entries;
+    let new = |start, end| [Entry { level: 0, start: Offset(start), end: Offset(end), ..entries[2] }];
+    let spliced = |start, new: [Entry; 1]| splice(&entries, Offset(start), &new, |_| Err(())).map(|all| all.len());
+    assert_eq!(spliced(0, new(16, 33)), Ok(2));
+    assert_eq!(spliced(20, new(20, 32)), Ok(2));
+    assert_eq!(spliced(0, new(33, 40)), Ok(4));
+    assert_eq!(spliced(0, new(17, 32)), Err(Misfit::Unread(())));
+    assert_eq!(spliced(0, new(34, 40)), Err(Misfit::At(Offset(33))));
+}
+
+#[test]
+fn parts_merge_only_if_they_agree_on_their_transactions_and_neither_is_a_hole() {
+    let aborted = Aborted { producer_id: ProducerId(9), first_offset: Offset(0), last_offset: Offset(1) };
+    let part =
+        |offset, aborted: &[Aborted]| Part::new(Offset(offset), batch(offset, 1).into(), aborted.to_vec(), 0).unwrap();
+    assert!(part(0, &[aborted]).merges_with(&part(1, &[aborted])));
+    assert_eq!(Part::merged(&[part(0, &[aborted]), part(1, &[aborted])]).unwrap().index.aborted, [aborted]);
+    assert!(!part(0, &[aborted]).merges_with(&part(1, &[])));
+    assert!(!part(0, &[]).merges_with(&part(1, &[aborted])));
+    assert!(!part(0, &[]).merges_with(&part(2, &[])));
+    assert!(!part(0, &[]).merges_with(&Part::hole(Offset(1), Offset(5), weir_protocol::ids::LeaderEpoch(0), 0)));
+}
+
+#[test]
+fn a_part_that_fails_its_crc_is_not_stored_again() {
+    let stored = Stored::with_parts(1);
+    let entry = stored.find(0).0;
+    let mut bytes = stored.read(entry.whole_extent()).to_vec();
+    bytes[entry.at.length as usize - 2] ^= 1;
+    assert!(Part::stored(&entry, &bytes.into()).is_err());
+}

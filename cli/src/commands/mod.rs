@@ -119,7 +119,7 @@ pub(crate) enum Command {
     Bench(bench::Arguments),
     /// Show and check the files of a log directory.
     Log(log::Arguments),
-    /// Try the bucket that holds tiered topics and backups.
+    /// Show the size of the bucket with tiered topics and backups, or try it.
     Bucket(bucket::Arguments),
     /// Restart a metadata quorum whose majority is lost for good.
     RecoverQuorum(recover_quorum::Arguments),

@@ -33,6 +33,8 @@ pub(super) static KEYS: &[Definition] = &[
         "Region of the bucket; by default AWS_REGION, AWS_DEFAULT_REGION, or us-east-1."),
     key("bucket.request.timeout.ms", Int(1, MAX_INT), Some("10000"), ReadOnly,
         "Longest silence of the store within a request, in milliseconds. An upload gets a second more for each 4 MiB."),
+    key("bucket.rewrite.max.bytes.per.second", Long(0, MAX_LONG), Some("33554432"), ClusterWide,
+        "Rate at which live records are copied out of mostly dead objects, and small parts are merged; 0 switches both off."),
     key("bucket.secret.access.key", Password, None, ReadOnly,
         "Secret access key for the bucket; by default AWS_SECRET_ACCESS_KEY."),
     key("bucket.server.side.encryption", OneOf(&["none", "AES256", "aws:kms", "aws:kms:dsse"]), None, ReadOnly,

@@ -55,6 +55,20 @@ pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, tiering: &Tiering, det
         tiering.cached_bytes() as usize,
     )?;
 
+    let help = "Bytes of records that were copied into new objects, to free space or to merge small parts.";
+    counter(encoder, "bucket_rewritten", help, Some(&Unit::Bytes), &figures.rewritten_bytes)?;
+    if let Some(space) = tiering.swept_space() {
+        let gauges = [
+            ("stored_bytes", "Size of the data and manifests of tiered topics", space.stored_bytes),
+            ("live_bytes", "Size of their records that have not expired", space.live_bytes),
+            ("kept_bytes", "Size of the stored objects that only kept backups need", space.kept_bytes.unwrap_or(0)),
+            ("backup_bytes", "Size of the backups' own objects", space.backup_bytes),
+        ];
+        for (name, help, bytes) in gauges {
+            gauge(encoder, &format!("bucket_{name}"), &format!("{help}, as of the last sweep."), bytes as usize)?;
+        }
+    }
+
     let mut lags: Vec<_> = figures.lags.lock().iter().map(|(topic, lag)| (topic.clone(), *lag)).collect();
     for LagGauge { name, help, value } in LAG_GAUGES {
         let (help, sum) =

@@ -217,6 +217,8 @@ pub(crate) enum Scenario {
     SlowPartitions,
     /// Memory for a million uploaded parts.
     ManyParts,
+    /// Stored bytes for each live one, and the GETs of a replay of slow partitions.
+    BucketSpace,
     /// Produce and consume with encryption at rest.
     Encryption,
     /// Serverless mode: the load grows eightfold in one step.

@@ -292,6 +292,8 @@ static OTHERS: &[Figure] = &[
     less_is_better("restore.topic.seconds", "the restore of a deleted topic: until every partition serves", "s"),
     less_is_better("uploads.puts", "slow partitions: PUTs of a broker in an upload interval", ""),
     less_is_better("uploads.memory", "memory for a million uploaded parts", "MB"),
+    less_is_better("space.ratio", "a busy topic beside one that is kept: stored bytes for each live one", ""),
+    less_is_better("space.gets", "GETs for a replay of 50 slow partitions", ""),
     less_is_better("encryption.off.cpu", "produce 64 KiB batches without encryption", CPU_PER_GB),
     less_is_better("encryption.on.cpu", "  with encryption at rest", CPU_PER_GB).against("encryption.off.cpu"),
     less_is_better("encryption.fetch.cpu", "consume with encryption at rest", CPU_PER_GB),

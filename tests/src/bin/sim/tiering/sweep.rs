@@ -1,10 +1,10 @@
-//! The sweep: the shell around [`is_settled`] and [`manifest_over`].
+//! The sweep: the shell around [`is_settled`] and [`manifests_over`].
 //!
 //! Any broker may sweep, by an image of any age, and several at a time. So no rule rests on a clock, or on the choice of
 //! one broker.
 
-use weir_broker::tiering::decide::{is_settled, manifest_over};
-use weir_bucket::layout::{Contained, Folder, Walk};
+use weir_broker::tiering::decide::{is_settled, manifests_over};
+use weir_bucket::layout::{Folder, Walk};
 use weir_controller::image::BucketImage;
 use weir_protocol::bucket::ObjectId;
 
@@ -35,12 +35,17 @@ pub(super) fn garbage(store: &Store, image: &BucketImage, settings: &Settings) -
 }
 
 fn is_reached(store: &Store, image: &BucketImage, object: ObjectId, settings: &Settings) -> Result<bool, String> {
-    for Contained { topic_id, partition, end, .. } in store.contents(object)? {
-        let Some(at) = manifest_over(image, topic_id, partition, end) else { continue };
-        let mut walk = Walk::new(store.manifest(topic_id, at)?.entries);
-        let committed = store.next_part(&mut walk, |entry| entry.end >= end)?;
-        if committed.is_some_and(|part| part.at.object == object) || settings.has(Bug::KeepFailedUploads) {
-            return Ok(true);
+    for item in store.contents(object)? {
+        for ((topic_id, _), at) in manifests_over(image, &item) {
+            let mut walk = Walk::new(store.manifest(topic_id, at)?.entries);
+            let mut is_on_path = false;
+            store.next_part(&mut walk, |entry| {
+                is_on_path |= entry.end >= item.end && entry.at.object == object;
+                entry.end >= item.end
+            })?;
+            if is_on_path || settings.has(Bug::KeepFailedUploads) {
+                return Ok(true);
+            }
         }
     }
     Ok(false)

@@ -22,7 +22,8 @@ pub(super) const TIERED: &str = "remote.storage.enable=true";
 pub(super) const ONLY_IN_BUCKET: &str = "remote.storage.enable=true local.retention.ms=1";
 /// The setting of a case that needs objects to be deleted.
 pub(super) const SWEEPS: &str = "bucket.sweep.interval.ms=1000";
-const SETTINGS: [&str; 7] = [
+const SETTINGS: [&str; 8] = [
+    "bucket.backup.retention.ms=0",
     "bucket.upload.interval.ms=400",
     "log.retention.check.interval.ms=200",
     "log.retention.ms=-1",

@@ -6,6 +6,7 @@ pub(super) mod old_records;
 pub(super) mod produce;
 pub(super) mod restore;
 pub(super) mod slow_partitions;
+pub(super) mod space;
 pub(super) mod topic_restore;
 
 use std::io;

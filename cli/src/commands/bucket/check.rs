@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, ValueEnum};
 use serde::Serialize;
 use weir_admin::finding::{Finding, Outcome, Severity, counted, some};
 use weir_broker::config::BrokerConfig;
@@ -13,7 +13,6 @@ use weir_bucket::{Bucket, BucketConfig, BucketError, Step, TRIAL_BYTES, Trial};
 use weir_storage::identity::{Owner, inspect};
 
 use crate::error::CommandError;
-use crate::input::help::examples;
 use crate::node::{NodeOptions, data_owner};
 use crate::output::checked::Checked;
 use crate::output::{self, Format};
@@ -23,27 +22,8 @@ const MAX_CLOCK_DIFFERENCE_S: i64 = 300;
 /// Half of the time for which a fetch waits for the bucket by default.
 const SLOW_READ: Duration = Duration::from_millis(250);
 
-/// Try the bucket that holds tiered topics and backups.
 #[derive(Debug, Args)]
-#[command(after_help = examples!["weir bucket check --config server.properties"])]
-pub(crate) struct Arguments {
-    #[command(subcommand)]
-    action: Action,
-}
-
-#[derive(Debug, Subcommand)]
-enum Action {
-    /// Write, read, list and delete a few objects with a node's settings, and name what is wrong: exit status 0 if nothing
-    /// is, 1 otherwise. Needs no broker.
-    #[command(after_help = examples![
-        "weir bucket check --config server.properties",
-        "weir bucket check -o bucket.url=./weir-bucket --output json",
-    ])]
-    Check(CheckArguments),
-}
-
-#[derive(Debug, Args)]
-struct CheckArguments {
+pub(super) struct Arguments {
     /// The node's server.properties file.
     #[arg(long, short, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -78,7 +58,7 @@ struct Report {
     checks: Vec<Checked>,
 }
 
-pub(crate) async fn run(Arguments { action: Action::Check(arguments) }: Arguments) -> Result<(), CommandError> {
+pub(super) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     // `-o` sets a key for `weir serve`, and the format for the other commands. A format has no equals sign.
     let (mut format, mut overrides) = (arguments.output, Vec::new());
     for word in arguments.overrides {
