@@ -5,6 +5,8 @@
 3. No consumer gets a record twice, or one of an aborted transaction.
 """
 
+import json
+
 import load
 from harness import eventually
 from ledger import RECORD, of_topics, stored_in, summary, topic_of
@@ -18,7 +20,7 @@ class Broken(Exception):
 
 
 def judge(scene):
-    """Checks every rule. The product has the tests' patience to notice an unreadable record."""
+    """Checks every rule, and returns the unreadable records. The product has the tests' patience to notice them."""
     nothing_vanished(scene)
     unreadable = set()
     for cluster, expected in _duties(scene):
@@ -27,6 +29,7 @@ def judge(scene):
     nothing_vanished(scene)
     if scene.key and unreadable & scene.ledger.existing:
         _restorable(scene, unreadable & scene.ledger.existing)
+    return unreadable
 
 
 def _duties(scene):
@@ -81,7 +84,9 @@ def _named_by_health(scene, cluster, expected):
         if unreadable:
             nothing_vanished(scene)
             health = cluster.health()
-            unnamed = {record for record in unreadable if health.ok or topic_of(record) not in health}
+            # The screen shortens long lists of partitions.
+            problems = _problems(cluster.weir("health", "-o", "json", check=False).stdout)
+            unnamed = {record for record in unreadable if health.ok or topic_of(record) not in problems}
             assert not unnamed, f"{summary(unnamed)}. weir health ends with {health.status}: {health.text}"
             scene.say(f"unreadable and named: {summary(unreadable)}")
         return [unreadable]
@@ -91,6 +96,12 @@ def _named_by_health(scene, cluster, expected):
     except AssertionError as error:
         name = "the standby" if cluster is scene.standby else "the live cluster"
         raise Broken(f"rule 2: records of {name} cannot be read, and health does not name them: {error}") from None
+
+
+def _problems(report):
+    """Returns the texts of the failed checks in the JSON of `weir health`. A note names nothing as unreadable."""
+    checks = json.loads(report)["checks"] if report.startswith("{") else []
+    return str([check for check in checks if check["verdict"] == "problem"])
 
 
 def applications_went_on(scene):

@@ -26,7 +26,7 @@ def elect_unclean(scene, health):
         return False
     topics = scene.live.producer().list_topics(timeout=load.PATIENCE_S).topics.values()
     offline = [f"{topic.topic}-{index}" for topic in topics for index, it in topic.partitions.items() if it.leader < 0]
-    return bool(offline) and scene.attempt(scene.live, "partition", "elect", "--unclean", *offline, "--yes")[0] == 0
+    return bool(offline) and scene.attempt(scene.live, "partition", "elect", "--unclean", *offline)[0] == 0
 
 
 def resume_delivery(scene, health):

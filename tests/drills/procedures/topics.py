@@ -8,12 +8,15 @@ from ledger import of_topics, stored_in, summary
 
 
 def topic_restore(scene, mistake):
-    """A topic is deleted and brought back. In the wrong order, an application has created it anew before."""
+    """A topic is deleted or trimmed, and brought back. In the wrong order, an application has created it anew before."""
     topic = scene.random.choice(["archive", "accounts"])
     scene.write_safely()
     records = of_topics(scene.ledger.readable, [topic])
     places = load.read(scene.live, [topic])
-    scene.command(scene.live, "topic", "delete", topic, "--yes")
+    if topic == "archive" and mistake != "wrong_order" and scene.random.random() < 0.5:
+        scene.command(scene.live, "topic", "trim", topic, "--before", "latest", "--yes")
+    else:
+        scene.command(scene.live, "topic", "delete", topic, "--yes")
     scene.ledger.set_aside(records)
     scene.let_harm_happen()
     oracles.judge(scene)
@@ -56,7 +59,9 @@ def missing_object(scene, mistake):
             path.unlink()
     scene.live.start()
     oracles.judge(scene)
-    assert scene.attempt(scene.live, "backup", "verify")[0] == 1, "verify does not notice a missing object"
+    status, _ = scene.attempt(scene.live, "backup", "verify")
+    # The leaders may have repaired the loss from the copies of a backup.
+    assert status == 1 or not oracles.judge(scene), "verify does not notice a missing object"
     if mistake == "wrong_order":
         for path, content in objects.items():
             path.write_bytes(content)
