@@ -29,6 +29,7 @@ pub mod groups;
 pub mod health;
 pub mod links;
 pub mod log_position;
+pub mod lost;
 pub mod moves;
 pub mod queues;
 pub mod quorum;

@@ -8,6 +8,7 @@ pub mod clients;
 pub mod groups;
 pub mod history;
 pub mod links;
+pub mod lost;
 pub mod next_record;
 pub mod rebalances;
 pub mod refusals;

@@ -53,6 +53,7 @@ mod list_config_resources;
 mod list_offsets;
 mod list_partition_reassignments;
 mod log_cleaning;
+mod lost_records;
 mod metadata;
 mod offset_commit;
 mod offset_delete;

@@ -192,6 +192,7 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(Topics, topic_figures::handle, [Describe on Topic | Cluster]),
     private_api!(Clients, clients::handle, [Describe on Cluster | Topic]),
     private_api!(Refusals, refusals::handle, [Describe on Cluster | Topic | Group | TransactionalId, Alter on Cluster]),
+    private_api!(LostRecords, lost_records::handle, [Alter on Cluster, Delete on Topic]),
     private_api!(Search, search::handle, [Read on Topic]),
     private_api!(SignIn, sign_in::handle, [ClusterAction on Cluster, Alter on Cluster]),
     private_api!(Deliveries, deliveries::handle, [Describe on Cluster | Topic, Alter on Cluster, Read on Topic]),

@@ -137,6 +137,10 @@ impl Copier {
 
     fn reused(&mut self, noted: &Noted) -> Vec<Copied> {
         let (log, earlier) = (&noted.log, self.earlier.remove(&noted.end.key).unwrap_or_default());
+        // The copies of a compacted log list no aborted transactions, which a tail must.
+        if noted.end.kind == Kind::Tiered && lacks_aborted(log, noted.start, &earlier) {
+            return Vec::new();
+        }
         let present = Present {
             start: noted.start,
             end: noted.end.offset,
@@ -213,6 +217,17 @@ impl Copier {
     }
 }
 
+/// Whether `log` has aborted a transaction within `copies`, from `start` on, although they list none.
+fn lacks_aborted(log: &Log, start: Offset, copies: &[Copied]) -> bool {
+    let Some(last) = copies.last().filter(|last| last.end > start) else { return false };
+    let mut listed = copies.iter().flat_map(|copy| &copy.transactions).filter(|it| it.marker != Offset::NONE);
+    let open: Vec<_> = last.open().map(|it| it.producer_id).collect();
+    listed.next().is_none()
+        && log
+            .aborted_transactions(start, last.end)
+            .is_ok_and(|all| all.iter().any(|it| !open.contains(&it.producer_id)))
+}
+
 /// A log at the cut, as far as the reuse of copies depends on it.
 struct Present<'a> {
     start: Offset,
@@ -251,15 +266,15 @@ impl Present<'_> {
 }
 
 /// The facts of a copy that its batches tell.
-struct Scanned {
-    last_epoch: LeaderEpoch,
-    transactions: Vec<Uncommitted>,
+pub(super) struct Scanned {
+    pub(super) last_epoch: LeaderEpoch,
+    pub(super) transactions: Vec<Uncommitted>,
     /// Whether compaction has removed a record.
     has_gap: bool,
 }
 
 /// Reads the headers of the batches from `start` on, before which the transactions `open` had no marker.
-fn scan(start: Offset, open: impl Iterator<Item = Uncommitted>, bytes: &Bytes) -> Result<Scanned, String> {
+pub(super) fn scan(start: Offset, open: impl Iterator<Item = Uncommitted>, bytes: &Bytes) -> Result<Scanned, String> {
     let mut open: BTreeMap<_, _> = open.map(|transaction| (transaction.producer_id, transaction)).collect();
     let mut scanned = Scanned { last_epoch: LeaderEpoch::NONE, transactions: Vec::new(), has_gap: false };
     let mut next = start.get();

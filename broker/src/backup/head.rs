@@ -24,7 +24,7 @@ const VERSION: i16 = 0;
 
 /// The name of a head. Later backups have greater names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct HeadName {
+pub(crate) struct HeadName {
     pub(super) generation: u64,
     /// One more than the highest number in the bucket when the backup began.
     pub(super) number: u32,

@@ -30,6 +30,7 @@ mod cut;
 mod driver;
 mod generation;
 mod head;
+mod lost;
 mod participant;
 mod restore;
 mod steps;
@@ -70,6 +71,7 @@ pub(crate) struct Backups {
     interval: Duration,
     calls: mpsc::Sender<participant::Queued>,
     status: Mutex<Status>,
+    pub(crate) losses: Arc<lost::Losses>,
 }
 
 struct Status {
@@ -90,7 +92,8 @@ impl Backups {
     ) -> Arc<Self> {
         let (calls, queue) = mpsc::channel(MAX_WAITING_CALLS);
         let status = Mutex::new(Status { since: Instant::now(), failure: None });
-        let backups = Arc::new(Self { node, tiering, transactions, interval, calls, status });
+        let losses = lost::Losses::start(node.clone(), transactions.partitions.clone(), tiering.clone(), interval);
+        let backups = Arc::new(Self { node, tiering, transactions, interval, calls, status, losses });
         let watched = Arc::downgrade(&backups);
         backups.node.troubles.watch(move || watched.upgrade()?.trouble());
         runtime.spawn(participant::run(backups.clone(), queue));

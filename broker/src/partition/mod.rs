@@ -83,6 +83,7 @@ pub use log_ref::LogRef;
 pub use read::{Isolation, Read, ReadFailure, Reader};
 pub use table::{PartitionTable, Placement, TableChange};
 pub use throttles::{ReplicaSide, Throttles};
+pub(crate) use tier::Start;
 pub use traffic::{Traffic, Volume};
 
 use follow::Following;

@@ -8,12 +8,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use weir_bucket::layout::Aborted;
 use weir_controller::record::BucketPointer;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::records::EndTransactionMarker;
 use weir_protocol::records::batch::split_first;
-use weir_storage::log::Log;
+use weir_storage::log::{AppendOrigin, Log, ProducerSnapshotView};
 use weir_storage::producer_state::ProducerStateEntry;
 
 use super::decide::Role;
@@ -22,6 +24,13 @@ use super::{Partition, PartitionError};
 
 /// Time that a start from the bucket waits for running appends.
 const START_PATIENCE: Duration = Duration::from_millis(200);
+
+/// The state of a log at the end of its pointer.
+pub(crate) struct Start {
+    pub(crate) producers: Vec<ProducerStateEntry>,
+    /// The aborted transactions that the last part names, if that is known. Every other transaction in it was committed.
+    pub(crate) aborted: Option<Vec<Aborted>>,
+}
 
 /// Empty until the partition has had a pointer, so that others pay one load for it.
 #[derive(Debug, Default)]
@@ -48,6 +57,11 @@ impl Partition {
         self.tier.0.get()?.pointer.load().as_deref().copied()
     }
 
+    /// Whether it has had a pointer at any time since this broker started.
+    pub(crate) fn has_had_pointer(&self) -> bool {
+        self.tier.0.get().is_some()
+    }
+
     pub(super) fn set_pointer(&self, pointer: Option<&BucketPointer>) {
         if pointer.is_some() || self.tier.0.get().is_some() {
             self.tier.0.get_or_init(Box::default).pointer.store(pointer.map(|pointer| Arc::new(*pointer)));
@@ -66,11 +80,11 @@ impl Partition {
         self.pointer().filter(|_| self.is_tiered())
     }
 
-    /// The first offset of the whole log, if the log on disk starts at `local_start`. The caller reads that first: a
-    /// pointer that is older than it might seem to leave a gap.
+    /// The first offset of the whole log, if the log on disk starts at `local_start`. Only the controller moves the start of a
+    /// log with a pointer, so a gap before `local_start` hides no record.
     #[inline]
     pub fn log_start(&self, local_start: Offset) -> Offset {
-        self.tiered_pointer().map_or(local_start, |pointer| tier::log_start(&pointer, local_start))
+        self.tiered_pointer().map_or(local_start, |pointer| pointer.start.offset)
     }
 
     /// Raises the start of `log` to the one that the controller has committed.
@@ -88,14 +102,19 @@ impl Partition {
 
     /// Decides anew whether `log` starts from the bucket. The caller holds the tenure, in which this broker has `role`.
     pub(super) fn compare_with_bucket(&self, role: Role, log: &Log) {
-        let Some(pointer) = self.pointer() else { return self.set_awaits_start(false) };
-        let needs_start = match role {
+        let lacks_markers = matches!(role, Role::Sole | Role::Leader)
+            && self.tiered_pointer().is_some_and(|pointer| !without_markers(&pointer, log).is_empty());
+        self.set_awaits_start(lacks_markers || self.lacks_uploaded(role, log));
+    }
+
+    fn lacks_uploaded(&self, role: Role, log: &Log) -> bool {
+        let Some(pointer) = self.pointer() else { return false };
+        match role {
             // A disk that does not answer leaves the question open, and the log must not lead before it is answered.
             Role::Sole | Role::Leader => !log.continues(&uploaded(Some(&pointer))).unwrap_or(false),
             Role::Follower => tier::skips_uploaded(&pointer, log.log_start_offset()..log.log_end_offset()),
             Role::Idle => false,
-        };
-        self.set_awaits_start(needs_start);
+        }
     }
 
     pub(super) fn set_awaits_start(&self, awaits: bool) {
@@ -119,14 +138,11 @@ impl Partition {
 
     /// Empties the log, and starts it at the end of `pointer` with the producers there. Does nothing unless the replica
     /// still waits for that. A leader whose pointer has moved meanwhile goes on waiting.
-    pub(crate) fn start_from_bucket(
-        &self,
-        pointer: Option<(&BucketPointer, Vec<ProducerStateEntry>)>,
-    ) -> Result<(), PartitionError> {
+    pub(crate) fn start_from_bucket(&self, pointer: Option<(&BucketPointer, Start)>) -> Result<(), PartitionError> {
         let started = self.replica.change_tenure(START_PATIENCE, |tenure| {
             let Some(log) = self.opened_log().filter(|_| self.awaits_bucket()) else { return Ok(()) };
             let storage_error = |error| PartitionError::new(ErrorCode::KafkaStorageError, error);
-            if let Some((pointer, producers)) = pointer {
+            if let Some((pointer, Start { producers, aborted })) = pointer {
                 let may_stay = tenure.role() != Role::Follower
                     && log.continues(&uploaded(Some(pointer))).map_err(storage_error)?;
                 if !may_stay {
@@ -136,14 +152,18 @@ impl Partition {
                     }
                     self.local.logs.start_over_with(&log, at, producers).map_err(storage_error)?;
                 }
+                let is_leader = matches!(tenure.role(), Role::Sole | Role::Leader);
+                if let Some(aborted) = aborted.filter(|_| is_leader && !self.lacks_uploaded(tenure.role(), &log)) {
+                    write_markers(pointer, &log, &aborted, tenure.registration().leader_epoch)?;
+                }
             }
             tenure.forget_leader_state();
-            self.compare_with_bucket(tenure.role(), &log);
+            self.set_awaits_start(self.lacks_uploaded(tenure.role(), &log));
             Ok(())
         });
         started.unwrap_or_else(|| Err(PartitionError::new(ErrorCode::KafkaStorageError, "an append does not end")))?;
         self.wake_all();
-        // A transaction may be open at the pointer's end whose marker was lost with the end of the log.
+        // A transaction may still be open whose marker was lost with the end of the log.
         self.local.transaction_news().notify_one();
         Ok(())
     }
@@ -192,4 +212,35 @@ impl Partition {
             ErrorCode::OffsetOutOfRange
         }
     }
+}
+
+/// The transactions with uploaded records that are open in `log`. An upload ends at the last stable offset, so their markers
+/// were written, and were lost with the end of the log. That does not hold for records that a link has copied.
+fn without_markers(pointer: &BucketPointer, log: &Log) -> Vec<ProducerSnapshotView> {
+    if pointer.is_empty() || pointer.end.epoch == LeaderEpoch::NONE || pointer.end.epoch < log.config().first_own_epoch
+    {
+        return Vec::new();
+    }
+    let mut open = log.open_transactions().unwrap_or_default();
+    open.retain(|it| it.current_transaction_first_offset < pointer.end.offset);
+    open
+}
+
+/// Ends those transactions as readers of the bucket have seen them end, before the producers write again.
+fn write_markers(
+    pointer: &BucketPointer,
+    log: &Log,
+    aborted: &[Aborted],
+    epoch: LeaderEpoch,
+) -> Result<(), PartitionError> {
+    for open in without_markers(pointer, log) {
+        let is_aborted =
+            aborted.iter().any(|it| it.producer_id == open.producer_id && it.last_offset >= pointer.end.offset);
+        let marker = EndTransactionMarker { committed: !is_aborted, coordinator_epoch: open.coordinator_epoch.max(0) };
+        let batch = marker.to_batch(open.producer_id.get(), open.producer_epoch.get(), now_ms());
+        let mut batch = batch.map_err(|error| PartitionError::new(ErrorCode::InvalidRecord, error))?;
+        log.append_as_leader(&mut batch, epoch, AppendOrigin::Coordinator, now_ms())?;
+        tracing::warn!(partition = %log.topic_partition(), producer = %open.producer_id, is_aborted, "a lost transaction marker is written again");
+    }
+    Ok(())
 }

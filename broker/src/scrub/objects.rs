@@ -4,10 +4,10 @@
 //! An object is read whole and once in a round, because the parts of slow partitions are too small for a request each. Of a
 //! damaged object each part is read by itself, which tells the offsets that are lost.
 //!
-//! It writes nothing: an object holds parts of many partitions, and its name is never used for another content. Segments
-//! that still hold the lost offsets stay on this broker's disk.
+//! It writes nothing: `backup::lost` repairs and reports what it finds. Segments that still hold the lost offsets stay on this
+//! broker's disk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -25,7 +25,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::parts::{Parts, Unreadable};
 use super::round::{Round, SAVE_INTERVAL, Span};
-use super::{Scrub, Settings, reports, time_of};
+use super::{Scrub, Settings, time_of};
 use crate::partition::{Partition, PartitionKey};
 use crate::tiering::{Tiering, is_of_object, on_disk};
 
@@ -254,15 +254,17 @@ impl Objects {
         }
     }
 
-    /// Tells retention, `weir health` and the metrics of the losses.
+    /// Tells retention, the repair and the metrics of the losses.
     fn publish(&self) {
         let mut kept = AHashMap::<_, Vec<_>>::new();
         self.losses.keys().for_each(|span| kept.entry(span.partition).or_default().push(span.start..span.end));
         self.tiering.keep_on_disk(kept);
-        let named = self.losses.iter().filter_map(|(span, error)| {
-            Some((self.scrub.partition(span.partition)?.topic_partition(), span.start..span.end, error.as_ref()?))
+        self.losses.keys().for_each(|span| self.tiering.findings.suspect(span.partition, span.start..span.end));
+        let names = self.losses.values().flatten().filter_map(|error| match error {
+            BucketError::Missing { name } | BucketError::Damaged { name, .. } => Some(name),
+            _ => None,
         });
-        let objects = reports::lost_parts(&self.scrub.node.troubles, named);
+        let objects = names.collect::<BTreeSet<_>>().len();
         self.scrub.figures.damaged_objects.store(objects as u64, Ordering::Relaxed);
     }
 

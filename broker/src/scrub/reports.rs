@@ -1,6 +1,5 @@
 //! The findings of the scrub, in words for the log and for `weir health`.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -8,7 +7,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use weir_bucket::BucketError;
 use weir_protocol::ids::{Offset, TopicPartition};
 use weir_protocol::troubles::{Severity, Trouble};
 use weir_storage::log::{Damage, DamagedSegment, Log};
@@ -16,9 +14,8 @@ use weir_storage::log::{Damage, DamagedSegment, Log};
 use crate::process::troubles::Troubles;
 
 const SEGMENTS_TROUBLE: &str = "scrub of the disks";
-const OBJECTS_TROUBLE: &str = "scrub of the bucket";
 
-/// The most segments, or ranges of offsets, that a trouble names.
+/// The most segments that a trouble names.
 const MAX_NAMED: usize = 4;
 
 /// Time for which `weir health` tells of a mended segment.
@@ -108,44 +105,6 @@ impl Mended {
         tracing::warn!("damaged records were fetched again: {segment}");
         *self.0.lock() = Some((segment, Instant::now()));
     }
-}
-
-/// Reports the offsets that cannot be read from the bucket, in their order. Returns the number of their objects.
-pub(super) fn lost_parts<'a>(
-    troubles: &Troubles,
-    losses: impl Iterator<Item = (TopicPartition, Range<Offset>, &'a BucketError)>,
-) -> usize {
-    let (mut ranges, mut objects) = (Vec::<(TopicPartition, Range<Offset>)>::new(), BTreeSet::new());
-    for (partition, offsets, error) in losses {
-        match ranges.last_mut().filter(|last| last.0 == partition && last.1.end >= offsets.start) {
-            Some((_, last)) => last.end = last.end.max(offsets.end),
-            None => ranges.push((partition, offsets)),
-        }
-        match error {
-            BucketError::Missing { name } => objects.insert((name.as_str(), "is missing")),
-            BucketError::Damaged { name, .. } => objects.insert((name.as_str(), "is damaged")),
-            _ => false,
-        };
-    }
-    if ranges.is_empty() {
-        troubles.clear(OBJECTS_TROUBLE);
-        return 0;
-    }
-    let ranges = first_of(ranges.iter().map(|(partition, offsets)| span(partition, offsets)));
-    let names = first_of(objects.iter().map(|(name, state)| format!("{name} {state}")));
-    let trouble = Trouble {
-        severity: Severity::Problem,
-        what: format!("records in the bucket cannot be read: {ranges} ({names})"),
-        effect: "Consumers get them only while this broker still has them on disk, so it keeps those segments and all \
-                 later ones."
-            .to_owned(),
-        next:
-            "bring the objects back from a version or a copy of the bucket; or copy what is left to another topic, and \
-               give the records up with `weir topic trim`"
-                .to_owned(),
-    };
-    troubles.raise(OBJECTS_TROUBLE, trouble);
-    objects.len()
 }
 
 fn span(partition: &TopicPartition, offsets: &Range<Offset>) -> String {

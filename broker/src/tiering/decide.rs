@@ -27,7 +27,7 @@ impl Draft {
         pointer.map_or(local_start, |pointer| pointer.end.offset.max(local_start))
     }
 
-    /// The manifest that an upload from `from` on continues. None does if the records before `from` have expired.
+    /// The manifest that an upload from `from` on continues. None does after a gap, where no upload may begin.
     pub fn continued(pointer: Option<&BucketPointer>, from: Offset) -> Option<Extent> {
         pointer.filter(|pointer| pointer.end.offset == from)?.end.manifest
     }
@@ -121,6 +121,15 @@ impl Expiry<'_> {
     pub fn takes_all(&self) -> bool {
         self.is_too_old(self.pointer.end.newest_ms, self.pointer.end.offset)
             || self.is_surplus(self.left_bytes, self.pointer.end.newest_ms, self.pointer.end.offset)
+    }
+
+    /// Whether all parts have expired, and with them the records between the pointer's end and `local_start`. The age of
+    /// those is unknown, and is taken for that of the newest part.
+    pub fn takes_all_before(mut self, local_start: Offset) -> bool {
+        self.pointer.end.offset = local_start;
+        // A pointer without parts has no time, and would outrun every hold.
+        self.pointer.end.newest_ms = self.pointer.end.newest_ms.max(0);
+        self.takes_all()
     }
 
     /// Begins a walk over `manifest`.
@@ -267,6 +276,18 @@ mod tests {
         assert_eq!([0, 200].map(|extra_ms| start(0, extra_ms, -1, false)), [40, 20]);
         assert_eq!(start(0, i64::MAX, 100, false), 30);
         assert_eq!([(0, i64::MAX), (10, i64::MAX), (0, 750)].map(|(from, ms)| start(from, ms, 0, true)), [0, 10, 20]);
+    }
+
+    #[test]
+    fn only_a_retention_in_force_explains_a_gap() {
+        let pointer = uploaded(0, &[100, 200]).0;
+        let explains = |ms, bytes, holds: &[RetentionHold]| {
+            Expiry::new(pointer, ms, bytes, 500, 1_000).with_holds(holds).takes_all_before(Offset(30))
+        };
+        let rules = [(-1, -1), (900, -1), (500, -1), (-1, 501), (-1, 500)];
+        assert_eq!(rules.map(|(ms, bytes)| explains(ms, bytes, &[])), [false, false, true, false, true]);
+        let within_the_gap = [RetentionHold { from: Offset(25), extra_ms: i64::MAX, is_firm: true }];
+        assert!(!explains(500, 500, &within_the_gap));
     }
 
     #[test]

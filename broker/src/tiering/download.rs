@@ -8,7 +8,7 @@ use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::Extent;
 
 use super::loader::Asker;
-use super::{Tiering, on_disk};
+use super::{Tiering, is_lost, on_disk};
 use crate::partition::{Partition, PartitionError};
 
 /// The most copies of one replica that are in memory at a time.
@@ -25,18 +25,27 @@ pub(super) async fn download(
         return Ok(());
     };
     let manifest = loader.until_loaded(|| loader.manifest(partition.key(), manifest, Asker::TASK)).await;
+    if manifest.as_ref().is_err_and(is_lost) {
+        tiering.findings.suspect(partition.key(), pointer.start.offset..pointer.end.offset);
+    }
     let mut entries = manifest.map_err(|error| error.to_string())?.entries;
     entries.retain(|entry| entry.end > log.log_end_offset());
     let copies: Vec<_> = entries.iter().map(|entry| loader.copy(entry.at)).collect();
     let mut copies = stream::iter(copies).buffered(PARALLEL_COPIES);
-    while let Some(batches) = copies.next().await {
-        let batches = batches.map_err(|error| error.to_string())?;
+    for entry in &entries {
+        let batches = copies.next().await.expect("a read for each copy").map_err(|error| {
+            if is_lost(&error) {
+                tiering.findings.suspect(partition.key(), entry.start..entry.end);
+            }
+            error.to_string()
+        })?;
         let partition = partition.clone();
         let appended = on_disk(move || partition.append_from_backup(pointer.start.offset, &batches)).await;
         if !appended.unwrap_or(Ok(false)).map_err(|error: PartitionError| error.message.unwrap_or_default())? {
             return Ok(());
         }
     }
+    tiering.forget_damage();
     // Where a topic asks for flushes, only flushed records count.
     let flushed = on_disk(move || log.flush(log.log_end_offset())).await;
     flushed.transpose().map(drop).map_err(|error| error.to_string())

@@ -33,6 +33,7 @@
 //! | `search`, `epochs` | look-ups by time, and by leader epoch |
 //! | `starts` | replicas that start after the records in the bucket |
 //! | `download` | replicas of a restored cluster that are not tiered |
+//! | `findings` | gaps between bucket and disk, and the damage that readers have met |
 //! | `figures` | counters and gauges |
 
 mod cache;
@@ -41,6 +42,7 @@ mod download;
 mod epochs;
 mod failed_deletions;
 mod figures;
+mod findings;
 mod loader;
 mod packing;
 mod reader;
@@ -121,6 +123,7 @@ pub(crate) struct Tiering {
     fetch_quota: Mutex<Throttle>,
     manifests_in_use: Mutex<ManifestsInUse>,
     lost: Mutex<Arc<Lost>>,
+    pub(crate) findings: findings::Findings,
     pub(crate) figures: Arc<Figures>,
 }
 
@@ -169,6 +172,7 @@ impl Tiering {
             fetch_quota: Mutex::new(Throttle::new(QUOTA_BURST_MS)),
             manifests_in_use: Mutex::new(ManifestsInUse::new(settings.sweep_interval)),
             lost: Mutex::default(),
+            findings: findings::Findings::default(),
             figures,
             node,
             partitions,

@@ -107,6 +107,10 @@ impl ManifestsInUse {
         newest.0
     }
 
+    pub(super) fn forget(&mut self, partition: PartitionKey) {
+        self.chosen.remove(&partition);
+    }
+
     pub(super) fn forget_old(&mut self, now: Instant) {
         self.chosen.retain(|_, chosen| now < chosen.at + self.lifetime);
     }
@@ -115,6 +119,10 @@ impl ManifestsInUse {
 impl Tiering {
     /// Reads what is in memory, and has the rest loaded. Fetches that wait on the partition are woken when it has come.
     pub(crate) fn read(&self, partition: &Partition, wanted: Wanted) -> BucketRead {
+        if let Some(gap) = self.gap(partition).filter(|gap| gap.contains(&wanted.from)) {
+            let reason = format!("the offsets {} to {} are neither in the bucket nor on disk", gap.start, gap.end + -1);
+            return BucketRead::Failed(BucketError::Invalid(reason));
+        }
         // If the start has just passed the offset, the next read of the partition refuses it.
         let pointer = partition.pointer().filter(|it| (it.start.offset..it.end.offset).contains(&wanted.from));
         let newest =
@@ -134,7 +142,12 @@ impl Tiering {
         drop(quota);
         match read(&self.loader, partition.key(), manifest, wanted) {
             Ok(records) => BucketRead::Records(records),
-            Err(Miss::Failed(error)) if is_of_object(&error) => BucketRead::Failed(error),
+            Err(Miss::Failed(error)) if is_of_object(&error) => {
+                // A newer manifest may have the records elsewhere, or skip them.
+                self.forget_manifest(partition.key());
+                self.findings.suspect(partition.key(), wanted.from..wanted.from + 1);
+                BucketRead::Failed(error)
+            }
             Err(_) => BucketRead::Later,
         }
     }
@@ -176,6 +189,7 @@ fn with_later_parts(loader: &Arc<Loader>, walk: &mut Walk, wanted: Wanted, mut a
             && part.start < wanted.local_start
             && part.bytes <= room
             && let Ok(index) = loader.index(&part, asker)
+            && keeps_promises(&all.aborted, &part, &index)
             && let Ok(more) = read_part(loader, &part, &index, Wanted { from: part.start, ..wanted }, asker)
         {
             // Each part of a transaction names it, and one that a restore wrote may give it a later first offset. Named
@@ -191,6 +205,14 @@ fn with_later_parts(loader: &Arc<Loader>, walk: &mut Walk, wanted: Wanted, mut a
             return Records { batches: pieces.concat().into(), ..all };
         }
     }
+}
+
+/// Whether `part` names each aborted transaction whose marker is still to come. After an unclean election or a loss, that
+/// marker may not exist, and a consumer would take the producer's later records for aborted.
+fn keeps_promises(aborted: &[Aborted], part: &Entry, index: &PartIndex) -> bool {
+    aborted.iter().filter(|it| it.last_offset >= part.start).all(|promised| {
+        index.aborted.iter().any(|it| (it.producer_id, it.last_offset) == (promised.producer_id, promised.last_offset))
+    })
 }
 
 fn read_part(
@@ -353,6 +375,18 @@ mod tests {
         fetch(&log, Wanted { from: Offset(4), ..ALL }).await.unwrap();
         let records = fetch(&log, ALL).await.unwrap();
         assert_eq!((records.count, records.aborted), (8, vec![from(2)]));
+    }
+
+    #[test]
+    fn no_part_is_joined_that_lacks_a_promised_marker() {
+        let aborted =
+            |id, last| Aborted { producer_id: ProducerId(id), first_offset: Offset(0), last_offset: Offset(last) };
+        let part = Entry::placeholder(Offset(4)..Offset(8), weir_protocol::ids::LeaderEpoch(0), 0);
+        let joins = |promised, named: &[Aborted]| {
+            keeps_promises(&[promised], &part, &PartIndex { chunks: Vec::new(), aborted: named.to_vec() })
+        };
+        assert!(joins(aborted(7, 3), &[]) && joins(aborted(7, 9), &[aborted(7, 9)]));
+        assert!(!joins(aborted(7, 9), &[]) && !joins(aborted(7, 5), &[aborted(7, 4), aborted(8, 5)]));
     }
 
     #[tokio::test]

@@ -19,10 +19,10 @@ use weir_storage::retention_hold::RetentionHold;
 
 use super::decide::{Draft, Expiry};
 use super::loader::Asker;
-use super::{Lag, Lost, Tiering, on_disk, pointer_move};
+use super::{Lag, Tiering, on_disk, pointer_move};
 use crate::config::key;
-use crate::partition::Partition;
-use crate::partition::decide::tier::uploaded;
+use crate::partition::decide::tier::{gap, uploaded};
+use crate::partition::{Partition, PartitionKey};
 
 /// The longest time between two looks at the disks. A full disk and the metrics need them often.
 const MAX_LOCAL_INTERVAL: Duration = Duration::from_secs(10);
@@ -46,11 +46,13 @@ pub(super) async fn delete_segments(tiering: Arc<Tiering>) {
         let _ = timeout(interval, tiering.pointers_moved.notified()).await;
         let partitions = tiering.tiered();
         if !partitions.is_empty() || !tiering.figures.lags.lock().is_empty() {
-            let lost = tiering.lost.lock().clone();
-            let is_proved = tiering.store.is_proved();
-            let Some(lags) = on_disk(move || delete_and_measure(&partitions, &lost, is_proved)).await else { return };
+            let own = tiering.clone();
+            let Some(lags) = on_disk(move || delete_and_measure(&own, &partitions)).await else { return };
             *tiering.figures.lags.lock() = lags;
         }
+        let get = |key: &PartitionKey| tiering.partitions.get(key.0, key.1).filter(|it| it.is_tiered());
+        let is_led = |key: &PartitionKey| get(key).is_some_and(|it| it.check_leadership(LeaderEpoch::NONE).is_ok());
+        tiering.findings.retain(|key| get(key).is_some(), is_led);
         tiering.loader.tidy();
         tiering.upkeep.tidy();
         tiering.manifests_in_use.lock().forget_old(Instant::now());
@@ -58,7 +60,9 @@ pub(super) async fn delete_segments(tiering: Arc<Tiering>) {
     }
 }
 
-fn delete_and_measure(partitions: &[Arc<Partition>], lost: &Lost, is_proved: bool) -> BTreeMap<Arc<str>, Lag> {
+fn delete_and_measure(tiering: &Tiering, partitions: &[Arc<Partition>]) -> BTreeMap<Arc<str>, Lag> {
+    let lost = tiering.lost.lock().clone();
+    let is_proved = tiering.store.is_proved();
     let mut lags = BTreeMap::<_, Lag>::new();
     for partition in partitions {
         let lag = lags.entry(partition.topic().name.clone()).or_default();
@@ -69,15 +73,25 @@ fn delete_and_measure(partitions: &[Arc<Partition>], lost: &Lost, is_proved: boo
         let pointer = partition.pointer();
         partition.follow_committed_start(&log);
         let mut safe = uploaded(pointer.as_ref());
-        if let Some(lost) = lost.get(&partition.key()).into_iter().flatten().find(|it| it.end > log.log_start_offset())
-        {
-            safe = Uploaded { end: safe.end.min(lost.start), end_epoch: LeaderEpoch::NONE, ..safe };
+        let local_start = log.log_start_offset();
+        let pending_start = local_start.max(safe.end);
+        let scrubbed = lost.get(&partition.key()).into_iter().flatten().find(|it| it.end > local_start);
+        let kept = tiering.findings.first_kept(partition.key(), local_start);
+        if let Some(first_lost) = scrubbed.map(|it| it.start).into_iter().chain(kept).min() {
+            safe = Uploaded { end: safe.end.min(first_lost), end_epoch: LeaderEpoch::NONE, ..safe };
         }
         if !is_proved {
             safe = Uploaded { newest_ms: safe.newest_ms, ..Uploaded::NOTHING };
         }
-        if let Err(error) = log.delete_tiered_segments(&safe, now_ms()) {
+        let is_stopped = tiering.gap(partition).is_some() || tiering.may_have_lost_pointer(partition);
+        if !is_stopped && let Err(error) = log.delete_tiered_segments(&safe, now_ms()) {
             tracing::warn!(partition = %partition.topic_partition(), %error, "retention failed");
+        }
+        if !is_stopped && log.log_start_offset() > pending_start {
+            tiering.findings.note_expired(partition.key(), pending_start..log.log_start_offset());
+        } else if !is_stopped && pointer.is_some_and(|pointer| gap(&pointer, local_start).is_some()) {
+            // Uploads wait for the new start, which the controller has not stored yet.
+            tiering.findings.expired.notify_one();
         }
         if partition.check_leadership(LeaderEpoch::NONE).is_ok() {
             let from = first_pending(partition, &log);
@@ -107,11 +121,10 @@ pub(crate) fn usage(partition: &Partition, log: &Log) -> Result<BucketUsage, Rea
 /// Raises the starts of the logs that this broker leads. The sweep deletes the objects below them later.
 pub(super) async fn expire_parts(tiering: Arc<Tiering>) {
     loop {
-        sleep(tiering.retention_interval()).await;
-        let partitions = tiering.tiered();
-        let Some(due) = on_disk(move || partitions.into_iter().filter_map(Due::of).collect::<Vec<_>>()).await else {
-            return;
-        };
+        let _ = timeout(tiering.retention_interval(), tiering.findings.expired.notified()).await;
+        let own = tiering.clone();
+        let due = move || own.tiered().into_iter().filter_map(|it| Due::of(&own, it)).collect::<Vec<_>>();
+        let Some(due) = on_disk(due).await else { return };
         let moves: Vec<_> = due.into_iter().map(|due| due.into_move(&tiering)).collect();
         let moves: Vec<_> = stream::iter(moves).buffer_unordered(PARALLEL_MANIFESTS).collect().await;
         // A move that is refused or lost is found again next time.
@@ -130,16 +143,22 @@ struct Due {
 }
 
 impl Due {
-    fn of(partition: Arc<Partition>) -> Option<Self> {
+    fn of(tiering: &Tiering, partition: Arc<Partition>) -> Option<Self> {
         partition.opened_log()?;
         let (log, leader_epoch) = partition.log_as_leader(LeaderEpoch::NONE).ok()?;
         let (local_start, pointer, config) = (log.log_start_offset(), partition.pointer()?, log.config());
         let (ms, bytes) = if config.cleanup.delete { (config.retention_ms, config.retention_bytes) } else { (-1, -1) };
         let pending_bytes = if bytes < 0 { 0 } else { log.bytes_from(pointer.end.offset).ok()? };
         let expiry = Expiry::new(pointer, ms, bytes, pending_bytes, now_ms());
-        let holds = if expiry.is_due() { log.retention_holds() } else { Vec::new() };
-        let start = if local_start > pointer.end.offset {
-            // Records have expired before their upload, and those in the bucket are older.
+        let gap = gap(&pointer, local_start);
+        let holds = if expiry.is_due() || gap.is_some() { log.retention_holds() } else { Vec::new() };
+        let start = if let Some(gap) = gap {
+            // Only the size proves that the records of the gap have expired. Their age is unknown, so it counts only once
+            // the bucket has none of them.
+            let ms = if tiering.findings.was_searched(partition.key(), local_start) { ms } else { -1 };
+            let in_force = Expiry::new(pointer, ms, bytes, pending_bytes, now_ms()).with_holds(&holds);
+            (tiering.findings.has_expired(partition.key(), &gap) || in_force.takes_all_before(local_start))
+                .then_some(())?;
             Some(PointerStart { offset: local_start, ..expiry.start(None) })
         } else {
             let expiry = expiry.with_holds(&holds);

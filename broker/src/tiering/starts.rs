@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
-use weir_bucket::layout::{Folder, LayoutError};
+use weir_bucket::layout::{Aborted, Folder, LayoutError, Walk};
 use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::Extent;
 use weir_storage::producer_state::{ProducerStateEntry, decode_snapshot};
@@ -16,7 +16,7 @@ use super::download::download;
 use super::loader::Asker;
 use super::store::is_lost;
 use super::{Tiering, on_disk};
-use crate::partition::{Partition, PartitionError, PartitionKey};
+use crate::partition::{Partition, PartitionError, PartitionKey, Start};
 
 /// The most replicas that start at a time, and the most that download.
 const PARALLEL_STARTS: usize = 32;
@@ -67,11 +67,18 @@ async fn try_start(tiering: &Tiering, partition: &Arc<Partition>) -> Result<(), 
         Some((pointer, manifest)) => download(tiering, partition, pointer, manifest).await.map(|()| None)?,
         None => partition.pointer(),
     };
-    let producers = timeout(STORE_PATIENCE, producers(tiering, partition.key(), pointer)).await;
-    let producers = producers.map_err(|_| "the store does not answer".to_owned())??;
+    let key = partition.key();
+    let read = async {
+        let producers = producers(tiering, key, pointer).await?;
+        let has_open = producers.iter().any(|it| it.current_transaction_first_offset().is_some());
+        let is_leader = tiering.node.image().partition(key.0, key.1).is_some_and(|it| it.leader == tiering.node.id());
+        let aborted = if has_open && is_leader { last_aborted(tiering, key, pointer).await? } else { None };
+        Ok::<_, String>(Start { producers, aborted })
+    };
+    let start = timeout(STORE_PATIENCE, read).await.map_err(|_| "the store does not answer".to_owned())??;
     let (partition, workers, image) = (partition.clone(), tiering.workers.clone(), tiering.node.image());
     let started = on_disk(move || {
-        partition.start_from_bucket(pointer.as_ref().map(|pointer| (pointer, producers)))?;
+        partition.start_from_bucket(pointer.as_ref().map(|pointer| (pointer, start)))?;
         partition.refresh_leadership(&image);
         if let Some(workers) = workers.upgrade() {
             workers.tell(|work| work.on_log_open(&partition));
@@ -82,6 +89,26 @@ async fn try_start(tiering: &Tiering, partition: &Arc<Partition>) -> Result<(), 
     started.map_err(|error| error.message.unwrap_or_else(|| error.code.to_string()))?;
     tiering.figures.starts.fetch_add(1, Ordering::Relaxed);
     Ok(())
+}
+
+/// The aborted transactions that the last part names. `None` if that part is lost or a hole, and so tells nothing.
+async fn last_aborted(
+    tiering: &Tiering,
+    key: PartitionKey,
+    pointer: Option<BucketPointer>,
+) -> Result<Option<Vec<Aborted>>, String> {
+    let Some((at, end)) = pointer.and_then(|it| Some((it.end.manifest?, it.end.offset))) else { return Ok(None) };
+    let loader = &tiering.loader;
+    let aborted = loader.until_loaded(|| {
+        let mut walk = Walk::new(loader.manifest(key, at, Asker::TASK)?.entries);
+        let last = loader.next_part(&mut walk, Asker::TASK, |entry| entry.end >= end)?;
+        let last = last.filter(|part| !part.is_hole() && !part.is_flagged());
+        last.map(|part| loader.index(&part, Asker::TASK).map(|index| index.aborted)).transpose()
+    });
+    match aborted.await {
+        Err(error) if is_lost(&error) => Ok(None),
+        found => found.map_err(|error| error.to_string()),
+    }
 }
 
 /// The producers at the end of `pointer`.

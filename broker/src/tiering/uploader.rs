@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ahash::AHashMap;
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use tokio::sync::MutexGuard;
 use tokio::task::JoinHandle;
@@ -15,7 +14,6 @@ use weir_bucket::BucketError;
 use weir_bucket::layout::{Folder, Manifest};
 use weir_controller::decide::PointerChange;
 use weir_coordinator::clock::now_ms;
-use weir_protocol::bucket::Extent;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::troubles::{Severity, Trouble};
@@ -27,8 +25,8 @@ use super::packing::{OBJECT_BYTES, Packed, Packing, Target, pack_manifests};
 use super::store::{is_lost, is_of_object};
 use super::{QUOTA_BURST_MS, Tiering, on_disk, pointer_move};
 use crate::config::{Copying, key};
+use crate::partition::Partition;
 use crate::partition::decide::Throttle;
-use crate::partition::{Partition, PartitionKey};
 
 /// Interval of the look at how much is waiting, and the first delay after a failure.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -68,8 +66,6 @@ pub(crate) enum UploadError {
 
 /// The state between rounds. A round holds its lock.
 pub(crate) struct Uploader {
-    /// The last manifest of each partition, so that it need not be read again.
-    manifests: AHashMap<PartitionKey, (Extent, Manifest)>,
     quota: Throttle,
     last_round: Instant,
     /// The bytes that producers had sent before that round.
@@ -85,14 +81,7 @@ pub(crate) type Paused<'a> = MutexGuard<'a, Uploader>;
 impl Default for Uploader {
     fn default() -> Self {
         let quota = Throttle::new(QUOTA_BURST_MS);
-        Self {
-            manifests: AHashMap::new(),
-            quota,
-            last_round: Instant::now(),
-            produced_bytes: 0,
-            last_full_object: None,
-            failing_since: None,
-        }
+        Self { quota, last_round: Instant::now(), produced_bytes: 0, last_full_object: None, failing_since: None }
     }
 }
 
@@ -142,8 +131,8 @@ impl Uploader {
             return Err(UploadError::Unconfirmed);
         }
         (self.last_round, self.produced_bytes) = (Instant::now(), tiering.produced_bytes());
-        let partitions = tiering.tiered();
-        self.manifests.retain(|key, _| tiering.partitions.get(key.0, key.1).is_some_and(|it| is_led(&it)));
+        let mut partitions = tiering.tiered();
+        partitions.retain(|partition| !tiering.may_have_lost_pointer(partition));
         let found = on_disk(move || partitions.into_iter().filter_map(target).collect::<Vec<_>>());
         let (mut targets, mut outcome) = (found.await.ok_or(UploadError::Ended)?, Ok(()));
         while !targets.is_empty() {
@@ -177,10 +166,7 @@ impl Uploader {
 
     /// Begins the upload of each target at its pointer.
     async fn begin(&mut self, tiering: &Tiering, targets: Vec<Target>) -> Result<Packing, UploadError> {
-        let begun: Vec<_> = targets
-            .into_iter()
-            .map(|target| begin(tiering, self.manifests.get(&target.partition.key()).cloned(), target))
-            .collect();
+        let begun: Vec<_> = targets.into_iter().map(|target| begin(tiering, target)).collect();
         let (mut begun, mut packing) = (stream::iter(begun).buffered(PARALLEL_MANIFESTS), Packing::default());
         while let Some(packed) = begun.next().await {
             match packed {
@@ -267,7 +253,7 @@ impl Uploader {
         for (((Packed { target, draft }, has_more), at), outcome) in uploads.into_iter().zip(outcomes) {
             match outcome {
                 Ok(()) => {
-                    self.manifests.insert(target.partition.key(), (at, draft.manifest));
+                    tiering.findings.note_uploaded(target.partition.key(), at, draft.manifest);
                     committed.unfinished.extend(has_more.then_some(target));
                 }
                 Err(error) if error.code == ErrorCode::RequestTimedOut => committed.outcome = Err(error.to_string()),
@@ -288,10 +274,6 @@ struct Committed {
     /// The partitions with more to upload in this round.
     unfinished: Vec<Target>,
     outcome: Result<(), String>,
-}
-
-fn is_led(partition: &Partition) -> bool {
-    partition.is_tiered() && partition.check_leadership(LeaderEpoch::NONE).is_ok()
 }
 
 /// The share of a partition in a round that begins now, if it has one.
@@ -324,21 +306,26 @@ fn due_end(log: &Log, copying: Copying, from: Offset) -> Option<Offset> {
     Some(by_age.max(by_size))
 }
 
-async fn begin(
-    tiering: &Tiering,
-    known: Option<(Extent, Manifest)>,
-    target: Target,
-) -> Result<Option<Packed>, BucketError> {
+async fn begin(tiering: &Tiering, target: Target) -> Result<Option<Packed>, BucketError> {
     let key = target.partition.key();
     let Some(local_start) = target.partition.opened_log().map(|log| log.log_start_offset()) else { return Ok(None) };
     let pointer = target.partition.pointer();
     let from = Draft::first_offset(pointer.as_ref(), local_start);
-    let manifest = match (Draft::continued(pointer.as_ref(), from), known) {
+    if pointer.is_some_and(|pointer| pointer.end.offset < from) {
+        // Either retention raises the start past the gap, or a repair fills it.
+        return Ok(None);
+    }
+    let continued = Draft::continued(pointer.as_ref(), from);
+    let manifest = match (continued, continued.and_then(|at| tiering.uploaded_manifest(key, at))) {
         (None, _) => Manifest::new(key.0, key.1),
-        (Some(at), Some((known_at, manifest))) if at == known_at => manifest,
-        (Some(at), _) => match tiering.loader.until_loaded(|| tiering.loader.manifest(key, at, Asker::TASK)).await {
+        (Some(_), Some(manifest)) => manifest,
+        (Some(at), None) => match tiering.loader.until_loaded(|| tiering.loader.manifest(key, at, Asker::TASK)).await {
             // It names no record any more.
             Err(error) if is_lost(&error) && pointer.is_some_and(|it| it.is_empty()) => Manifest::new(key.0, key.1),
+            Err(error) if is_lost(&error) => {
+                tiering.findings.suspect(key, from + -1..from);
+                return Err(error);
+            }
             loaded => loaded?,
         },
     };

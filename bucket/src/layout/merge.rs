@@ -24,7 +24,8 @@ impl Part {
         require(is_intact, "a batch fails its CRC")?;
         let part = Self::new(entry.start, content, Vec::new(), entry.newest_ms).ok().filter(|it| it.end == entry.end);
         let part = part.ok_or(LayoutError::Contradictory("the batches of a part do not end with it"))?;
-        Ok(Self { index, first_epoch: entry.first_epoch, max_timestamp: entry.max_timestamp, ..part })
+        let is_flagged = entry.is_flagged() && entry.is_hole();
+        Ok(Self { index, is_flagged, first_epoch: entry.first_epoch, max_timestamp: entry.max_timestamp, ..part })
     }
 
     /// The part without the batches that end at `start` or before it, unless that leaves none.

@@ -14,6 +14,7 @@
 //! | `part` | the index of a part |
 //! | `manifest` | manifests, pages and their entries |
 //! | `hole` | a part for offsets without records |
+//! | `lost` | the entries of lost records |
 //! | `walk` | the search for parts among the pages |
 //! | `splice` | new entries in the place of old ones |
 //! | `merge` | parts that are stored again, alone or merged |
@@ -24,6 +25,7 @@
 
 mod data_object;
 mod hole;
+mod lost;
 mod manifest;
 mod merge;
 mod part;

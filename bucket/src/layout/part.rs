@@ -12,6 +12,7 @@
 
 use bytes::Bytes;
 use weir_protocol::bucket::Extent;
+use weir_protocol::codec::Reader;
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::records::NO_TIMESTAMP;
 use weir_protocol::records::batch::{BatchError, batches};
@@ -58,6 +59,8 @@ pub struct PartIndex {
 pub struct Part {
     pub(super) batches: Bytes,
     pub(super) index: PartIndex,
+    /// Whether it is a hole that no operator has confirmed. A rewrite keeps that.
+    pub(super) is_flagged: bool,
     /// The offset from which it continues its log. The first batch may begin before that, or after it.
     pub start: Offset,
     /// The offset after its last batch.
@@ -92,7 +95,7 @@ impl Part {
         }
         let end = chunks.last().map_or(start, |chunk| chunk.end);
         let (index, first_epoch) = (PartIndex { chunks, aborted }, first_epoch.unwrap_or(LeaderEpoch::NONE));
-        Ok(Self { batches: bytes, index, start, end, first_epoch, last_epoch, max_timestamp })
+        Ok(Self { batches: bytes, index, is_flagged: false, start, end, first_epoch, last_epoch, max_timestamp })
     }
 
     /// Its batches.
@@ -120,13 +123,7 @@ impl PartIndex {
     /// Reads the index of `part` from the bytes of [`Entry::index_extent`].
     pub fn decode(part: &Entry, bytes: &[u8]) -> Result<Self, LayoutError> {
         let mut input = reader(&bytes[bytes.len().saturating_sub(part.index_length as usize)..])?;
-        let chunks: Vec<_> = input.array("chunks", |input| {
-            Ok(Chunk { end: Offset(input.i64()?), length: input.i32()?.cast_unsigned(), newest_ms: input.i64()? })
-        })?;
-        let aborted = input.array("aborted", |input| {
-            let producer_id = ProducerId(input.i64()?);
-            Ok(Aborted { producer_id, first_offset: Offset(input.i64()?), last_offset: Offset(input.i64()?) })
-        })?;
+        let Self { chunks, aborted } = read_index(&mut input)?;
         input.finish()?;
         let length: u64 = chunks.iter().map(|chunk| u64::from(chunk.length)).sum();
         let is_whole = length == u64::from(part.at.length) && chunks.last().is_some_and(|last| last.end == part.end);
@@ -143,4 +140,15 @@ impl PartIndex {
             Some((*chunk, if part.is_read_whole() { part.index_extent() } else { alone }))
         })
     }
+}
+
+pub(super) fn read_index(input: &mut Reader<'_>) -> Result<PartIndex, LayoutError> {
+    let chunks: Vec<_> = input.array("chunks", |input| {
+        Ok(Chunk { end: Offset(input.i64()?), length: input.i32()?.cast_unsigned(), newest_ms: input.i64()? })
+    })?;
+    let aborted = input.array("aborted", |input| {
+        let producer_id = ProducerId(input.i64()?);
+        Ok(Aborted { producer_id, first_offset: Offset(input.i64()?), last_offset: Offset(input.i64()?) })
+    })?;
+    Ok(PartIndex { chunks, aborted })
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod deliveries;
 pub(crate) mod ends;
+pub(crate) mod lost;
 pub(crate) mod moving;
 pub(crate) mod redriving;
 pub(crate) mod survey;

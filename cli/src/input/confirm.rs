@@ -25,10 +25,25 @@ struct Declined;
 
 impl Failure for Declined {}
 
+/// No person could be asked.
+#[derive(Debug, thiserror::Error)]
+#[error("nothing was given up: add --yes to {0}")]
+struct Unconfirmed(String);
+
+impl Failure for Unconfirmed {}
+
 impl Confirmation {
     /// Whether a question would be shown, so that its facts are worth a request.
     pub(crate) fn will_ask(self) -> bool {
         !self.yes && is_typed() && io::stdin().is_terminal() && io::stderr().is_terminal()
+    }
+
+    /// [`Self::ask`] for a loss that only the command has found out: a script needs `--yes` too.
+    pub(crate) fn insist(self, question: &str) -> Result<(), CommandError> {
+        if !self.yes && !self.will_ask() {
+            return Err(Unconfirmed(question.trim_end_matches('?').to_owned()).into());
+        }
+        self.ask(question)
     }
 
     /// Returns once `question`, such as "delete topic orders with 3 partitions?", is answered with yes.

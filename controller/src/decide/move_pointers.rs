@@ -61,7 +61,7 @@ pub enum PointerChange {
 pub struct Upload {
     /// The manifest that the pointer named when the upload began.
     pub previous: Option<Extent>,
-    /// The first offset of the new parts. Beyond the pointer's end, it says that everything before it has expired.
+    /// The first offset of the new parts. It must be the pointer's end: only a trim moves the start past a gap.
     pub from: Offset,
     /// The leader epoch of its record.
     pub from_epoch: LeaderEpoch,
@@ -146,7 +146,9 @@ fn check_leader(image: &MetadataImage, broker: BrokerId, asked: &PointerMove) ->
     } else if (partition.leader, partition.leader_epoch) != (broker, asked.leader_epoch) {
         return Err(ApiError::new(ErrorCode::NotLeaderOrFollower, "The partition has another leader epoch."));
     }
-    if image.is_tiered(&topic.name) { Ok(()) } else { Err(stale("The topic is not tiered.")) }
+    // A restored partition that is not tiered has a pointer until its replicas have downloaded it.
+    let is_restored = matches!(asked.change, PointerChange::Replace { before: Some(_), .. });
+    if image.is_tiered(&topic.name) || is_restored { Ok(()) } else { Err(stale("The topic is not tiered.")) }
 }
 
 fn stale(reason: &str) -> ApiError {
@@ -182,13 +184,13 @@ fn uploaded(
     if !state.accepts(upload.manifest.object.sweep) {
         return Err(stale("The upload took longer than bucket.sweep.interval.ms, so its objects may be gone."));
     }
-    let continues = before.is_none_or(|before| before.end.offset <= upload.from);
+    let continues = before.is_none_or(|before| before.end.offset == upload.from);
     if before.and_then(|before| before.end.manifest) != upload.previous || !continues || upload.end <= upload.from {
         return Err(stale("The pointer has moved since the upload began."));
     }
     let bytes = before.map_or(0, |before| before.end.bytes);
     let start = match before {
-        Some(before) if before.end.offset == upload.from && !before.is_empty() => before.start,
+        Some(before) if !before.is_empty() => before.start,
         _ => PointerStart { offset: upload.from, epoch: upload.from_epoch, bytes, oldest_ms: PointerStart::UNKNOWN_MS },
     };
     let end = PointerEnd {

@@ -86,12 +86,14 @@ fn with_upload(from: i64, end: i64) -> Cluster {
 }
 
 #[test]
-fn uploads_follow_each_other_and_one_after_a_gap_takes_the_start_along() {
+fn uploads_follow_each_other_and_none_moves_the_start_past_a_gap() {
     let mut cluster = with_upload(5, 10);
     assert_eq!(covered(&cluster), (5, 10, 50));
     commit(&mut cluster, upload(Some(10), 10, 30)).unwrap();
     assert_eq!((covered(&cluster), pointer(&cluster).end.manifest), ((5, 30, 250), Some(manifest(0, 30))));
-    commit(&mut cluster, upload(Some(30), 40, 41)).unwrap();
+    assert_eq!(commit(&mut cluster, upload(Some(30), 40, 41)), STALE);
+    ask(&mut cluster, trim(40, 0)).unwrap();
+    commit(&mut cluster, upload(None, 40, 41)).unwrap();
     assert_eq!(covered(&cluster), (40, 41, 10));
 }
 

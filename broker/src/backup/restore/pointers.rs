@@ -3,33 +3,47 @@
 //! | partition | its pointer |
 //! |---|---|
 //! | tiered | the one of the cut, moved past its copies, which are written as ordinary parts |
-//! | compacted | names the copies themselves; each replica downloads them |
+//! | any other with copies | names the copies themselves; each replica downloads them |
 //! | any other | covers nothing, so that the log starts at its former end |
+//!
+//! A missing or corrupt object costs only its own offsets ([`crate::backup::lost`]). Those at the end of a tiered log become
+//! a flagged hole, so that consumers reach the records that are written afterwards.
+//!
+//! The same backup and generation give the same objects, on any node.
 
-use ahash::{AHashMap, AHashSet};
+use std::ops::Range;
+
+use ahash::AHashMap;
 use bytes::{Bytes, BytesMut};
-use futures_util::stream::{self, StreamExt, TryStreamExt};
-use weir_bucket::layout::{Aborted, DataObject, Entry, Folder, Manifest, Part};
+use futures_util::stream::{self, StreamExt};
+use weir_bucket::layout::{Aborted, Entry, Folder, Manifest, Part};
 use weir_bucket::{Bucket, BucketError};
-use weir_controller::decide::PointerChange;
-use weir_controller::image::{Links, MetadataImage};
-use weir_controller::record::{BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd, PointerStart};
+use weir_controller::image::MetadataImage;
+use weir_controller::record::{BucketPointer, BucketPointerRecord, BucketStateRecord};
 use weir_coordinator::TRANSACTION_STATE;
-use weir_protocol::bucket::Extent;
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_protocol::records::patch::{set_base_offset, set_partition_leader_epoch};
-use weir_protocol::records::{EndTransactionMarker, NO_TIMESTAMP, batches};
 use weir_storage::log::producers_after;
 use weir_storage::producer_state::decode_snapshot;
 
-use crate::backup::copies::CopyObject;
-use crate::backup::head::{Copied, Head, HeadName, Saved, Uncommitted};
+use crate::backup::head::{Head, HeadName, Saved};
+use crate::backup::lost::loss::{Cause, Loss, Piece, in_words, losses, named, without};
+use crate::backup::lost::objects::{Access, Objects, unless_lost};
+use crate::backup::lost::output::{Output, covering, pointer_to};
+use crate::backup::lost::restored::{abort_marker, copy_entry, salvage_copies, survey_copies};
+use crate::backup::lost::salvage::{Salvage, batches_within};
+use crate::backup::lost::sources::{Lineage, Sources};
+use crate::backup::lost::survey::{Survey, Surveyed, manifest_of};
+use crate::backup::lost::tail;
 use crate::partition::PartitionKey;
-use crate::tiering::decide::Draft;
-use crate::tiering::{OBJECT_BYTES, new_object_id, pack_manifests};
 
 /// The most requests at a time. None reads more than a copy.
 const PARALLEL_READS: usize = 32;
+
+/// The objects of this many last entries of a manifest are probed. The leader checks the others once it runs.
+const PROBED_ENTRIES: usize = 16;
+
+/// The last part of a log is read if it is no larger than this.
+const MAX_READ_PART_BYTES: u32 = 1 << 20;
 
 /// A restore skips this many sweep numbers, so that its first sweep finds what the former cluster wrote after the backup.
 const SWEEP_MARGIN: u32 = 1_000;
@@ -37,42 +51,45 @@ const SWEEP_MARGIN: u32 = 1_000;
 /// A partition whose end is unknown starts at a multiple of this, above every offset that a group may have.
 const UNKNOWN_END: i64 = 1 << 40;
 
+type Pointers = Result<Vec<(PartitionKey, BucketPointer)>, BucketError>;
+
 /// The image of a backup, with a pointer for each partition that had records. `state` is that of the restored cluster.
 pub(super) async fn with_pointers(
     bucket: &Bucket,
     cluster_id: &str,
     name: HeadName,
-    Head { mut image, partitions }: Head,
+    head: Head,
     state: BucketStateRecord,
 ) -> Result<MetadataImage, BucketError> {
+    let mut image = head.image;
     let former = image.bucket().state();
     let own = BucketStateRecord { sweep: former.sweep.saturating_add(SWEEP_MARGIN), ..former };
-    let writer = Writer { bucket, cluster_id, name, state: own, links: image.links().clone() };
-    writer.check_objects(&partitions).await?;
+    let objects = Objects::new(Access::Bucket(bucket), cluster_id);
 
     let mut pointers = AHashMap::new();
+    let unknown = Offset(UNKNOWN_END.saturating_mul(state.ordinal().into()));
     for topic in image.topics().filter(|topic| *topic.name != *TRANSACTION_STATE.name) {
-        let unknown = starting_at(None, Offset(UNKNOWN_END.saturating_mul(state.ordinal().into())));
-        pointers.extend(topic.partitions().map(|(index, _)| ((topic.id, index), unknown)));
+        pointers.extend(topic.partitions().map(|(index, _)| ((topic.id, index), covering(unknown, unknown, None))));
     }
-    let (copied, others): (Vec<_>, Vec<_>) = partitions.iter().partition(|saved| !saved.copies.is_empty());
-    pointers.extend(others.iter().map(|saved| (saved.key(), starting_at(saved.pointer, saved.end))));
     let is_tiered = |saved: &&Saved| image.topic(saved.topic_id).is_some_and(|topic| image.is_tiered(&topic.name));
-    let (tiered, compacted): (Vec<_>, Vec<_>) = copied.into_iter().partition(is_tiered);
+    let (tiered, others): (Vec<_>, Vec<_>) = head.partitions.iter().partition(is_tiered);
+    let output = Output::new(&objects, own.sweep, state.generation ^ name.cut_ms.cast_unsigned());
+    let mut writer = Writer::new(&objects, output, name, &head.partitions, Some(&image));
     pointers.extend(writer.tiered(&tiered).await?);
-    pointers.extend(writer.compacted(&compacted).await?);
+    pointers.extend(writer.downloaded(&others).await?);
+    drop(writer);
 
     let pointers = pointers.into_iter().filter(|(_, pointer)| pointer.end.offset > Offset(0));
     let records =
         pointers.map(|((topic_id, partition), it)| BucketPointerRecord { topic_id, partition, pointer: Some(it) });
     for record in records.map(Into::into).chain([own.into()]) {
-        image.apply(&record).map_err(|error| writer.damaged(error))?;
+        image.apply(&record).map_err(|error| objects.damaged_head(name, error))?;
     }
     Ok(image)
 }
 
-/// The pointers of some partitions of one topic, for a restore in a running cluster. `state` is that cluster's. Open
-/// transactions are aborted, also in the copy of a link.
+/// The pointers of one topic's partitions in a backup, for a running cluster with this `state`. Open transactions are
+/// aborted, also in the copy of a link.
 pub(in crate::backup) async fn of_topic(
     bucket: &Bucket,
     cluster_id: &str,
@@ -81,214 +98,303 @@ pub(in crate::backup) async fn of_topic(
     partitions: &[Saved],
     is_tiered: bool,
 ) -> Pointers {
-    let writer = Writer { bucket, cluster_id, name, state, links: Links::default() };
-    let (copied, others): (Vec<_>, Vec<_>) = partitions.iter().partition(|saved| !saved.copies.is_empty());
-    let mut pointers = if is_tiered { writer.tiered(&copied).await? } else { writer.compacted(&copied).await? };
-    pointers.extend(others.iter().map(|saved| (saved.key(), starting_at(saved.pointer, saved.end))));
-    Ok(pointers)
+    let objects = Objects::new(Access::Bucket(bucket), cluster_id);
+    let output = Output::new(&objects, state.sweep, crate::tiering::new_object_id(state.sweep).random);
+    let mut writer = Writer::new(&objects, output, name, partitions, None);
+    let partitions: Vec<_> = partitions.iter().collect();
+    if is_tiered { writer.tiered(&partitions).await } else { writer.downloaded(&partitions).await }
 }
 
-/// The pointer of a log that has no record on disk below `end`.
-fn starting_at(pointer: Option<BucketPointer>, end: Offset) -> BucketPointer {
-    pointer.filter(|pointer| pointer.end.offset >= end).unwrap_or_else(|| covering(end, end, None))
+/// The offsets between the pointer and the copies of a tiered partition, unless its topic keeps them out of the bucket.
+pub(in crate::backup) fn gap_of(image: &MetadataImage, saved: &Saved, cut_ms: i64) -> Option<Loss> {
+    let configs = image.topic_configs(&image.topic(saved.topic_id)?.name);
+    let is = |key: &str, value: &str| {
+        configs.and_then(|set| set.get(key)).is_some_and(|it| it.trim().eq_ignore_ascii_case(value))
+    };
+    let is_kept_out = is("remote.log.copy.disable", "true") || is("backup.enable", "false");
+    gap(saved, cut_ms).filter(|_| !is_kept_out)
 }
 
-fn covering(start: Offset, end: Offset, manifest: Option<Extent>) -> BucketPointer {
-    let epoch = LeaderEpoch::NONE;
-    BucketPointer {
-        start: PointerStart { offset: start, epoch, bytes: 0, oldest_ms: PointerStart::UNKNOWN_MS },
-        end: PointerEnd { offset: end, epoch, bytes: 0, newest_ms: i64::MIN, manifest },
-    }
+fn gap(saved: &Saved, cut_ms: i64) -> Option<Loss> {
+    let end = saved.pointer?.end;
+    let offsets = end.offset..saved.start;
+    (!offsets.is_empty()).then_some(Loss {
+        offsets,
+        cause: Cause::Gap,
+        entry: None,
+        epoch: end.epoch,
+        newest_ms: cut_ms,
+    })
 }
 
 /// Writes the objects that the pointers need.
 struct Writer<'a> {
-    bucket: &'a Bucket,
-    cluster_id: &'a str,
+    objects: &'a Objects<'a>,
+    sources: Sources<'a>,
+    output: Output<'a>,
     name: HeadName,
-    state: BucketStateRecord,
-    links: Links,
+    /// The metadata of the backup, if the whole cluster is restored.
+    image: Option<&'a MetadataImage>,
 }
 
-type Pointers = Result<Vec<(PartitionKey, BucketPointer)>, BucketError>;
+/// A tiered log that gets a new manifest.
+struct Rebuilt {
+    manifest: Manifest,
+    /// The leader epoch of its last record.
+    epoch: LeaderEpoch,
+    found: Vec<Loss>,
+    lost: Vec<Loss>,
+}
 
-impl Writer<'_> {
-    fn damaged(&self, reason: impl ToString) -> BucketError {
-        BucketError::Damaged { name: self.name.path(self.cluster_id), reason: reason.to_string() }
+/// The markers that end the transactions which are open after a partition's copies.
+#[derive(Default)]
+struct Closing {
+    markers: Bytes,
+    closed: Vec<Aborted>,
+}
+
+impl<'a> Writer<'a> {
+    fn new(
+        objects: &'a Objects<'a>,
+        output: Output<'a>,
+        name: HeadName,
+        partitions: &[Saved],
+        image: Option<&'a MetadataImage>,
+    ) -> Self {
+        let sources = Sources::new(objects, Lineage::UpTo(name), partitions.iter().map(Saved::key).collect());
+        Self { objects, sources, output, name, image }
     }
 
-    async fn get(&self, folder: Folder, at: Extent) -> Result<Bytes, BucketError> {
-        self.bucket.get_range(&folder.name(self.cluster_id, at.object), at.range()).await
+    async fn tiered(&mut self, partitions: &[&Saved]) -> Pointers {
+        let objects = self.objects;
+        let surveys: Vec<_> = partitions.iter().map(|saved| survey(objects, saved)).collect();
+        let surveys: Vec<_> = stream::iter(surveys).buffered(PARALLEL_READS).collect().await;
+        let copies = partitions.iter().flat_map(|saved| &saved.copies);
+        let copies: Vec<_> = copies.map(|copy| objects.get(Folder::Copies, copy.at)).collect();
+        let mut copies = stream::iter(copies).buffered(PARALLEL_READS);
+
+        let mut pointers = Vec::new();
+        let mut rebuilt = Vec::new();
+        for (saved, surveyed) in partitions.iter().zip(surveys) {
+            let (surveyed, mut aborted) = surveyed?;
+            let before = saved.pointer.unwrap_or_else(|| covering(saved.start, saved.start, None));
+            let gap = self.image.map_or_else(
+                || gap(saved, self.name.cut_ms).filter(|_| !saved.copies.is_empty()),
+                |image| gap_of(image, saved, self.name.cut_ms),
+            );
+            let is_sound = !surveyed.is_changed && gap.is_none() && losses(&surveyed.pieces).is_empty();
+            if is_sound && saved.copies.is_empty() && (before.end.offset >= saved.end || before.is_empty()) {
+                let is_whole = before.end.offset >= saved.end;
+                pointers.push((saved.key(), if is_whole { before } else { covering(saved.end, saved.end, None) }));
+                continue;
+            }
+            let mut log = self.uploaded(saved, &before, surveyed, gap).await?;
+            let closing = self.closing(saved);
+            aborted.extend(&closing.closed);
+            let mut end = log.end().unwrap_or(before.end.offset);
+            if end < saved.start {
+                self.add_hole(&mut log, end..saved.start).await?;
+                end = saved.start;
+            }
+            for copy in &saved.copies {
+                let offsets = end..copy.end;
+                match unless_lost(copies.next().await.expect("a read for each copy"))? {
+                    Ok(batches) => {
+                        let aborted = tail::aborted_in(copy, &batches, &aborted);
+                        self.add_part(&mut log, batches_within(&batches, &offsets), offsets, aborted).await?;
+                    }
+                    Err(error) => {
+                        let cause = Cause::Batches(error);
+                        let loss = Loss { offsets, cause, entry: None, epoch: log.epoch, newest_ms: self.name.cut_ms };
+                        self.add_lost(&mut log, saved, vec![Piece::Lost(loss)], &closing.closed).await?;
+                        log.epoch = copy.last_epoch;
+                    }
+                }
+                end = copy.end;
+            }
+            if let Some(last) = closing.closed.last() {
+                self.add_part(&mut log, closing.markers, end..last.last_offset + 1, closing.closed.clone()).await?;
+            } else if saved.copies.is_empty() && end < saved.end {
+                self.add_hole(&mut log, end..saved.end).await?;
+            }
+            self.tell(saved, before.start.offset, &log.found, &log.lost);
+            self.output.add_pages(&mut log.manifest);
+            rebuilt.push((saved.key(), before, log));
+        }
+        let places = self.output.finish(rebuilt.iter().map(|(_, _, log)| log.manifest.encode()).collect()).await?;
+        for ((key, before, log), at) in rebuilt.iter().zip(places) {
+            pointers.push((*key, pointer_to(before, &log.manifest, at, log.epoch)));
+        }
+        Ok(pointers)
     }
 
-    /// Fails if a copy or a manifest is missing, while an older backup can still be chosen.
-    async fn check_objects(&self, partitions: &[Saved]) -> Result<(), BucketError> {
-        let copies = partitions.iter().flat_map(|saved| &saved.copies).map(|copy| copy.at.object);
-        let manifests = partitions.iter().filter_map(|saved| Some(saved.pointer?.end.manifest?.object));
-        let needed: [(_, AHashSet<_>); 2] =
-            [(Folder::Copies, copies.collect()), (Folder::Manifests, manifests.collect())];
-        for (folder, objects) in needed {
-            let listed = self.bucket.list(&folder.path(self.cluster_id)).await?;
-            let listed: AHashSet<_> = listed.into_iter().map(|object| object.name).collect();
-            let mut names = objects.into_iter().map(|object| folder.name(self.cluster_id, object));
-            if let Some(name) = names.find(|name| !listed.contains(name)) {
-                return Err(BucketError::Missing { name });
+    /// Begins a log with what its pointer covers, and with the records of a gap after it.
+    async fn uploaded(
+        &mut self,
+        saved: &Saved,
+        pointer: &BucketPointer,
+        Surveyed { mut pieces, producers, .. }: Surveyed,
+        gap: Option<Loss>,
+    ) -> Result<Rebuilt, BucketError> {
+        let manifest = Manifest { producers, ..Manifest::new(saved.topic_id, saved.partition) };
+        let mut log = Rebuilt { manifest, epoch: pointer.end.epoch, found: Vec::new(), lost: Vec::new() };
+        pieces.extend(gap.map(Piece::Lost));
+        if pieces.iter().any(|piece| piece.loss().is_some()) {
+            self.add_lost(&mut log, saved, pieces, &[]).await?;
+        } else {
+            log.manifest.entries.extend(pieces.iter().map(Piece::to_entry));
+        }
+        Ok(log)
+    }
+
+    /// Adds pieces with losses, after a search for their records.
+    async fn add_lost(
+        &mut self,
+        log: &mut Rebuilt,
+        saved: &Saved,
+        pieces: Vec<Piece>,
+        closed: &[Aborted],
+    ) -> Result<(), BucketError> {
+        let key = saved.key();
+        log.found.extend(losses(&pieces));
+        let is_end_lost = pieces.last().is_some_and(|last| last.loss().is_some());
+        let partition = self.image.and_then(|image| image.partition(key.0, key.1));
+        let last_epoch = saved.copies.last().map(|last| last.last_epoch).max(saved.pointer.map(|it| it.end.epoch));
+        let leader_epoch = partition.map(|it| it.leader_epoch).or(last_epoch).unwrap_or(LeaderEpoch::NONE);
+        let mut salvage = Salvage {
+            sources: &mut self.sources,
+            output: &mut self.output,
+            key,
+            leader_epoch,
+            log: None,
+            is_sweep_held: self.image.is_some(),
+            closed,
+        };
+        let pieces = salvage.run(pieces).await?;
+        log.lost.extend(losses(&pieces));
+        let sound_end = pieces.iter().rposition(|piece| piece.loss().is_none()).map_or(0, |last| last + 1);
+        log.manifest.entries.extend(pieces[..sound_end].iter().map(Piece::to_entry));
+        for loss in losses(&pieces[sound_end..]) {
+            log.epoch = log.epoch.max(loss.epoch);
+            let hole = Part::hole(loss.offsets.start, loss.offsets.end, log.epoch, loss.newest_ms);
+            log.manifest.entries.push(self.output.add(key, hole).await?.flagged());
+        }
+        let is_whole = sound_end == pieces.len() && log.end() == saved.pointer.map(|pointer| pointer.end.offset);
+        if is_end_lost && !is_whole {
+            // The markers of the transactions that these producers have open may be among the lost records.
+            log.manifest.producers = Bytes::new();
+            if let Some(Piece::Sound(last)) = pieces.last() {
+                log.epoch = log.epoch.max(unless_lost(self.objects.last_epoch(*last).await)?.unwrap_or(log.epoch));
             }
         }
         Ok(())
     }
 
-    async fn tiered(&self, partitions: &[&Saved]) -> Pointers {
-        let drafts: Vec<_> = partitions.iter().map(|saved| self.draft(saved)).collect();
-        let drafts = stream::iter(drafts).buffered(PARALLEL_READS);
-        let mut drafts: Vec<Draft> = drafts.try_collect().await?;
-        let copies = partitions.iter().flat_map(|saved| &saved.copies);
-        let copies: Vec<_> = copies.map(|copy| self.get(Folder::Copies, copy.at)).collect();
-        let mut copies = stream::iter(copies).buffered(PARALLEL_READS);
-        let mut object = DataObject::new(new_object_id(self.state.sweep));
-        for (saved, draft) in partitions.iter().zip(&mut drafts) {
-            let (markers, closed) = self.abort_markers(saved)?;
-            let marked = saved.copies.iter().flat_map(|copy| &copy.transactions).filter(|it| it.marker != Offset::NONE);
-            let aborted: Vec<_> = marked.copied().chain(closed).collect();
-            for copy in &saved.copies {
-                let batches = copies.next().await.expect("a read for each copy")?;
-                self.add_part(&mut object, draft, batches, copy.end, &aborted)?;
-                if object.size() >= OBJECT_BYTES {
-                    let full = std::mem::replace(&mut object, DataObject::new(new_object_id(self.state.sweep)));
-                    self.put_data(full).await?;
-                }
-            }
-            if !markers.is_empty() {
-                self.add_part(&mut object, draft, markers, Offset(i64::MAX), &aborted)?;
-            }
-        }
-        if !object.is_empty() {
-            self.put_data(object).await?;
-        }
-        let places = self.put_manifests(drafts.iter().map(|draft| &draft.manifest)).await?;
-        let moved = partitions.iter().zip(drafts).zip(places).map(|((saved, draft), at)| {
-            let pointer = PointerChange::Upload(draft.commit(at)).apply(saved.pointer.as_ref(), self.state);
-            Ok((saved.key(), pointer.map_err(|error| self.damaged(error))?))
-        });
-        moved.collect()
+    /// Adds the offsets that a topic has kept out of the bucket.
+    async fn add_hole(&mut self, log: &mut Rebuilt, offsets: Range<Offset>) -> Result<(), BucketError> {
+        log.manifest.producers = Bytes::new();
+        self.output.append(&mut log.manifest, Part::hole(offsets.start, offsets.end, log.epoch, self.name.cut_ms)).await
     }
 
-    async fn draft(&self, saved: &Saved) -> Result<Draft, BucketError> {
-        let (topic_id, partition) = saved.key();
-        let manifest = match Draft::continued(saved.pointer.as_ref(), saved.start) {
-            Some(at) => Manifest::decode(&self.get(Folder::Manifests, at).await?, topic_id, partition)
-                .map_err(|error| error.in_object(Folder::Manifests.name(self.cluster_id, at.object)))?,
-            None => Manifest::new(topic_id, partition),
-        };
-        if manifest.entries.last().is_some_and(|last| last.end != saved.start) {
-            return Err(self.damaged("a manifest does not end at its pointer"));
-        }
-        Ok(Draft::new(saved.pointer.as_ref(), saved.start, manifest))
-    }
-
-    /// Adds the batches that continue a draft. They end at `upper` or before it.
-    fn add_part(
-        &self,
-        object: &mut DataObject,
-        draft: &mut Draft,
-        bytes: Bytes,
-        upper: Offset,
-        aborted: &[Uncommitted],
+    /// Adds the batches with these offsets.
+    async fn add_part(
+        &mut self,
+        log: &mut Rebuilt,
+        batches: Bytes,
+        offsets: Range<Offset>,
+        aborted: Vec<Aborted>,
     ) -> Result<(), BucketError> {
-        let from = draft.end();
-        let uploaded = batches(&bytes).map_while(Result::ok).take_while(|(it, _)| it.next_offset() <= from.get());
-        let bytes = bytes.slice(uploaded.map(|(_, batch)| batch.len()).sum::<usize>()..);
-        let before = &draft.manifest.producers;
+        let before = &log.manifest.producers;
         let before =
             if before.is_empty() { Vec::new() } else { decode_snapshot(before).map_err(|it| self.damaged(it))? };
-        let origin = self.links.of_topic(draft.manifest.topic_id);
+        let origin = self.image.and_then(|image| image.links().of_topic(log.manifest.topic_id));
         let first_own_epoch = origin.map_or(LeaderEpoch::NONE, |origin| origin.first_own_epoch);
-        draft.manifest.producers =
-            producers_after(before, &bytes, first_own_epoch, |_| true).map_err(|error| self.damaged(error))?;
-        let overlapping = aborted.iter().filter(|it| it.first_offset < upper && it.marker >= from);
-        let overlapping = overlapping.map(|it| Aborted {
-            producer_id: it.producer_id,
-            first_offset: it.first_offset,
-            last_offset: it.marker,
-        });
-        let part =
-            Part::new(from, bytes, overlapping.collect(), self.name.cut_ms).map_err(|error| self.damaged(error))?;
-        if part.end <= from {
+        log.manifest.producers =
+            producers_after(before, &batches, first_own_epoch, |_| true).map_err(|error| self.damaged(error))?;
+        let aborted = tail::overlapping(&aborted, offsets.start, offsets.end);
+        let part = Part::new(offsets.start, batches, aborted, self.name.cut_ms).map_err(|error| self.damaged(error))?;
+        if offsets.is_empty() || part.end != offsets.end {
             return Err(self.damaged("a copy does not continue its log"));
         }
-        draft.note(&part);
-        object.append(&mut draft.manifest, part);
-        Ok(())
+        log.epoch = part.last_epoch;
+        self.output.append(&mut log.manifest, part).await
     }
 
-    async fn compacted(&self, partitions: &[&Saved]) -> Pointers {
-        let (mut object, mut manifests) = (CopyObject::new(self.name.number), Vec::new());
-        for saved in partitions {
-            let mut entries: Vec<_> = saved.copies.iter().map(entry).collect();
-            let (markers, closed) = self.abort_markers(saved)?;
-            if let Some((last, marker)) = entries.last().copied().zip(closed.last().map(|it| it.marker)) {
-                let at = object.add(markers);
-                entries.push(Entry { start: last.end, end: marker + 1, bytes: at.length.into(), at, ..last });
+    /// The pointers of partitions that are not tiered.
+    async fn downloaded(&mut self, partitions: &[&Saved]) -> Pointers {
+        let (copied, empty): (Vec<&Saved>, Vec<&Saved>) = partitions.iter().partition(|saved| !saved.copies.is_empty());
+        let mut pointers: Vec<_> = empty.iter().map(|it| (it.key(), covering(it.end, it.end, None))).collect();
+        let mut manifests = Vec::new();
+        for saved in &copied {
+            let copies = saved.copies.iter().map(|copy| copy_entry(copy.start..copy.end, copy.at)).collect();
+            let pieces = survey_copies(self.objects, copies, &[]).await?;
+            let found = losses(&pieces);
+            let pieces = salvage_copies(&mut self.sources, saved.key(), pieces).await?;
+            self.tell(saved, saved.start, &found, &losses(&pieces));
+            // A lost copy keeps its entry, so the partition waits until the object is back or its offsets are skipped.
+            let mut entries: Vec<Entry> = pieces.iter().map(Piece::to_entry).collect();
+            let Closing { markers, closed } = self.closing(saved);
+            if let Some((start, last)) = entries.last().map(|last| last.end).zip(closed.last()) {
+                let at = self.output.add_copies(self.name.number, markers).await?;
+                entries.push(copy_entry(start..last.last_offset + 1, at));
             }
             manifests.push(Manifest { entries, ..Manifest::new(saved.topic_id, saved.partition) });
         }
-        if !object.pieces.is_empty() {
-            self.bucket.put(&Folder::Copies.name(self.cluster_id, object.id), object.pieces).await?;
-        }
-        let places = self.put_manifests(manifests.iter()).await?;
-        let pointers = partitions.iter().zip(manifests).zip(places).map(|((saved, manifest), at)| {
+        let places = self.output.finish(manifests.iter().map(Manifest::encode).collect()).await?;
+        for ((saved, manifest), at) in copied.iter().zip(manifests).zip(places) {
             let end = manifest.entries.last().map_or(saved.end, |last| last.end);
-            (saved.key(), covering(saved.start, end, Some(at)))
-        });
-        Ok(pointers.collect())
+            pointers.push((saved.key(), covering(saved.start, end, Some(at))));
+        }
+        Ok(pointers)
     }
 
-    /// The batches that abort the transactions that are open after a partition's copies, and these transactions.
-    fn abort_markers(&self, saved: &Saved) -> Result<(Bytes, Vec<Uncommitted>), BucketError> {
-        let (mut markers, mut closed) = (BytesMut::new(), Vec::new());
+    fn closing(&self, saved: &Saved) -> Closing {
         // The link of a copy fetches the source's own markers.
-        let is_copy = self.links.of_topic(saved.topic_id).is_some_and(|origin| !origin.is_promoted());
-        let Some(last) = saved.copies.last().filter(|_| !is_copy) else { return Ok((Bytes::new(), closed)) };
+        let origin = self.image.and_then(|image| image.links().of_topic(saved.topic_id));
+        let is_copy = origin.is_some_and(|origin| !origin.is_promoted());
+        let Some(last) = saved.copies.last().filter(|_| !is_copy) else { return Closing::default() };
+        let mut markers = BytesMut::new();
+        let mut closed = Vec::new();
         for (open, offset) in last.open().zip(last.end.get()..) {
-            // The higher epoch keeps a producer that still runs from going on with its transaction.
-            let (producer_id, epoch) = (open.producer_id.get(), open.producer_epoch.get().saturating_add(1));
-            let marker = EndTransactionMarker { committed: false, coordinator_epoch: 0 };
-            let mut batch =
-                marker.to_batch(producer_id, epoch, self.name.cut_ms).map_err(|error| self.damaged(error))?;
-            set_base_offset(&mut batch, offset);
-            set_partition_leader_epoch(&mut batch, last.last_epoch.get());
-            markers.extend_from_slice(&batch);
-            closed.push(Uncommitted { marker: Offset(offset), ..open });
+            let last_offset = Offset(offset);
+            markers.extend_from_slice(&abort_marker(&open, last_offset, last.last_epoch, self.name.cut_ms));
+            closed.push(Aborted { producer_id: open.producer_id, first_offset: open.first_offset, last_offset });
         }
-        Ok((markers.freeze(), closed))
+        Closing { markers: markers.freeze(), closed }
     }
 
-    async fn put_data(&self, object: DataObject) -> Result<(), BucketError> {
-        self.bucket.put(&Folder::Data.name(self.cluster_id, object.id()), object.finish()).await
+    /// Logs the losses that were `found` in a partition, of which some are still `lost`.
+    fn tell(&self, saved: &Saved, start: Offset, found: &[Loss], lost: &[Loss]) {
+        let topic = self.image.and_then(|image| image.topic(saved.topic_id));
+        let topic = topic.map_or_else(|| saved.topic_id.to_string(), |topic| topic.name.to_string());
+        for offsets in named(&topic, saved.partition, start, &without(found, lost)) {
+            tracing::warn!("the backup is damaged, and these records were found elsewhere: {}", in_words(&offsets));
+        }
+        for offsets in named(&topic, saved.partition, start, lost) {
+            tracing::error!("RECORDS ARE MISSING FROM THE BACKUP: {}; see `weir health`", in_words(&offsets));
+        }
     }
 
-    async fn put_manifests(&self, manifests: impl Iterator<Item = &Manifest>) -> Result<Vec<Extent>, BucketError> {
-        let (objects, places) = pack_manifests(self.state.sweep, manifests.map(Manifest::encode));
-        for (object, content) in objects {
-            self.bucket.put(&Folder::Manifests.name(self.cluster_id, object), content).await?;
-        }
-        Ok(places)
+    fn damaged(&self, reason: impl ToString) -> BucketError {
+        self.objects.damaged_head(self.name, reason)
     }
 }
 
-/// The entry by which a replica finds a copy. It needs only the offsets and the place.
-fn entry(copy: &Copied) -> Entry {
-    let Copied { start, end, at, .. } = *copy;
-    let (first_epoch, bytes) = (LeaderEpoch::NONE, at.length.into());
-    Entry {
-        level: 0,
-        start,
-        end,
-        first_epoch,
-        max_timestamp: NO_TIMESTAMP,
-        newest_ms: NO_TIMESTAMP,
-        bytes,
-        at,
-        index_length: 0,
+impl Rebuilt {
+    fn end(&self) -> Option<Offset> {
+        self.manifest.entries.last().map(|last| last.end)
     }
+}
+
+/// Checks the newest objects of a tiered partition, and finds the aborted transactions that span its copies.
+async fn survey(objects: &Objects<'_>, saved: &Saved) -> Result<(Surveyed, Vec<Aborted>), BucketError> {
+    let aborted = tail::aborted_across(objects, &saved.copies).await?;
+    let Some(pointer) = &saved.pointer else { return Ok((Surveyed::default(), aborted)) };
+    let manifest = manifest_of(objects, saved.key(), pointer).await?;
+    let entries = manifest.as_ref().map_or(&[][..], |manifest| &manifest.entries[..]);
+    let probes_after = entries.iter().rev().nth(PROBED_ENTRIES).map_or(Offset::NONE, |entry| entry.end);
+    let last = entries.last().filter(|last| last.level == 0 && last.at.length <= MAX_READ_PART_BYTES);
+    let reads = Vec::from_iter(last.map(|last| last.start..last.end));
+    let survey = Survey { probes_after, reads: &reads, ..Survey::of(objects, pointer) };
+    Ok((survey.run(pointer, manifest).await?, aborted))
 }

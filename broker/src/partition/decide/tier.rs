@@ -22,10 +22,10 @@ pub fn uploaded(pointer: Option<&BucketPointer>) -> Uploaded {
     }
 }
 
-/// The first offset of the whole log, whose part on disk starts at `local_start`. If records between the bucket and the
-/// disk have expired without an upload, everything before them has expired too.
-pub fn log_start(pointer: &BucketPointer, local_start: Offset) -> Offset {
-    if pointer.end.offset < local_start { local_start } else { pointer.start.offset }
+/// The offsets that are neither in the bucket nor on a disk that starts at `local_start`. They never move the log start by
+/// themselves: the pointer may be one that the metadata have gone back to.
+pub fn gap(pointer: &BucketPointer, local_start: Offset) -> Option<Range<Offset>> {
+    (pointer.end.offset < local_start).then_some(pointer.end.offset..local_start)
 }
 
 /// Whether a follower with the offsets `on_disk` starts after the uploaded records instead of copying them. One that has
@@ -81,8 +81,8 @@ mod tests {
     };
 
     #[test]
-    fn the_log_starts_in_the_bucket_unless_records_after_it_have_expired() {
-        assert_eq!([0, 30, 50, 51].map(|local| log_start(&POINTER, Offset(local)).get()), [10, 10, 10, 51]);
+    fn only_a_disk_that_starts_after_the_pointers_end_leaves_a_gap() {
+        assert_eq!([0, 50, 51].map(|local| gap(&POINTER, Offset(local))), [None, None, Some(Offset(50)..Offset(51))]);
     }
 
     #[test]

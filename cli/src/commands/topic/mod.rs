@@ -10,6 +10,7 @@ mod list;
 mod offsets;
 mod redrive;
 mod restore;
+mod skip_lost;
 mod tiering;
 mod trim;
 
@@ -51,6 +52,8 @@ enum Action {
     Clean(clean::Arguments),
     /// Delete the records before a point in the log, whatever the topic's retention.
     Trim(trim::Arguments),
+    /// Give up the offsets whose objects in the bucket are lost, so that consumers pass them.
+    SkipLost(skip_lost::Arguments),
     /// Send the dead letters of a delivery, Spring or Kafka Connect back to the topic that they came from.
     Redrive(redrive::Arguments),
     /// Delete topics and everything in them.
@@ -77,6 +80,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Offsets(offsets) => offsets::run(&admin, &offsets, format).await,
         Action::Clean(clean) => clean::run(&admin, &clean, format).await,
         Action::Redrive(redrive) => redrive::run(&admin, &redrive, format).await,
+        Action::SkipLost(skip) => skip_lost::run(&admin, &skip, format).await,
         Action::Trim(trim) => trim::run(&admin, &trim, format).await,
         Action::Restore(restore) => restore::run(&admin, restore, format).await,
         Action::Delete(delete) => delete::run(&admin, &delete, format).await,

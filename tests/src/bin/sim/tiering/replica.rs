@@ -94,7 +94,7 @@ impl Replica {
     /// The first offset of the whole log.
     pub(super) fn log_start(&self) -> Offset {
         let local_start = self.log.log_start_offset();
-        self.pointer.map_or(local_start, |pointer| tier::log_start(&pointer, local_start))
+        self.pointer.map_or(local_start, |pointer| pointer.start.offset)
     }
 
     /// The epoch in which it leads, as far as it knows.

@@ -1,6 +1,6 @@
 //! Retention on a replica's disk, and the shell around [`Expiry`] for the bucket.
 
-use weir_broker::partition::decide::tier::uploaded;
+use weir_broker::partition::decide::tier::{gap, uploaded};
 use weir_broker::tiering::decide::Expiry;
 use weir_bucket::layout::Walk;
 use weir_controller::decide::{PointerChange, PointerMove};
@@ -46,7 +46,8 @@ pub(super) fn expire_parts(replica: &Replica, store: &Store, now_ms: i64) -> Opt
         log.bytes_from(pointer.end.offset).expect("the disk answers")
     };
     let expiry = Expiry::new(pointer, retention_ms, retention_bytes, pending_bytes, now_ms);
-    let start = if log.log_start_offset() > pointer.end.offset {
+    let start = if gap(&pointer, log.log_start_offset()).is_some() {
+        // These metadata never go back in time, so retention has made every gap.
         PointerStart { offset: log.log_start_offset(), ..expiry.start(None) }
     } else if !expiry.is_due() {
         return None;

@@ -84,6 +84,10 @@ impl Upload {
         let (topic, pointer) = (replica.topic, replica.pointer.as_ref());
         let leader_epoch = replica.leads_in().filter(|_| replica.is_tiered())?;
         let from = Draft::first_offset(pointer, replica.log.log_start_offset());
+        if pointer.is_some_and(|pointer| pointer.end.offset < from) {
+            // The upload waits until retention has raised the start past the gap.
+            return None;
+        }
         let manifest = match Draft::continued(pointer, from) {
             // The manifest of an old pointer may have been swept.
             Some(at) => store.manifest(topic, at).ok()?,

@@ -1,0 +1,32 @@
+//! Weir's own API by which `weir backup verify` and `weir topic skip-lost` have a broker read the bucket
+//! ([`weir_insight::lost`]).
+//!
+//! A verification reads and names every topic, so it needs Alter on the cluster. Giving offsets up needs what DeleteRecords
+//! needs.
+
+use weir_insight::lost::{LostRecords, Task};
+use weir_insight::{Outcome, Refused};
+use weir_protocol::error_code::ErrorCode;
+
+use super::private_call::{PrivateCall, refuse_private};
+use crate::net::Dispatch;
+use crate::security::{Operation, Resource};
+
+pub(super) fn handle(call: PrivateCall) -> Dispatch {
+    let Some(question) = call.question() else { return refuse_private(&call.connection) };
+    Dispatch::Waiting(Box::pin(async move { call.answer::<LostRecords>(answer(&call, question).await) }))
+}
+
+async fn answer(call: &PrivateCall, question: LostRecords) -> Outcome<LostRecords> {
+    match &question.task {
+        Task::Verify { .. } => call.authorise(Operation::Alter)?,
+        Task::Repair { topic } | Task::Skip { topic, .. } => {
+            // Nobody may delete from the brokers' own topics, whose lost copies must be skipped too.
+            if !(call.access().is_topic_of_brokers(topic) && call.allows(Operation::Alter, Resource::Cluster)) {
+                call.authorise_on(Operation::Delete, Resource::Topic(topic))?;
+            }
+        }
+    }
+    let no_bucket = || Refused { code: ErrorCode::InvalidRequest, message: "the broker has no bucket.url".to_owned() };
+    call.broker.backups.get().ok_or_else(no_bucket)?.losses.answer(question).await
+}

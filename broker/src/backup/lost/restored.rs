@@ -1,0 +1,173 @@
+//! The lost copies of a restored partition that is not tiered. Its replicas download every entry of its manifest, so the
+//! partition is offline until each can be read.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use weir_bucket::BucketError;
+use weir_bucket::layout::{Entry, Folder, Manifest, Part};
+use weir_coordinator::clock::now_ms;
+use weir_protocol::bucket::Extent;
+use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::records::EndTransactionMarker;
+use weir_protocol::records::patch::{set_base_offset, set_partition_leader_epoch};
+
+use super::loss::{Cause, Loss, Piece, losses, without};
+use super::objects::{Objects, unless_lost};
+use super::output::covering;
+use super::repair::{Order, Repaired};
+use super::sources::Sources;
+use super::survey::manifest_of;
+use super::{Losses, RepairError};
+use crate::backup::copies::scan;
+use crate::backup::head::Uncommitted;
+use crate::partition::{Partition, PartitionKey};
+
+/// The entry by which a replica finds a copy. It needs only the offsets and the place.
+pub(crate) fn copy_entry(offsets: Range<Offset>, at: Extent) -> Entry {
+    Entry { at, bytes: at.length.into(), ..Entry::placeholder(offsets, LeaderEpoch::NONE, -1) }
+}
+
+/// Probes the object of each copy, and reads the copies that are among `suspects` or in a corrupt object.
+pub(crate) async fn survey_copies(
+    objects: &Objects<'_>,
+    copies: Vec<Entry>,
+    suspects: &[Range<Offset>],
+) -> Result<Vec<Piece>, BucketError> {
+    let mut pieces = Vec::with_capacity(copies.len());
+    for copy in copies {
+        let is_suspect = suspects.iter().any(|it| it.start < copy.end && copy.start < it.end)
+            || objects.probe(Folder::Copies, copy.at.object).await?.is_some();
+        let error = if is_suspect { unless_lost(objects.get(Folder::Copies, copy.at).await)?.err() } else { None };
+        pieces.push(error.map_or(Piece::Sound(copy), |error| Piece::Lost(Loss::of(copy, Cause::Batches(error)))));
+    }
+    Ok(pieces)
+}
+
+/// Replaces lost copies by those of earlier backups, as far as they have the same offsets.
+pub(crate) async fn salvage_copies(
+    sources: &mut Sources<'_>,
+    key: PartitionKey,
+    mut pieces: Vec<Piece>,
+) -> Result<Vec<Piece>, BucketError> {
+    let mut number = 0;
+    while pieces.iter().any(|piece| piece.loss().is_some()) && number < sources.backups().await? {
+        let earlier = sources.saved(number, key).await?.map(|saved| saved.copies).unwrap_or_default();
+        let mut filled = Vec::with_capacity(pieces.len());
+        for piece in pieces {
+            let Piece::Lost(loss) = piece else {
+                filled.push(piece);
+                continue;
+            };
+            let Range { start: mut from, end } = loss.offsets;
+            let lost_at = |offsets: Range<Offset>| {
+                let entry = loss.entry.map(|entry| copy_entry(offsets.clone(), entry.at));
+                Piece::Lost(Loss { entry, ..loss.narrowed(offsets) })
+            };
+            for copy in &earlier {
+                let offsets = copy.start.max(from)..copy.end.min(end);
+                if offsets.is_empty() || unless_lost(sources.objects.get(Folder::Copies, copy.at).await)?.is_err() {
+                    continue;
+                }
+                filled.extend((from < offsets.start).then(|| lost_at(from..offsets.start)));
+                from = offsets.end;
+                filled.push(Piece::Sound(copy_entry(offsets, copy.at)));
+            }
+            filled.extend((from < end).then(|| lost_at(from..end)));
+        }
+        pieces = filled;
+        number += 1;
+    }
+    Ok(pieces)
+}
+
+/// The batch that aborts a transaction. Its higher epoch keeps a producer that still runs from going on with it.
+pub(crate) fn abort_marker(open: &Uncommitted, offset: Offset, epoch: LeaderEpoch, time_ms: i64) -> BytesMut {
+    let marker = EndTransactionMarker { committed: false, coordinator_epoch: 0 };
+    let producer_epoch = open.producer_epoch.get().saturating_add(1);
+    let mut batch = marker.to_batch(open.producer_id.get(), producer_epoch, time_ms).expect("a batch of one record");
+    set_base_offset(&mut batch, offset.get());
+    set_partition_leader_epoch(&mut batch, epoch.get());
+    batch
+}
+
+impl Losses {
+    pub(super) async fn repair_restored(
+        &self,
+        sources: &mut Sources<'_>,
+        partition: &Arc<Partition>,
+        order: Order<'_>,
+    ) -> Result<Repaired, RepairError> {
+        let key = partition.key();
+        let objects = sources.objects;
+        let Some(pointer) = partition.pointer().filter(|_| partition.awaits_bucket()) else {
+            return Ok(Repaired::default());
+        };
+        let mut pieces = match manifest_of(objects, key, &pointer).await? {
+            Ok(manifest) => survey_copies(objects, manifest.entries, order.suspects).await?,
+            Err(error) => {
+                let all = Entry::placeholder(pointer.start.offset..pointer.end.offset, LeaderEpoch::NONE, -1);
+                vec![Piece::Lost(Loss::of(all, Cause::Listing(error)))]
+            }
+        };
+        let found = losses(&pieces);
+        if found.is_empty() || !self.may_repair() {
+            return Ok(Repaired { lost: found, ..Repaired::default() });
+        }
+        if order.searches {
+            pieces = salvage_copies(sources, key, pieces).await?;
+        }
+        let recovered = without(&found, &losses(&pieces));
+        let mut output = self.output(objects);
+        let mut skipped = Vec::new();
+        let mut next = 0;
+        while let Some(piece) = pieces.get(next) {
+            if let Some(loss) = piece.loss().filter(|it| order.gives_up(&it.offsets, pointer.start.offset)).cloned() {
+                let batches = in_place_of(objects, &pieces[..next], &loss.offsets).await?;
+                let at = output.add_copies(loss.entry.map_or(0, |it| it.at.object.sweep), batches.freeze()).await?;
+                pieces[next] = Piece::Sound(copy_entry(loss.offsets.clone(), at));
+                skipped.push(loss);
+            }
+            next += 1;
+        }
+        if !recovered.is_empty() || !skipped.is_empty() {
+            let entries = pieces.iter().map(Piece::to_entry).collect();
+            let manifest = Manifest { entries, ..Manifest::new(key.0, key.1) }.encode();
+            let at = output.finish(vec![manifest]).await?[0];
+            let after = covering(pointer.start.offset, pointer.end.offset, Some(at));
+            self.tiering.replace_pointer(key, Some(pointer), after).await?;
+            self.until_moved(partition, Some(pointer)).await;
+        }
+        Ok(Repaired { lost: losses(&pieces), recovered, skipped })
+    }
+}
+
+/// The batches for the `offsets` of a lost copy. They abort the transactions that are open before it: their markers may have
+/// been in that copy, and the producer's next commit would then show aborted records.
+async fn in_place_of(
+    objects: &Objects<'_>,
+    before: &[Piece],
+    offsets: &Range<Offset>,
+) -> Result<BytesMut, BucketError> {
+    let mut open = Vec::<Uncommitted>::new();
+    let mut epoch = LeaderEpoch(0);
+    for piece in before {
+        let Piece::Sound(copy) = piece else { continue };
+        let bytes = objects.get(Folder::Copies, copy.at).await?;
+        if let Ok(scanned) = scan(copy.start, open.iter().copied(), &bytes) {
+            epoch = epoch.max(scanned.last_epoch);
+            open = scanned.transactions.into_iter().filter(|it| it.marker == Offset::NONE).collect();
+        }
+    }
+    let mut batches = BytesMut::new();
+    let mut next = offsets.start;
+    for open in open.iter().take((offsets.end - offsets.start) as usize) {
+        batches.extend_from_slice(&abort_marker(open, next, epoch, now_ms()));
+        next = next + 1;
+    }
+    if next < offsets.end {
+        batches.extend_from_slice(Part::hole(next, offsets.end, epoch, now_ms()).batches());
+    }
+    Ok(batches)
+}
