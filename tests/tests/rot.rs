@@ -242,7 +242,7 @@ fn an_upload_that_meets_damage_has_it_mended_and_goes_on() {
 }
 
 #[test]
-fn a_spoiled_and_a_missing_object_are_reported_and_their_segments_kept() {
+fn the_records_of_a_spoiled_object_are_uploaded_again_from_the_disk() {
     let mut site = Site::start(1, &[&QUICK_ROUNDS[..], &["BUCKET"]].concat());
     for topic in ["events", "sound"] {
         site.fill(topic, "");
@@ -250,32 +250,17 @@ fn a_spoiled_and_a_missing_object_are_reported_and_their_segments_kept() {
         site.until_uploaded(topic, BATCHES);
     }
     let id = serde_json::from_str::<Value>(&site.weir("topic describe events -o json")).unwrap()[0]["topic_id"].clone();
-    let holds_events =
-        |object: &PathBuf| site.weir(&format!("log dump {}", object.display())).contains(id.as_str().unwrap());
-    let object = site.objects().into_iter().find(holds_events).unwrap();
-    let (name, sound) = (object.file_name().unwrap().to_str().unwrap(), fs::read(&object).unwrap());
+    let holds_events = |site: &Site, object: &PathBuf| {
+        let dumped = site.run(&format!("log dump {}", object.display()));
+        String::from_utf8_lossy(&dumped.stdout).contains(id.as_str().unwrap())
+    };
+    let object = site.objects().into_iter().find(|object| holds_events(&site, object)).unwrap();
 
     spoil(&object, 100);
-    site.until_metric(0, "damaged_objects", 1.0);
-    let health = site.health();
-    assert!(
-        health.contains("offsets 0 to 5 of events-0") && health.contains(&format!("{name} is damaged")),
-        "{health}"
-    );
-    let verified = site.run("log verify bucket");
-    let is_named = String::from_utf8_lossy(&verified.stdout).contains(&format!("{name}: block 0 was changed"));
-    assert!(verified.status.code() == Some(1) && is_named, "{verified:?}");
-
-    fs::remove_file(&object).unwrap();
-    site.until("report", |site| site.health().contains(&format!("{name} is missing")));
-    for topic in ["events", "sound"] {
-        site.weir(&format!("topic alter {topic} --set local.retention.ms=1"));
-    }
-    site.until("deletion", |site| site.tiers("sound")["local_start_offset"] == BATCHES);
-    site.expect_records("events");
-
-    fs::write(&object, sound).unwrap();
+    let copies = |site: &Site| site.objects().into_iter().filter(|it| *it != object && holds_events(site, it)).count();
+    site.until("upload", |site| copies(site) > 0);
     site.until_metric(0, "damaged_objects", 0.0);
+    site.weir("topic alter events --set local.retention.ms=1");
     site.until("deletion", |site| site.tiers("events")["local_start_offset"] == BATCHES);
     site.expect_records("events");
 }

@@ -64,7 +64,7 @@ enum RepairError {
     #[error(transparent)]
     Store(#[from] BucketError),
     #[error("the controller has rejected the new manifest: {0}")]
-    Rejected(#[from] ApiError),
+    Rejected(ApiError),
 }
 
 impl Losses {
@@ -86,5 +86,11 @@ impl Losses {
     fn leads(&self, partition: &Partition) -> bool {
         let (topic_id, index) = partition.key();
         self.node.image().partition(topic_id, index).is_some_and(|it| it.leader == self.node.id())
+    }
+}
+
+impl From<ApiError> for RepairError {
+    fn from(error: ApiError) -> Self {
+        Self::Rejected(error)
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn a_missing_or_changed_object_is_named_and_can_be_given_up(place: &P
         content.map_or_else(|| fs::remove_file(&object), |content| fs::write(&object, content))?;
         site.restart()?;
         wait_for_storage_error(&site, &topic)?;
-        site.wait_for_trouble(&[&name, words, "weir topic trim"])?;
+        site.wait_for_trouble(&[&name, words, "weir topic skip-lost"])?;
         topic.upload(100)?;
     }
     site.weir(&format!("topic trim damaged --before {after} --yes"))?;

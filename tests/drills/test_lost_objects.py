@@ -1,0 +1,137 @@
+"""A missing or corrupt object costs only its own offsets, which are named until they are repaired or skipped."""
+
+import json
+
+from harness import eventually
+from rig import COMPACTED, TIERED, values
+
+
+def upload(cluster, topic, *tags, off_disk=True):
+    """Writes ten records for each tag into a part of their own, and returns all values."""
+    written = []
+    for tag in tags:
+        written += cluster.write(topic, values(tag, 10))
+        cluster.until_uploaded(topic)
+    cluster.until_uploaded(topic, off_disk=off_disk)
+    return written
+
+
+def holding(bucket, text, folder="data"):
+    found = [path for path in bucket.objects(folder) if text in path.read_bytes()]
+    assert found, f"no object holds {text}"
+    return found
+
+
+def lose(bucket, text, folder="data"):
+    """Deletes the objects that hold the bytes, and returns their contents by path."""
+    contents = {path: path.read_bytes() for path in holding(bucket, text, folder)}
+    for path in contents:
+        path.unlink()
+    return contents
+
+
+def ranges(offsets):
+    return [(it["topic"], it["first_offset"], it["last_offset"]) for it in offsets]
+
+
+def test_a_lost_part_is_named_across_a_restart_and_only_its_offsets_are_skipped(site):
+    cluster = site.start(settings={"bucket.sweep.interval.ms": 600_000})
+    cluster.create("orders", TIERED)
+    written = upload(cluster, "orders", "first", "second", "third")
+    site.bucket.until_backups()
+    assert cluster.attempt("backup", "verify")[0] == 0
+
+    lost = lose(site.bucket, b"second-0")
+    cluster.until_health(False, "offsets 10 to 19 of orders-0", "skip-lost")
+    for path, content in lost.items():
+        path.write_bytes(content)
+    cluster.until_health(True)
+
+    # No listing shows corruption.
+    for path, content in lost.items():
+        path.write_bytes(content.replace(b"second-5", b"second-X"))
+    verified = cluster.weir("backup", "verify", "-o", "json", check=False)
+    assert verified.returncode == 1 and ranges(json.loads(verified.stdout)["lost"]) == [("orders", 10, 19)]
+    status, said = cluster.attempt("topic", "skip-lost", "orders")
+    assert status == 1 and "--yes" in said and "orders 0 10 19" in said
+    cluster.kill()
+    cluster.start()
+    cluster.until_health(False, "offsets 10 to 19 of orders-0")
+
+    assert ranges(cluster.json("topic", "skip-lost", "orders", "--yes")["skipped"]) == [("orders", 10, 19)]
+    cluster.until_health(True)
+    kept = written[:10] + written[20:]
+    assert cluster.read("orders") == kept
+    assert cluster.weir("consume", "orders", "--from", "earliest", "--exit-at-end").stdout.encode().split() == kept
+
+
+def test_a_leader_uploads_again_what_its_disk_has_and_rebuilds_a_manifest(site):
+    cluster = site.start(settings={"bucket.sweep.interval.ms": 600_000})
+    cluster.create("orders", {**TIERED, "local.retention.ms": 3_600_000})
+    written = upload(cluster, "orders", "first", "second", off_disk=False)
+    lose(site.bucket, b"first-0")
+    eventually(lambda: site.bucket.holds(b"first-0"))
+    cluster.weir("topic", "alter", "orders", "--set", "local.retention.ms=1")
+    cluster.until_uploaded("orders", off_disk=True)
+
+    cluster.kill()
+    for path in site.bucket.objects("manifests"):
+        path.unlink()
+    cluster.start()
+    written += upload(cluster, "orders", "third")
+    assert cluster.read("orders") == written
+    cluster.until_health(True)
+
+
+def test_a_restore_survives_lost_objects_and_names_each_loss(site):
+    former = site.start(settings={"bucket.sweep.interval.ms": 600_000})
+    for topic, settings in {"idle": TIERED, "ledger": TIERED, "cache": COMPACTED}.items():
+        former.create(topic, settings)
+    former.write("cache", [b"cached"], key=b"key")
+    idle = upload(former, "idle", "idle")
+    ledger = upload(former, "ledger", "early", "late")
+    site.bucket.until_backups()
+    former.kill()
+    site.bucket.objects("manifests")[0].unlink()
+    late = lose(site.bucket, b"late-0")
+    lose(site.bucket, b"cached", "backups/copies")
+
+    cluster = site.start("--restore", "--take-over")
+    assert "offsets 10 to 19 of ledger-0" in cluster.nodes[1].said()
+    assert cluster.read("idle") == idle
+    assert cluster.read("ledger") == ledger[:10], "a consumer passes a hole at the end of the log"
+    after = cluster.write("ledger", values("after", 10))
+    assert cluster.read("ledger") == ledger[:10] + after
+    cluster.until_health(False, "offsets 10 to 19 of ledger-0", "offsets 0 to 0 of cache-0")
+
+    # The object arrives late, as in a replica of the bucket.
+    for path, content in late.items():
+        path.write_bytes(content)
+    assert cluster.json("topic", "skip-lost", "ledger")["skipped"] == []
+    assert cluster.read("ledger") == ledger + after
+
+    cluster.weir("topic", "skip-lost", "cache", "--yes")
+    assert cluster.write("cache", [b"new"], key=b"key") == cluster.read("cache")
+    cluster.until_health(True)
+
+
+def test_a_gap_after_the_metadata_went_back_keeps_the_log_start_and_is_repaired(site):
+    cluster = site.cluster(nodes=4).dedicate_controllers().start()
+    cluster.create("ledger", TIERED)
+    written = upload(cluster, "ledger", "early")
+    cluster.nodes[1].stop()
+    written += upload(cluster, "ledger", "late")
+    site.bucket.until_backups()
+    cluster.kill()
+    for node_id in (2, 3):
+        cluster.nodes[node_id].wipe()
+    cluster.weir("recover-quorum", "--config", cluster.nodes[1].folder / "server.properties", "--lost", "2,3")
+
+    cluster.start()
+    cluster.until_health(False, "offsets 10 to 19 of ledger-0")
+    assert cluster.partitions("ledger")[0]["start_offset"] == 0
+    found, ended = cluster.scan("ledger", patience_s=3)
+    assert [message.value() for message in found] == written[:10] and not ended
+
+    cluster.weir("backup", "reclaim", "--yes")
+    assert cluster.read("ledger") == written
