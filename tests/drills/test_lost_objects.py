@@ -30,6 +30,11 @@ def lose(bucket, text, folder="data"):
     return contents
 
 
+def consume(cluster, topic):
+    """Returns the values as Weir's own consumer reads them."""
+    return cluster.weir("consume", topic, "--from", "earliest", "--exit-at-end").encode().split()
+
+
 def ranges(offsets):
     return [(it["topic"], it["first_offset"], it["last_offset"]) for it in offsets]
 
@@ -62,7 +67,7 @@ def test_a_lost_part_is_named_across_a_restart_and_only_its_offsets_are_skipped(
     cluster.until_health(True)
     kept = written[:10] + written[20:]
     assert cluster.read("orders") == kept
-    assert cluster.weir("consume", "orders", "--from", "earliest", "--exit-at-end").stdout.encode().split() == kept
+    assert consume(cluster, "orders") == kept
 
 
 def test_a_leader_uploads_again_what_its_disk_has_and_rebuilds_a_manifest(site):
@@ -125,7 +130,10 @@ def test_a_gap_after_the_metadata_went_back_keeps_the_log_start_and_is_repaired(
     cluster.kill()
     for node_id in (2, 3):
         cluster.nodes[node_id].wipe()
-    cluster.weir("recover-quorum", "--config", cluster.nodes[1].folder / "server.properties", "--lost", "2,3")
+    properties = site.folder / "controller.properties"
+    settings = cluster.nodes[1].settings | {"log.dirs": cluster.nodes[1].data}
+    properties.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+    cluster.weir("recover-quorum", "--config", properties, "--lost", "2,3")
 
     cluster.start()
     cluster.until_health(False, "offsets 10 to 19 of ledger-0")
@@ -135,3 +143,26 @@ def test_a_gap_after_the_metadata_went_back_keeps_the_log_start_and_is_repaired(
 
     cluster.weir("backup", "reclaim", "--yes")
     assert cluster.read("ledger") == written
+
+
+def test_a_gap_that_nothing_fills_stays_until_it_is_skipped_however_long_it_is(site):
+    end = 1 << 40
+    cluster = site.start()
+    cluster.create("ledger", TIERED)
+    written = upload(cluster, "ledger", "early")
+    cluster.stop()
+    folder = cluster.nodes[1].data / "ledger-0"
+    for path in folder.glob("0*"):
+        path.unlink()
+    (folder / f"{end:020}.log").touch()
+
+    cluster.start()
+    cluster.until_health(False, f"offsets 10 to {end - 1} of ledger-0")
+    found, ended = cluster.scan("ledger", patience_s=2)
+    assert [message.value() for message in found] == written and not ended
+
+    assert ranges(cluster.json("topic", "skip-lost", "ledger", "--yes")["skipped"]) == [("ledger", 10, end - 1)]
+    assert cluster.read("ledger") == written == consume(cluster, "ledger")
+    written += upload(cluster, "ledger", "late")
+    assert cluster.read("ledger") == written == consume(cluster, "ledger")
+    cluster.until_health(True)

@@ -79,7 +79,8 @@ impl<'a> Output<'a> {
         if self.object.size() >= OBJECT_BYTES { self.flush().await } else { Ok(()) }
     }
 
-    async fn flush(&mut self) -> Result<(), BucketError> {
+    /// Writes the parts so far, so that they can be read.
+    pub(crate) async fn flush(&mut self) -> Result<(), BucketError> {
         if self.object.is_empty() {
             return Ok(());
         }

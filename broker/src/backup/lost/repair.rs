@@ -26,7 +26,7 @@ pub(super) const ROUTINE_LEVEL: u8 = 2;
 pub(super) struct Order<'a> {
     /// The parts with these offsets are read.
     pub(super) suspects: &'a [Range<Offset>],
-    /// Whether lost records are searched for.
+    /// Whether further losses are looked for, and lost records are searched.
     pub(super) searches: bool,
     /// The offsets that an operator has given up.
     pub(super) given_up: &'a [Range<Offset>],
@@ -169,7 +169,10 @@ impl Losses {
             let has_moved = last.end() != pointer.end.offset;
             let end_epoch = match last {
                 _ if !has_moved => pointer.end.epoch,
-                Piece::Sound(entry) if !entry.is_hole() => objects.last_epoch(*entry).await?,
+                Piece::Sound(entry) if !entry.is_hole() => {
+                    output.flush().await?;
+                    objects.last_epoch(*entry).await?
+                }
                 _ => LeaderEpoch::NONE,
             };
             let mut manifest = Manifest::new(key.0, key.1);
@@ -199,8 +202,8 @@ impl Losses {
         let remembered = stored.as_ref().err().and_then(|_| self.tiering.uploaded_manifest(key, pointer.end.manifest?));
         let is_remembered = remembered.is_some();
         let survey = Survey {
-            max_level: ROUTINE_LEVEL,
-            probes_after: pointer.start.offset,
+            max_level: if order.searches { ROUTINE_LEVEL } else { 0 },
+            probes_after: if order.searches { pointer.start.offset } else { pointer.end.offset },
             reads: order.suspects,
             ..Survey::of(objects, pointer)
         };

@@ -18,6 +18,7 @@ use weir_protocol::bucket::ObjectId;
 use weir_protocol::ids::Offset;
 
 use super::Losses;
+use super::loss::Loss;
 use super::objects::{Access, Objects};
 use super::repair::{Order, ROUTINE_LEVEL};
 use super::survey::{Survey, Surveyed, manifest_of};
@@ -58,6 +59,8 @@ struct Retry {
     read_at: Instant,
     search_at: Instant,
     delay: Duration,
+    /// Whether the broker was not allowed to repair at its last look.
+    was_barred: bool,
 }
 
 pub(super) async fn run(losses: Arc<Losses>, interval: Duration) {
@@ -115,7 +118,11 @@ impl Watch {
         self.retries.retain(|key, _| keys.contains(key));
         self.due.retain(|key, _| keys.contains(key));
         // Another leader takes over the reports. This disk still keeps the records, in case it leads again.
-        self.losses.known.lock().retain(|key, _| keys.contains(key));
+        let mut known = self.losses.known.lock();
+        if known.keys().any(|key| !keys.contains(key)) {
+            known.retain(|key, _| keys.contains(key));
+            self.losses.tiering.forget_damage();
+        }
     }
 
     /// Notes the objects that the pointers have come to need.
@@ -139,8 +146,9 @@ impl Watch {
                 Err(BucketError::Newer { .. }) => Surveyed::default(),
                 surveyed => surveyed?,
             };
-            if is_changed || pieces.iter().any(|piece| piece.loss().is_some()) {
-                self.due.entry(key).or_default();
+            let lost: Vec<_> = pieces.iter().filter_map(|piece| piece.loss().map(last_offset)).collect();
+            if is_changed || !lost.is_empty() {
+                self.due.entry(key).or_default().extend(lost);
             }
             for (object, end) in met.into_iter().take(MAX_NEEDED.saturating_sub(self.needed.len())) {
                 self.needed.entry(object).or_insert((key, end));
@@ -222,10 +230,11 @@ impl Watch {
     async fn examine(&mut self, led: &[Arc<Partition>]) {
         let losses = self.losses.clone();
         let now = Instant::now();
+        let may_repair = losses.may_repair();
         let is_due = |partition: &&Arc<Partition>| {
             let key = partition.key();
             match self.retries.get(&key) {
-                Some(retry) => now >= retry.read_at,
+                Some(retry) => now >= retry.read_at || (retry.was_barred && may_repair),
                 None => {
                     self.due.contains_key(&key)
                         || losses.known.lock().contains_key(&key)
@@ -247,11 +256,11 @@ impl Watch {
             let is_known = |it: &Range<Offset>| known.iter().any(|loss| loss.offsets.contains(&it.start));
             let has_news = !suspects.iter().all(is_known);
             // Without a flag in the manifest, only a read finds a corrupt part again.
-            suspects.extend(known.iter().filter_map(|loss| loss.entry).map(|entry| entry.end + -1..entry.end));
+            suspects.extend(known.iter().map(last_offset));
             let retry = self.retries.remove(&key).filter(|_| !has_news);
             let Retry { mut search_at, mut delay, .. } =
-                retry.unwrap_or(Retry { read_at: now, search_at: now, delay: self.interval });
-            let searches = now >= search_at && losses.may_repair();
+                retry.unwrap_or(Retry { read_at: now, search_at: now, delay: self.interval, was_barred: false });
+            let searches = now >= search_at && may_repair;
             let outcome =
                 losses.repair(&mut sources, partition, Order { suspects: &suspects, searches, given_up: &[] }).await;
             match outcome {
@@ -265,13 +274,21 @@ impl Watch {
                 Ok(_) => {}
                 Err(error) => {
                     tracing::debug!(partition = %partition.topic_partition(), %error, "a repair is repeated");
-                    suspects.truncate(suspects.len() - known.iter().filter(|loss| loss.entry.is_some()).count());
+                    suspects.truncate(suspects.len() - known.len());
                     self.due.insert(key, suspects);
                 }
             }
-            self.retries.insert(key, Retry { read_at: Instant::now() + self.interval, search_at, delay });
+            self.retries.insert(
+                key,
+                Retry { read_at: Instant::now() + self.interval, search_at, delay, was_barred: !may_repair },
+            );
         }
     }
+}
+
+/// The offset whose part tells whether a loss lasts.
+fn last_offset(loss: &Loss) -> Range<Offset> {
+    loss.offsets.end + -1..loss.offsets.end
 }
 
 /// Surveys the manifest and the newer pages of a partition from `from` on, and probes no object.

@@ -284,6 +284,7 @@ impl<'a> Writer<'a> {
             // The markers of the transactions that these producers have open may be among the lost records.
             log.manifest.producers = Bytes::new();
             if let Some(Piece::Sound(last)) = pieces.last() {
+                self.output.flush().await?;
                 log.epoch = log.epoch.max(unless_lost(self.objects.last_epoch(*last).await)?.unwrap_or(log.epoch));
             }
         }
