@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import load
 from harness import eventually
-from ledger import Ledger, of_topics, stored_in
+from ledger import Ledger, of_topics, stored_in, summary
 
 SWEEP_INTERVAL_MS = 1000
 # An object that nothing needs is deleted within four sweeps, after a check of the retention and a backup.
@@ -105,7 +105,12 @@ class Scene:
         self.ledger.copied |= linked
 
     def until_delivered(self, records):
-        eventually(lambda: of_topics(records, [load.DELIVERED_TOPIC]) <= stored_in(self.delivered.rglob("*.jsonl")))
+        def has_all():
+            missing = of_topics(records, [load.DELIVERED_TOPIC]) - stored_in(self.delivered.rglob("*.jsonl"))
+            assert not missing, f"the files lack {summary(missing)}. {self.live.attempt('delivery', 'describe', DELIVERY)[1]}"
+            return True
+
+        eventually(has_all)
 
     def let_harm_happen(self, behind_s=0):
         """Waits as long as a wrong deletion would take, because no condition marks its absence.
