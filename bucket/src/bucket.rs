@@ -42,6 +42,11 @@ pub struct Listed {
 }
 
 impl Listed {
+    /// The size of its content, or one byte less.
+    pub fn least_content_bytes(&self) -> u64 {
+        blocks::least_content_bytes(self.size)
+    }
+
     /// Whether it is encrypted, if Weir has written it.
     pub fn is_encrypted(&self) -> bool {
         blocks::is_encrypted(self.size)

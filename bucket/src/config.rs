@@ -14,12 +14,24 @@ pub enum BucketConfig {
     Directory(PathBuf),
     /// A store with S3's API.
     S3(Box<S3Config>),
+    /// A bucket that is only read. New objects go to a directory, which is read first, and nothing is deleted from the bucket.
+    ReadOnly {
+        /// The bucket.
+        bucket: Box<BucketConfig>,
+        /// The directory.
+        overlay: PathBuf,
+    },
 }
 
 impl BucketConfig {
     /// A bucket in a directory.
     pub fn directory(path: PathBuf) -> Self {
         Self::Directory(path)
+    }
+
+    /// The same bucket, with all writes going to the directory `overlay`.
+    pub fn read_only(self, overlay: PathBuf) -> Self {
+        Self::ReadOnly { bucket: Box::new(self), overlay }
     }
 
     /// The bucket as `bucket.url` names it, in one spelling.
@@ -30,6 +42,7 @@ impl BucketConfig {
                 format!("file://{}", whole.display())
             }
             Self::S3(config) => config.url(),
+            Self::ReadOnly { bucket, .. } => bucket.url(),
         }
     }
 }

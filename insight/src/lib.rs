@@ -4,6 +4,7 @@
 //! other: a field that is added later needs `#[serde(default)]`. This crate has no socket and no clock.
 
 pub mod bucket_usage;
+pub mod backups;
 pub mod clients;
 pub mod groups;
 pub mod history;

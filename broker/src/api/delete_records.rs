@@ -50,6 +50,9 @@ pub(super) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispatch {
             let allowed = authorised.map_err(PartitionError::from);
             let deleted = allowed.and_then(|()| check(placement, &topic.name, asked.offset));
             let deleted = deleted.and_then(|(partition, before)| {
+                if let Some(backups) = call.node.backups.get() {
+                    backups.on_trim(&partition, before);
+                }
                 let is_tiered = partition.is_tiered() || partition.pointer().is_some();
                 if !is_tiered {
                     partition.delete_records(before)?;

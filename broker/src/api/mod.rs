@@ -19,6 +19,7 @@ mod authorisation_tests;
 mod autoscale;
 mod backup;
 mod bucket_usage;
+mod backups;
 mod call;
 mod client_quotas;
 mod clients;

@@ -202,6 +202,7 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
         topic_restore::handle,
         [Alter on Cluster, Create on Cluster | Topic, Read on Topic, Describe on Topic | Group]
     ),
+    private_api!(Backups, backups::handle, [DescribeConfigs on Cluster, Alter on Cluster]),
     private_api!(LinkStep, links::handle_step, [ClusterAction on Cluster]),
 ];
 

@@ -72,6 +72,11 @@ impl CopyObject {
         Self { id: new_object_id(number), pieces: Vec::new(), size: 0 }
     }
 
+    /// Its size so far, in bytes.
+    pub(super) fn size(&self) -> u32 {
+        self.size
+    }
+
     pub(super) fn add(&mut self, batches: Bytes) -> Extent {
         let at = Extent { object: self.id, position: self.size, length: batches.len() as u32 };
         self.size += at.length;
@@ -99,8 +104,8 @@ impl Copier {
         while !self.jobs.is_empty() {
             let object;
             (object, self) = on_disk(move || (self.fill(), self)).await.ok_or("it stops")?;
-            if store.is_superseded() {
-                return Err("another cluster has taken the bucket over".to_owned());
+            if !store.is_own() {
+                return Err("the bucket is not this cluster's".to_owned());
             }
             if !object.pieces.is_empty() {
                 let name = store.name(Folder::Copies, object.id);
@@ -364,7 +369,7 @@ mod tests {
         let log = Arc::clone(&partition.log().unwrap());
         let failure = |cut| {
             let (offset, leader_epoch) = (Offset(cut), LeaderEpoch(0));
-            let end = End { key: partition.key(), leader_epoch, offset, kind: Kind::Compacted };
+            let end = End { key: partition.key(), leader_epoch, offset, kind: Kind::Compacted, trimmed_to: None };
             let (log, partition) = (log.clone(), partition.clone());
             let mut copier = Copier::new(1, 0, false, AHashMap::new());
             copier

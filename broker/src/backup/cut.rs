@@ -12,17 +12,6 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 use super::head::Saved;
 use super::steps::{Kind, Report};
 
-/// The kind of a topic's partitions. The transactions' own state is left out: a restore aborts those that are open.
-pub(super) fn kind(image: &MetadataImage, topic: &str, is_compacted: bool) -> Kind {
-    if image.is_tiered(topic) {
-        Kind::Tiered
-    } else if is_compacted && topic != TRANSACTION_STATE.name {
-        Kind::Compacted
-    } else {
-        Kind::Unsaved
-    }
-}
-
 /// Checks that an image with this `state` is the whole of the cluster of `generation`. The sweep judges by it, so one from
 /// before the end of a restore would have every object deleted.
 pub(super) fn check_whole(state: BucketStateRecord, generation: u64) -> Result<(), String> {
@@ -109,7 +98,7 @@ mod tests {
         let (key, mut report) = (add_topic(&mut MetadataImage::default(), name, 1, 0), Report::default());
         if let Some(leader_epoch) = reported.map(LeaderEpoch) {
             report.shards.push((key.1, leader_epoch));
-            report.ends.push(End { key, leader_epoch, offset: Offset(5), kind });
+            report.ends.push(End { key, leader_epoch, offset: Offset(5), kind, trimmed_to: None });
         }
         let empty = check(&before, &after, &[(BrokerId(1), report)], |_| kind).ok()?;
         Some(empty.iter().map(|saved| saved.end.get()).collect())

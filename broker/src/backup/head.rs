@@ -1,26 +1,34 @@
 //! The head of a backup: its name and its content. It is written last, so a backup with a head is complete.
 //!
 //! ```text
-//! head          version i16, [metadata record as bytes], [partition]
+//! head          version i16, [metadata record as bytes], [partition], notes (from version 1 on)
 //! partition     topic id uuid, partition i32, start i64, end i64, has pointer bool, pointer, [copy]
 //! copy          start i64, end i64, last epoch i32, extent, is encrypted bool, time i64, [transaction]
 //! transaction   producer id i64, producer epoch i16, first offset i64, offset of the abort marker i64
+//! notes         [key string, value string], upload interval i64, is last bool, [pin]
+//! pin           generation i64, number i32, cut i64, reason i8: 0 request, 1 deletion, 2 trim
 //! ```
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use weir_bucket::Listed;
 use weir_bucket::layout::LayoutError;
 use weir_controller::image::MetadataImage;
-use weir_controller::record::{BucketPointer, DecodeError, EncodeError, MetadataRecord};
+use weir_controller::record::{BackupId, BucketPointer, DecodeError, EncodeError, MetadataRecord};
+use weir_insight::backups::KeptFor;
 use weir_protocol::bucket::Extent;
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, TopicId};
 
 use crate::partition::PartitionKey;
 
-const VERSION: i16 = 0;
+/// The version of a head with [`Notes`]. One without them has 0, which earlier releases read.
+const VERSION: i16 = 1;
+
+/// The reasons of pins, by their stored numbers.
+const REASONS: [KeptFor; 3] = [KeptFor::Request, KeptFor::Deletion, KeptFor::Trim];
 
 /// The name of a head. Later backups have greater names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,6 +65,18 @@ impl HeadName {
     }
 }
 
+impl From<HeadName> for BackupId {
+    fn from(HeadName { generation, number, cut_ms }: HeadName) -> Self {
+        Self { generation, number, cut_ms }
+    }
+}
+
+impl From<BackupId> for HeadName {
+    fn from(BackupId { generation, number, cut_ms }: BackupId) -> Self {
+        Self { generation, number, cut_ms }
+    }
+}
+
 impl fmt::Display for HeadName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}-{:010}-{}", self.generation, self.number, self.cut_ms)
@@ -70,6 +90,58 @@ pub(super) struct Head {
     pub(super) image: MetadataImage,
     /// Every partition whose end is known.
     pub(super) partitions: Vec<Saved>,
+    /// Only a backup that was announced in the metadata has them.
+    pub(super) notes: Option<Notes>,
+}
+
+/// The facts of a backup that are not in the metadata.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Notes {
+    /// The defaults that were in effect ([`super::inherited`]).
+    pub(super) settings: Vec<(String, String)>,
+    /// The driver's `bucket.upload.interval.ms`.
+    pub(super) upload_interval: Duration,
+    /// Whether the cluster's only node made it during its stop.
+    pub(super) is_last: bool,
+    /// The backups that are not thinned. Each head passes the list on.
+    pub(super) pins: Vec<Pin>,
+}
+
+/// A backup that is not thinned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Pin {
+    pub(super) head: HeadName,
+    pub(super) kept_for: KeptFor,
+}
+
+impl Notes {
+    fn write(&self, out: &mut Writer) {
+        out.array(&self.settings, |out, (key, value)| {
+            out.string(key);
+            out.string(value);
+        });
+        out.i64(self.upload_interval.as_millis() as i64);
+        out.bool(self.is_last);
+        out.array(&self.pins, |out, pin| {
+            BackupId::write(out, &pin.head.into());
+            out.i8(REASONS.iter().position(|reason| *reason == pin.kept_for).unwrap_or(0) as i8);
+        });
+    }
+
+    fn read(input: &mut Reader<'_>) -> Result<Self, ReadError> {
+        Ok(Self {
+            settings: input.array("settings", |input| Ok((input.string("key")?, input.string("value")?)))?,
+            upload_interval: Duration::from_millis(input.i64()?.unsigned_abs()),
+            is_last: input.bool()?,
+            pins: input.array("pins", |input| {
+                let head = BackupId::read(input)?.into();
+                // A later release may know more reasons.
+                let kept_for =
+                    REASONS.get(usize::from(input.i8()?.cast_unsigned())).copied().unwrap_or(KeptFor::Request);
+                Ok(Pin { head, kept_for })
+            })?,
+        })
+    }
 }
 
 /// A partition at the cut.
@@ -200,16 +272,19 @@ impl Head {
         let records = self.image.to_records().filter(|record| !matches!(record, MetadataRecord::BucketPointer(_)));
         let records = records.map(|record| record.encode()).collect::<Result<Vec<_>, _>>()?;
         let mut out = Writer::flexible(Vec::new());
-        out.i16(VERSION);
+        out.i16(if self.notes.is_some() { VERSION } else { 0 });
         out.array(&records, |out, record| out.bytes(record));
         out.array(&self.partitions, Saved::write);
+        if let Some(notes) = &self.notes {
+            notes.write(&mut out);
+        }
         Ok(out.freeze())
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, LayoutError> {
         let mut input = Reader::flexible(bytes);
         let version = input.i16()?;
-        if version != VERSION {
+        if !(0..=VERSION).contains(&version) {
             return Err(LayoutError::Newer(version));
         }
         let mut image = MetadataImage::default();
@@ -223,11 +298,12 @@ impl Head {
             image.apply(&record).map_err(|_| LayoutError::Contradictory("the metadata contradict themselves"))?;
         }
         let partitions = input.array("partitions", Saved::read)?;
+        let notes = (version >= 1).then(|| Notes::read(&mut input)).transpose()?;
         input.finish()?;
         if !partitions.iter().all(|it| it.is_sound() && image.partition(it.topic_id, it.partition).is_some()) {
             return Err(LayoutError::Contradictory("a partition is impossible"));
         }
-        Ok(Self { image, partitions })
+        Ok(Self { image, partitions, notes })
     }
 }
 
@@ -268,7 +344,30 @@ pub(super) mod tests {
         let (producer_id, producer_epoch) = (ProducerId(7), ProducerEpoch(8));
         let open = Uncommitted { producer_id, producer_epoch, first_offset: Offset(9), marker: Offset::NONE };
         let copies = vec![Copied { transactions: vec![open], ..copy(0, 10, 5, 6) }];
-        Head { image, partitions: vec![Saved { start: Offset(1), copies, ..Saved::empty(key, Offset(10)) }] }
+        Head {
+            image,
+            partitions: vec![Saved { start: Offset(1), copies, ..Saved::empty(key, Offset(10)) }],
+            notes: None,
+        }
+    }
+
+    fn with_notes() -> Head {
+        let pins = vec![Pin { head: HeadName { generation: 1, number: 2, cut_ms: 3 }, kept_for: KeptFor::Trim }];
+        let settings = vec![("k".to_owned(), "v".to_owned())];
+        Head { notes: Some(Notes { settings, upload_interval: Duration::from_secs(1), is_last: true, pins }), ..head() }
+    }
+
+    #[test]
+    fn notes_follow_the_partitions_in_version_1() {
+        let bytes = with_notes().encode().unwrap();
+        let plain = head().encode().unwrap();
+        let hex: String = bytes[plain.len()..].iter().map(|byte| format!("{byte:02x}")).collect();
+        assert_eq!((&bytes[..2], &bytes[2..plain.len()]), (&[0, 1][..], &plain[2..]));
+        assert_eq!(
+            hex,
+            "02 026b 0276 00000000000003e8 01 02 0000000000000001 00000002 0000000000000003 02".replace(' ', "")
+        );
+        assert_eq!(Head::decode(&bytes), Ok(with_notes()));
     }
 
     #[test]
@@ -284,7 +383,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_newer_version_or_record_is_not_taken_for_damage() {
-        assert_eq!(Head::decode(&[0, 1]), Err(LayoutError::Newer(1)));
+        assert_eq!(Head::decode(&[0, 2]), Err(LayoutError::Newer(2)));
         assert_eq!(Head::decode(&[0, 0, 2, 4, 1, 99, 5, 1]), Err(LayoutError::Newer(5)));
     }
 
@@ -298,7 +397,7 @@ pub(super) mod tests {
     proptest! {
         #[test]
         fn a_changed_or_cut_head_never_panics(changes: Vec<(prop::sample::Index, u8)>, cut: prop::sample::Index) {
-            let mut bytes = head().encode().unwrap().to_vec();
+            let mut bytes = with_notes().encode().unwrap().to_vec();
             prop_assert!(Head::decode(&bytes[..cut.index(bytes.len())]).is_err());
             for (at, byte) in changes.into_iter().take(3) {
                 *at.get_mut(&mut bytes) = byte;

@@ -20,18 +20,39 @@
 //!    lies beyond its log, and each transaction has all its markers or none. Then markers go on.
 //! 4. The driver takes the image, and gives the attempt up if a leader has changed (`cut`).
 //! 5. Each broker writes the `copies` that the last backup lacks.
-//! 6. The driver writes the `head`, deletes old backups, and lets the sweep of tiered storage run.
+//! 6. The driver announces the backup in the metadata, and writes the `head`.
+//! 7. The `keeper` deletes old backups, and lets the sweep of tiered storage run.
 //!
-//! Two drivers at once only make each other's attempts fail. Every broker checks that the bucket is still its cluster's
-//! (`generation`). All of this runs on the thread `weir-bucket`; `restore` runs during a node's start.
+//! Two drivers at once only make each other's attempts fail. All of this runs on the thread `weir-bucket`; `restore` runs during
+//! a node's start.
+//!
+//! | other files | own |
+//! |---|---|
+//! | `attempt` | the driver's calls up to the cut |
+//! | `ownership`, `generation` | the check that the bucket is still this cluster's |
+//! | `coverage` | which topics are copied |
+//! | `history`, `pins` | which backups are kept |
+//! | `inherited` | the defaults of topics that were in effect |
+//! | `repack` | objects of copies that are partly dead |
+//! | `requests`, `commands` | backups on request and at a stop; `weir backup` |
 
+mod attempt;
+mod commands;
 mod copies;
+mod coverage;
 mod cut;
 mod driver;
 mod generation;
 mod head;
+mod history;
+mod inherited;
+mod keeper;
 mod lost;
+mod ownership;
+mod pins;
 mod participant;
+mod repack;
+mod requests;
 mod restore;
 mod steps;
 mod topic_restore;
@@ -40,18 +61,27 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use ahash::AHashMap;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc, watch};
+use weir_bucket::BucketError;
+use weir_client::timestamp::format as time;
+use weir_controller::image::MetadataImage;
+use weir_protocol::ids::{BrokerId, Offset};
 use weir_protocol::troubles::{Severity, Trouble};
 
 use crate::cluster::administration::Administration;
+use crate::cluster::deletion_hold::backup_retention_ms;
+use crate::config::in_metadata::{is_repartition, layers};
 use crate::coordinators::transactions::Transactions;
-use crate::process::wall_clock::rfc3339 as time;
-use crate::tiering::Tiering;
+use crate::partition::{Partition, PartitionKey};
+use crate::tiering::{Standing, Tiering, is_lost};
+use coverage::Coverage;
+use head::{Head, HeadName};
 
 pub(crate) use generation::is_taken_over;
-pub(crate) use restore::{Restore, choose_cluster};
+pub(crate) use restore::{Restore, choose_cluster, join_read_only};
 pub(crate) use steps::{Answer, Call, VERSION};
 pub(crate) use topic_restore::Payer;
 
@@ -72,6 +102,13 @@ pub(crate) struct Backups {
     calls: mpsc::Sender<participant::Queued>,
     status: Mutex<Status>,
     pub(crate) losses: Arc<lost::Losses>,
+    ownership: tokio::sync::Mutex<ownership::Ownership>,
+    /// Has the driver begin an attempt, and any other broker look at the bucket.
+    wake: Notify,
+    wanted: Mutex<requests::Wanted>,
+    attempted: watch::Sender<requests::Attempted>,
+    /// For each partition, the offset up to which a client has last had this broker delete records.
+    trims: Mutex<AHashMap<PartitionKey, Offset>>,
 }
 
 struct Status {
@@ -93,12 +130,55 @@ impl Backups {
         let (calls, queue) = mpsc::channel(MAX_WAITING_CALLS);
         let status = Mutex::new(Status { since: Instant::now(), failure: None });
         let losses = lost::Losses::start(node.clone(), transactions.partitions.clone(), tiering.clone(), interval);
-        let backups = Arc::new(Self { node, tiering, transactions, interval, calls, status, losses });
+        let backups = Arc::new(Self {
+            node,
+            tiering,
+            transactions,
+            interval,
+            calls,
+            status,
+losses,
+            ownership: Default::default(),
+            wake: Notify::new(),
+            wanted: Mutex::default(),
+            attempted: watch::Sender::new(None),
+            trims: Mutex::default(),
+        });
         let watched = Arc::downgrade(&backups);
-        backups.node.troubles.watch(move || watched.upgrade()?.trouble());
+        backups.node.troubles.watch_all(move || watched.upgrade().map(|it| it.troubles()).unwrap_or_default());
         runtime.spawn(participant::run(backups.clone(), queue));
         runtime.spawn(driver::run(backups.clone()));
         backups
+    }
+
+    /// Notes that a client deletes records, so that the last backup with them is not thinned. Kafka Streams does so all the time.
+    pub(crate) fn on_trim(&self, partition: &Partition, before: Offset) {
+        if !is_repartition(&partition.topic().name) {
+            self.trims.lock().insert(partition.key(), before);
+        }
+    }
+
+    fn cluster_id(&self) -> &str {
+        self.node.controller.cluster_id()
+    }
+
+    fn is_driver(&self) -> bool {
+        driving_broker(&self.node.image()) == Some(self.node.id())
+    }
+
+    /// `bucket.backup.retention.ms`.
+    fn retention_ms(&self) -> i64 {
+        backup_retention_ms(layers(self.node.id(), &self.node.settings, &self.node.image()))
+    }
+
+    /// Reads a head; `None` if it is missing or damaged.
+    async fn read_head(&self, name: HeadName) -> Result<Option<Head>, BucketError> {
+        let path = name.path(self.cluster_id());
+        let content = self.tiering.store.get(&path).await;
+        match content.and_then(|content| Head::decode(&content).map_err(|error| error.in_object(path))) {
+            Err(error) if is_lost(&error) => Ok(None),
+            other => other.map(Some),
+        }
     }
 
     /// Notes the time of a new backup's cut, or the reason why there is none.
@@ -113,9 +193,18 @@ impl Backups {
         }
     }
 
+    /// The driver also names the topics without a copy, because its setting counts.
+    fn troubles(&self) -> Vec<Trouble> {
+        let image = self.node.image();
+        let is_copying = self.is_driver() && self.tiering.store.is_own();
+        let without_copy = is_copying.then(|| Coverage::of(&self.node, &image).topics_without_copy(&self.node));
+        self.trouble().into_iter().chain(without_copy.and_then(|topics| coverage::note(&topics))).collect()
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         let status = self.status.lock();
-        let has_own_trouble = self.tiering.store.is_superseded() || self.tiering.store.is_failing();
+        let store = &self.tiering.store;
+        let has_own_trouble = matches!(store.standing(), Standing::Foreign | Standing::ReadOnly) || store.is_failing();
         if status.since.elapsed() < MIN_OVERDUE.max(2 * self.interval) || has_own_trouble {
             return None;
         }
@@ -133,4 +222,9 @@ impl Backups {
             next: "remove that cause; backups then go on by themselves".to_owned(),
         })
     }
+}
+
+/// The broker that makes the backups.
+fn driving_broker(image: &MetadataImage) -> Option<BrokerId> {
+    image.brokers().find(|broker| broker.is_active()).map(|broker| broker.id)
 }

@@ -8,9 +8,10 @@ use tokio::time::timeout;
 use weir_coordinator::CONSUMER_OFFSETS;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
+use super::Backups;
 use super::copies::{Copier, Noted};
+use super::coverage::Coverage;
 use super::steps::{Answer, Call, Done, End, Kind, Report, STEP_TIMEOUT, Step};
-use super::{Backups, cut};
 use crate::coordinators::transactions::Hold;
 use crate::partition::{Isolation, Partition, Reader};
 use crate::tiering::decide::Draft;
@@ -47,10 +48,19 @@ pub(super) async fn run(backups: Arc<Backups>, mut queue: mpsc::Receiver<Queued>
 async fn take_step<'a>(backups: &'a Backups, slot: &mut Option<Attempt<'a>>, call: Call) -> Answer {
     let own = slot.take_if(|attempt| attempt.id == call.attempt);
     match (call.step, own) {
-        (Step::End(outcome), _) => backups.note(outcome),
+        (Step::End(outcome), _) => {
+            // It can now read a head, and then drop segments.
+            if outcome.is_ok() && !backups.tiering.store.is_proved() && !backups.is_driver() {
+                backups.wake.notify_one();
+            }
+            backups.note(outcome);
+        }
         // The driver of an earlier attempt has died, or is about to learn that it was replaced.
         (Step::Upload, _) => {
             *slot = None;
+            if !backups.tiering.store.is_own() {
+                backups.check_ownership(false).await?;
+            }
             backups.tiering.upload_now().await.map_err(|error| error.to_string())?;
         }
         (Step::Prepare, None) => {
@@ -64,7 +74,7 @@ async fn take_step<'a>(backups: &'a Backups, slot: &mut Option<Attempt<'a>>, cal
             *slot = Some(Attempt { hold: Some(hold), ..attempt });
         }
         (step @ (Step::NoteOffsets | Step::NoteLogs), Some(mut attempt)) => {
-            attempt.noted.extend(note_ends(backups, matches!(step, Step::NoteOffsets)).await?);
+            attempt.noted.extend(note_ends(backups, matches!(step, Step::NoteOffsets), call.all_topics).await?);
             *slot = Some(attempt);
         }
         (Step::Release, Some(mut attempt)) => {
@@ -93,13 +103,25 @@ async fn take_step<'a>(backups: &'a Backups, slot: &mut Option<Attempt<'a>>, cal
 }
 
 /// Notes the partitions that this broker leads and serves: those of the groups' offsets, or all others.
-async fn note_ends(backups: &Backups, of_offsets: bool) -> Result<Vec<Noted>, String> {
+async fn note_ends(backups: &Backups, of_offsets: bool, all_topics: bool) -> Result<Vec<Noted>, String> {
     let (mut partitions, image) = (backups.transactions.partitions.all(), backups.node.image());
     partitions.retain(|partition| (*partition.topic().name == *CONSUMER_OFFSETS.name) == of_offsets);
+    let trims = {
+        let mut trims = backups.trims.lock();
+        trims.retain(|key, _| image.partition(key.0, key.1).is_some());
+        trims.clone()
+    };
     let note = move |partition: Arc<Partition>| {
+        let coverage = Coverage { image: &image, all_topics };
         let topic = partition.topic();
-        let kind = cut::kind(&image, &topic.name, topic.config.load().log.cleanup.compact);
-        note_end(partition, kind)
+        let kind = coverage.kind(&topic.name, topic.config.load().log.cleanup.compact);
+        let is_withheld = kind == Kind::Tiered && !coverage.copies_tail(&topic.name);
+        let mut noted = note_end(partition, kind)?;
+        noted.end.trimmed_to = trims.get(&noted.end.key).copied();
+        if is_withheld {
+            noted.start = noted.end.offset;
+        }
+        Some(noted)
     };
     on_disk(move || partitions.into_iter().filter_map(note).collect()).await.ok_or_else(|| "it stops".to_owned())
 }
@@ -119,7 +141,7 @@ fn note_end(partition: Arc<Partition>, kind: Kind) -> Option<Noted> {
     let start = Draft::first_offset(pointer.as_ref(), local_start);
     let stable = log.last_stable_offset().min(offset);
     Some(Noted {
-        end: End { key: partition.key(), leader_epoch, offset, kind },
+        end: End { key: partition.key(), leader_epoch, offset, kind, trimmed_to: None },
         stable,
         start,
         pointer,

@@ -8,8 +8,8 @@ use tokio::time::timeout;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::private_api::PrivateApi;
 
-use super::Backups;
 use super::head::{Copied, Saved};
+use super::{Backups, requests};
 use crate::partition::PartitionKey;
 use crate::peers::{Purpose, other_metadata_than};
 
@@ -29,7 +29,17 @@ pub(crate) struct Call {
     pub(crate) incarnation_id: u128,
     /// Random.
     pub(super) attempt: u64,
+    /// The driver's `bucket.backup.all.topics`.
+    #[serde(default)]
+    pub(super) all_topics: bool,
     pub(super) step: Step,
+}
+
+/// The fields that all calls of an attempt share.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Terms {
+    pub(super) attempt: u64,
+    pub(super) all_topics: bool,
 }
 
 /// The steps, in their order.
@@ -51,6 +61,8 @@ pub(super) enum Step {
     Copy { number: u32, cut_ms: i64, earlier: Vec<(PartitionKey, Vec<Copied>)> },
     /// The attempt has ended, with the time of its cut or the cause of its failure. May come after any step.
     End(Result<i64, String>),
+    /// No step of an attempt: a broker asks the driver for a backup.
+    Request { purpose: requests::Purpose, ticket: Option<i64> },
 }
 
 /// The outcome of a step; an error is a cause in words.
@@ -61,6 +73,7 @@ pub(crate) type Answer = Result<Done, String>;
 pub(crate) enum Done {
     Nothing,
     Released(Report),
+    Requested(requests::Progress),
     /// With a failure, the copies only serve the next attempt.
     Copied {
         partitions: Vec<Saved>,
@@ -85,6 +98,9 @@ pub(super) struct End {
     pub(super) leader_epoch: LeaderEpoch,
     pub(super) offset: Offset,
     pub(super) kind: Kind,
+    /// The offset up to which a client has had this leader delete records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) trimmed_to: Option<Offset>,
 }
 
 /// The part of a partition that a backup copies.
@@ -92,7 +108,7 @@ pub(super) struct End {
 pub(super) enum Kind {
     /// The records after its pointer.
     Tiered,
-    /// All records.
+    /// All records. Most such logs are compacted.
     Compacted,
     /// None.
     Unsaved,
@@ -101,17 +117,20 @@ pub(super) enum Kind {
 impl Backups {
     /// Takes a step on this broker.
     pub(crate) async fn answer(&self, call: Call) -> Answer {
+        if let Step::Request { purpose, ticket } = call.step {
+            return Ok(Done::Requested(self.on_request(purpose, ticket).await));
+        }
         let (answer, answered) = oneshot::channel();
         self.calls.try_send((call, answer)).map_err(|_| "an earlier step has not ended")?;
         answered.await.unwrap_or_else(|_| Err("the attempt was given up".to_owned()))
     }
 
     /// Has a broker take a step. Gives up as soon as that broker is out of service.
-    pub(super) async fn call(&self, broker: BrokerId, attempt: u64, step: Step) -> Answer {
+    pub(super) async fn call(&self, broker: BrokerId, Terms { attempt, all_topics }: Terms, step: Step) -> Answer {
         let within = if matches!(step, Step::Upload | Step::Copy { .. }) { STORE_TIMEOUT } else { STEP_TIMEOUT };
         let incarnation_id = self.node.image().broker(broker).map_or(0, |it| it.incarnation_id.as_u128());
         let answer = tokio::select! {
-            answer = timeout(within, self.send(broker, Call { incarnation_id, attempt, step })) => {
+            answer = timeout(within, self.send(broker, Call { incarnation_id, attempt, all_topics, step })) => {
                 answer.unwrap_or_else(|_| Err(format!("no answer within {within:?}")))
             }
             () = self.until_out_of_service(broker) => Err("it is out of service".to_owned()),

@@ -4,6 +4,7 @@
 //! `weir cluster resume-deletions`, retention, the sweep and provisioners delete nothing. Each of them asks
 //! [`MetadataImage::deletion_hold`].
 
+use weir_client::timestamp;
 use weir_controller::decide::HoldDeletionsRequest;
 use weir_controller::image::{DeletionHold, MetadataImage, StepBack};
 use weir_coordinator::clock::now_ms;
@@ -14,7 +15,6 @@ use super::administration::Administration;
 use crate::config::effective::Layers;
 use crate::config::in_metadata::layers;
 use crate::config::key;
-use crate::process::wall_clock::rfc3339;
 
 /// `bucket.backup.retention.ms`: the time for which a mistake can be undone.
 pub(crate) fn backup_retention_ms(layers: Layers<'_>) -> i64 {
@@ -48,10 +48,11 @@ pub(crate) fn note(image: &MetadataImage) -> Option<Trouble> {
         StepBack::CopiedDisk => "its active controller started from a snapshot or a copy of its disk",
         StepBack::Reclaim => "it has reclaimed its bucket",
         StepBack::RestoredSource => "the source of a link has gone back in time",
+        StepBack::UnknownBackup => "the bucket has a backup that its metadata do not know",
     };
     Some(Trouble {
         severity: Severity::Note,
-        what: format!("Deletions are on hold until {}, because {cause}", rfc3339(hold.until_ms)),
+        what: format!("Deletions are on hold until {}, because {cause}", timestamp::format(hold.until_ms)),
         effect: "Retention deletes no record unless a disk is nearly full, no object leaves the bucket, and no added broker's \
                  disk is released."
             .to_owned(),

@@ -18,6 +18,7 @@ use super::encryption::{Encryption, key_wrap};
 use super::key;
 use super::listener::{ListenerConfig, Listeners, listeners};
 use super::quorum::QuorumConfig;
+use super::restore::{OVERLAY_FOLDER, RestoreOptions};
 use super::roles::Roles;
 use super::serverless;
 use super::settings::Settings;
@@ -60,19 +61,12 @@ pub struct BrokerConfig {
     pub bucket: Option<BucketSettings>,
     /// The source of the master keys, if the node encrypts what it stores.
     encryption: Option<Arc<Encryption>>,
-    /// Set by `weir serve --restore`.
+    /// `restore` and its options.
     pub restore: Option<RestoreOptions>,
     /// The users that `kafka-storage format` has left for the first start.
     pub(crate) formatted_users: Vec<UserScramCredentialRecord>,
     /// Everything else, by key.
     pub settings: Settings,
-}
-
-/// The options of a restore from the bucket.
-#[derive(Clone, Copy, Debug)]
-pub struct RestoreOptions {
-    /// The number of brokers to wait for before replicas are placed.
-    pub brokers: Option<usize>,
 }
 
 impl BrokerConfig {
@@ -98,13 +92,18 @@ impl BrokerConfig {
         if settings.flag(serverless::ENABLE) {
             serverless::check(&settings, roles)?;
         }
+        let metadata_log_dir = settings.value("metadata.log.dir").map_or_else(|| first_dir.clone(), PathBuf::from);
+        let mut bucket = BucketSettings::new(&settings)?;
+        if let Some(own) = bucket.as_mut().filter(|_| settings.flag(key!("restore.read.only"))) {
+            own.bucket = own.bucket.clone().read_only(metadata_log_dir.join(OVERLAY_FOLDER));
+        }
         Ok(Self {
             node_id,
             cluster_id: settings.value("cluster.id").filter(|id| !id.is_empty()).map(str::to_owned),
             roles,
             quorum,
             rack: settings.value("broker.rack").map(str::to_owned),
-            metadata_log_dir: settings.value("metadata.log.dir").map_or_else(|| first_dir.clone(), PathBuf::from),
+            metadata_log_dir,
             log_dirs,
             web: WebConfig::new(&settings, &broker, &inter_broker)?,
             listeners: broker,
@@ -114,9 +113,9 @@ impl BrokerConfig {
             max_request_bytes: settings.get(key!("socket.request.max.bytes")),
             connections_max_idle: u64::try_from(idle_ms).ok().map(Duration::from_millis),
             cleaner: cleaner_config(Layers::of_settings(&settings))?,
-            bucket: BucketSettings::new(&settings)?,
+            bucket,
             encryption: Encryption::of(&settings)?.map(Arc::new),
-            restore: None,
+            restore: RestoreOptions::new(&settings)?,
             formatted_users: Vec::new(),
             settings,
         })

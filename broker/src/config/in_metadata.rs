@@ -21,7 +21,7 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
     }
     if let Some(origin) = image.topic_link(topic) {
         let is_sealed = origin.stage == LinkStage::Sealing;
-        let is_repartition = topic.ends_with("-repartition") && config.log.retention_ms < 0;
+        let is_repartition = is_repartition(topic) && config.log.retention_ms < 0;
         if !origin.is_promoted() {
             config.link = Some(CopiedBy { name: origin.link.clone(), is_sealed, is_repartition });
             // Its start follows the source's. With other segments, its own retention could run ahead of that.
@@ -36,6 +36,11 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
         config.log.retention_ms = usual_ms.map_or(shortest_ms, |usual_ms| usual_ms.min(shortest_ms));
     }
     config
+}
+
+/// Whether Kafka Streams would give this name to a repartition topic.
+pub(crate) fn is_repartition(topic: &str) -> bool {
+    topic.ends_with("-repartition")
 }
 
 /// The retention that a topic accepts on a broker whose disk runs full, if it accepts one and broker `id` is such a one.

@@ -40,7 +40,6 @@ pub(crate) mod runtime_thread;
 mod start_error;
 mod start_interrupt;
 pub mod troubles;
-pub(crate) mod wall_clock;
 
 pub use start_error::StartError;
 pub use start_interrupt::StartInterrupt;

@@ -14,6 +14,7 @@ use super::at_rest;
 use super::controller::{self, RunningController};
 use super::disks::log_manager_config;
 use super::security::start_security;
+use super::step_back;
 use crate::api::ControllerApis;
 use crate::backup::Restore;
 use crate::cluster::administration::Administration;
@@ -57,11 +58,12 @@ impl ControllerNode {
         let http_listener = http::bind(config)?;
         data_dirs::look_at(config)?;
         let logs = LogManagerConfig { dirs: config.directories(), ..log_manager_config(config)? };
-        let logs = Arc::new(LogManager::open(logs)?);
+        let logs = Arc::new(step_back::noting_a_copy(config, || Ok(LogManager::open(logs)?))?);
         let http = HttpServer::start(http_listener).map_err(StartError::Thread)?;
         let RunningController { controller, network, client } =
             controller::start(config, &security, &logs, bound, &certificates, interrupt)?;
         logs.record_cluster_id(controller.cluster_id())?;
+        step_back::settle(config, &controller)?;
         if let Some(restore) = Restore::begin(config, &controller, interrupt)? {
             restore.finish()?;
         }

@@ -23,6 +23,7 @@ mod own_clients;
 mod recovery;
 mod security;
 mod sole_voter;
+mod step_back;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -35,7 +36,7 @@ use std::sync::Arc;
 use weir_controller::record::BrokerEndpoint;
 
 use crate::api::{Apis, ControllerApis};
-use crate::backup::Restore;
+use crate::backup::{Restore, join_read_only};
 use crate::broker::Broker;
 use crate::cluster::lifecycle;
 use crate::config::{BrokerConfig, serverless};
@@ -105,14 +106,16 @@ impl Server {
 
         let Listeners { network, controllers, http, web, addresses } =
             Listeners::bind(config, &security, &certificates)?;
-        let disks = Disks::open(config)?;
+        let disks = step_back::noting_a_copy(config, || Disks::open(config))?;
         let http = HttpServer::start(http).map_err(StartError::Thread)?;
         let side = RuntimeThread::spawn("weir-side").map_err(StartError::Thread)?;
         let survey = LazyThread::new("weir-survey");
 
         let quorum = controller::start(config, &security, disks.metadata(), controllers, &certificates, interrupt)?;
         disks.record_cluster_id(quorum.controller.cluster_id())?;
+        step_back::settle(config, &quorum.controller)?;
         let restore = Restore::begin(config, &quorum.controller, interrupt)?;
+        join_read_only(config, &quorum.controller)?;
         security_settings::check_stored_settings(config, &quorum.controller.image())?;
         security_settings::check_broker_principal(config, &security, &quorum.controller.image())?;
 
@@ -132,6 +135,7 @@ impl Server {
         let restore =
             restore.map_or_else(|| Restore::begin(config, &quorum.controller, interrupt), |it| Ok(Some(it)))?;
         if let Some(restore) = restore {
+            join_read_only(config, &quorum.controller)?;
             // Only brokers in service get replicas. Connections queue meanwhile, and no task creates a topic yet.
             broker.lifecycle.enter_service(broker.controller());
             restore.finish()?;
@@ -185,16 +189,23 @@ impl Server {
         })
     }
 
-    /// Stops the broker: hands leaderships over, answers waiting requests, ends the controller, flushes every log and
-    /// marks the directories clean.
+    /// Stops the broker: has a last backup made, hands leaderships over, answers waiting requests, ends the controller,
+    /// flushes every log and marks the directories clean.
     fn shutdown(mut self) {
         let broker = self.broker;
+        let mut network = Some(self.network);
+        if let Some(backups) = broker.backups.get() {
+            // Other brokers take part through the listeners. A node without any closes them first, so that no write follows.
+            let is_alone = broker.administration.controller_client.is_alone();
+            network.take_if(|_| is_alone).into_iter().for_each(Network::shutdown);
+            backups.before_stop(is_alone);
+        }
         self.tasks.stop(Stage::InService);
         recovery::end_doubt(&broker);
         broker.lifecycle.stop();
         broker.coordinators.shutdown();
         drop(self.supervisor);
-        self.network.shutdown();
+        network.into_iter().for_each(Network::shutdown);
 
         self.tasks.stop(Stage::WithoutClients);
         if broker.logs.has_stalled() {

@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use weir_controller::image::StepBack;
 use weir_controller::quorum::{Controller, SoleVoterError};
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::{LogManager, LogManagerConfig};
 
 use super::disks::log_manager_config;
-use super::{controller, metadata_dir};
+use super::{controller, metadata_dir, step_back};
 use crate::config::{BrokerConfig, ConfigError, key};
 use crate::process::StartError;
 use crate::server::data_dirs;
@@ -39,5 +40,6 @@ pub fn recover_quorum(config: &BrokerConfig, lost: &BTreeSet<BrokerId>) -> Resul
     let logs = LogManager::open(logs).map_err(StartError::from)?;
     let metadata_logs = metadata_dir::open(config, &logs)?;
     let controller = controller::controller_config(config, metadata_logs.as_ref().unwrap_or(&logs));
-    Ok(Controller::become_sole_voter(&controller, lost)?)
+    Controller::become_sole_voter(&controller, lost)?;
+    Ok(step_back::note(config, StepBack::RecoveredQuorum)?)
 }

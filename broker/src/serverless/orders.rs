@@ -8,6 +8,7 @@ use std::sync::Arc;
 use weir_protocol::ids::BrokerId;
 
 use super::provisioner::Order;
+use crate::config::restore::FIRST_START_KEYS;
 use crate::config::serverless::address;
 use crate::config::{BrokerConfig, Key, key};
 
@@ -43,7 +44,8 @@ pub(super) fn order(
 ) -> Result<Order, String> {
     let own = &config.settings;
     let is_derived = |key: &str| key == "min.insync.replicas" && own.derives_min_insync_replicas();
-    let inherited = own.keys().filter(|key| !OWN_KEYS.contains(key) && !is_derived(key));
+    let inherited =
+        own.keys().filter(|key| !OWN_KEYS.contains(key) && !FIRST_START_KEYS.contains(key) && !is_derived(key));
     let mut settings: BTreeMap<_, _> =
         inherited.filter_map(|key| Some((key.to_owned(), own.passed_on(key)?.to_owned()))).collect();
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);

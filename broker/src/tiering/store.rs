@@ -137,6 +137,13 @@ impl Store {
         self.noted(&self.figures.gets, self.bucket.get_up_to(name, range).await, |bytes| bytes.len() as u64)
     }
 
+    /// Whether this broker can read the start of an object. A failure is no trouble of the store: it may lack the key.
+    pub(crate) async fn can_read(&self, name: &str) -> bool {
+        let read = self.bucket.get_range(name, 0..1).await;
+        self.figures.gets.count(read.as_ref().ok().map(|bytes| bytes.len() as u64));
+        read.is_ok()
+    }
+
     pub(crate) async fn get(&self, name: &str) -> Result<Bytes, BucketError> {
         self.noted(&self.figures.gets, self.bucket.get(name).await, |bytes| bytes.len() as u64)
     }

@@ -44,6 +44,11 @@ pub(crate) fn block_of(position: u64) -> u64 {
     position / CONTENT_BYTES as u64
 }
 
+/// The content of an object of this stored size, if its last block is padded.
+pub(crate) fn least_content_bytes(stored_bytes: u64) -> u64 {
+    stored_bytes.saturating_sub(stored_bytes.div_ceil(BLOCK_BYTES as u64) * (HEADER_BYTES + TAG_BYTES) as u64 + 1)
+}
+
 /// Whether an object of this stored size is encrypted.
 pub(crate) fn is_encrypted(stored_bytes: u64) -> bool {
     stored_bytes % 2 == 1

@@ -52,6 +52,8 @@ enum Kind {
 pub(crate) struct Store {
     url: String,
     kind: Kind,
+    /// Takes all writes and deletions of a bucket that is only read.
+    overlay: Option<Directory>,
 }
 
 impl Store {
@@ -59,12 +61,15 @@ impl Store {
         let kind = match config {
             BucketConfig::Directory(path) => Kind::Directory(Directory::new(path)),
             BucketConfig::S3(config) => Kind::S3(S3::open(config)?),
+            BucketConfig::ReadOnly { bucket, overlay } => {
+                return Ok(Self { overlay: Some(Directory::new(overlay)), ..Self::open(bucket)? });
+            }
         };
-        Ok(Self { url: config.url(), kind })
+        Ok(Self { url: config.url(), kind, overlay: None })
     }
 
     pub(crate) fn open_over(config: &S3Config, client: HttpClient) -> Result<Self, BucketError> {
-        Ok(Self { url: config.url(), kind: Kind::S3(S3::open_over(config, client)?) })
+        Ok(Self { url: config.url(), kind: Kind::S3(S3::open_over(config, client)?), overlay: None })
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -81,9 +86,9 @@ impl Store {
 
     pub(crate) async fn put(&self, name: &str, stored: Vec<Bytes>) -> Result<(), BucketError> {
         check_name(name)?;
-        let outcome = match &self.kind {
-            Kind::Directory(directory) => directory.put(name, stored).await,
-            Kind::S3(s3) => s3.put(name, stored).await,
+        let outcome = match (&self.overlay, &self.kind) {
+            (Some(directory), _) | (None, Kind::Directory(directory)) => directory.put(name, stored).await,
+            (None, Kind::S3(s3)) => s3.put(name, stored).await,
         };
         outcome.map_err(|error| self.explain(name, error))
     }
@@ -95,9 +100,14 @@ impl Store {
         range: Option<Range<u64>>,
     ) -> Result<Download<'a>, BucketError> {
         check_name(name)?;
-        let outcome = match &self.kind {
-            Kind::Directory(directory) => directory.get(name, range).await,
-            Kind::S3(s3) => s3.get(name, range).await,
+        let in_overlay = match &self.overlay {
+            Some(overlay) => overlay.get(name, range.clone()).await,
+            None => Err(StoreError::Missing),
+        };
+        let outcome = match (in_overlay, &self.kind) {
+            (Err(StoreError::Missing), Kind::Directory(directory)) => directory.get(name, range).await,
+            (Err(StoreError::Missing), Kind::S3(s3)) => s3.get(name, range).await,
+            (found, _) => found,
         };
         let Stream { size, chunks } = outcome.map_err(|error| self.explain(name, error))?;
         Ok(Download { store: self, name, left_bytes: size, chunks: chunks.fuse() })
@@ -107,14 +117,18 @@ impl Store {
     pub(crate) async fn list<T: Send + 'static>(
         &self,
         folder: &str,
-        pick: impl Fn(Entry) -> Option<T> + Send + 'static,
+        pick: impl Fn(Entry) -> Option<T> + Clone + Send + 'static,
     ) -> Result<Vec<T>, BucketError> {
         check_folder(folder)?;
         let outcome = match &self.kind {
-            Kind::Directory(directory) => directory.list(folder, pick).await,
-            Kind::S3(s3) => s3.list(folder, pick).await,
+            Kind::Directory(directory) => directory.list(folder, pick.clone()).await,
+            Kind::S3(s3) => s3.list(folder, pick.clone()).await,
         };
-        outcome.map_err(|error| self.explain(folder, error))
+        let mut listed = outcome.map_err(|error| self.explain(folder, error))?;
+        if let Some(overlay) = &self.overlay {
+            listed.extend(overlay.list(folder, pick).await.map_err(|error| self.explain(folder, error))?);
+        }
+        Ok(listed)
     }
 
     /// The folders in `folder` that hold an object, in the store's order.
@@ -130,9 +144,9 @@ impl Store {
     /// Deletes up to [`MAX_DELETED`] objects. A missing one is no error.
     pub(crate) async fn delete(&self, names: &[String]) -> Result<(), BucketError> {
         names.iter().try_for_each(|name| check_name(name))?;
-        let outcome = match &self.kind {
-            Kind::Directory(directory) => directory.delete(names).await,
-            Kind::S3(s3) => s3.delete(names).await,
+        let outcome = match (&self.overlay, &self.kind) {
+            (Some(directory), _) | (None, Kind::Directory(directory)) => directory.delete(names).await,
+            (None, Kind::S3(s3)) => s3.delete(names).await,
         };
         match outcome {
             Ok(()) | Err(StoreError::Missing) => Ok(()),

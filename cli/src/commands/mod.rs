@@ -4,6 +4,7 @@
 //! cluster speak the Kafka protocol and Confluent's API for schemas, so they work against any Kafka cluster.
 
 mod acl;
+mod backup;
 mod bench;
 mod bucket;
 mod client;
@@ -119,6 +120,9 @@ pub(crate) enum Command {
     Bench(bench::Arguments),
     /// Show and check the files of a log directory.
     Log(log::Arguments),
+    /// List, make and verify the cluster's backups in its bucket.
+    #[command(alias = "backups")]
+    Backup(backup::Arguments),
     /// Show the size of the bucket with tiered topics and backups, or try it.
     Bucket(bucket::Arguments),
     /// Restart a metadata quorum whose majority is lost for good.
@@ -158,6 +162,7 @@ pub(crate) fn carry_out(command: Command) -> Result<(), CommandError> {
         Command::Partition(arguments) => run(partition::run(arguments)),
         Command::Bench(arguments) => run(bench::run(arguments)),
         Command::Log(arguments) => log::run(&arguments),
+        Command::Backup(arguments) => run(backup::run(arguments)),
         Command::Bucket(arguments) => run(bucket::run(arguments)),
         Command::RecoverQuorum(arguments) => recover_quorum::run(&arguments),
         Command::Context(arguments) => context::run(arguments),

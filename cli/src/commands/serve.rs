@@ -10,7 +10,7 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, oneshot};
 use weir_broker::config::kafka_images::DEFAULTS_VARIABLE;
-use weir_broker::config::{BrokerConfig, RestoreOptions, serverless};
+use weir_broker::config::{BrokerConfig, serverless};
 use weir_broker::process::logging::{self, LogFormat};
 use weir_broker::process::{StartError, StartInterrupt};
 use weir_broker::server::Node;
@@ -55,6 +55,15 @@ pub(crate) struct Arguments {
     /// Brokers that a restore waits for; by default as many as before, or until no further one comes for 5 s.
     #[arg(long, value_name = "COUNT", requires = "restore")]
     restore_brokers: Option<NonZeroUsize>,
+    /// Go back to the last backup up to this time, as `weir backup list` prints it; by default the newest.
+    #[arg(long, value_name = "TIME", requires = "restore")]
+    restore_at: Option<String>,
+    /// Write nothing to the bucket, for a trial beside the running cluster. Later starts need it too.
+    #[arg(long, conflicts_with = "take_over")]
+    read_only: bool,
+    /// Restore although a cluster is still making backups in the bucket, which ends them.
+    #[arg(long, requires = "restore")]
+    take_over: bool,
     /// Stop when the standard input ends: the process that started this one has gone.
     #[arg(long, hide = true)]
     until_input_ends: bool,
@@ -73,7 +82,13 @@ impl Arguments {
     /// The settings that the options stand for.
     fn overrides(&self) -> Vec<String> {
         let mode = self.mode.map(|mode| format!("{}={}", serverless::ENABLE, mode == Mode::Serverless));
-        mode.into_iter().chain(self.provisioner.iter().map(|name| format!("serverless.provisioner={name}"))).collect()
+        let provisioner = self.provisioner.as_ref().map(|name| format!("serverless.provisioner={name}"));
+        let at = self.restore_at.as_ref().map(|time| format!("restore.at={time}"));
+        let brokers = self.restore_brokers.map(|count| format!("restore.brokers={count}"));
+        let flags =
+            [("restore", self.restore), ("restore.read.only", self.read_only), ("restore.take.over", self.take_over)];
+        let flags = flags.into_iter().filter(|(_, is_set)| *is_set).map(|(key, _)| format!("{key}=true"));
+        [mode, provisioner, at, brokers].into_iter().flatten().chain(flags).collect()
     }
 }
 
@@ -102,9 +117,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     for warning in warnings {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
-    let mut config = config.map_err(|error| error.to_string())?;
-    config.restore =
-        arguments.restore.then_some(RestoreOptions { brokers: arguments.restore_brokers.map(usize::from) });
+    let config = config.map_err(|error| error.to_string())?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let unwatched = |error: std::io::Error| format!("cannot wait for signals: {error}");
     let runtime = runtime.map_err(unwatched)?;

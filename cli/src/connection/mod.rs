@@ -1,6 +1,7 @@
 //! How to reach a cluster: the options of the command line, and the settings of a named context or of a
 //! Kafka client.
 
+pub(crate) mod backups;
 pub(crate) mod candidates;
 mod config_file;
 mod java_options;

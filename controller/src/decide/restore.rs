@@ -19,11 +19,15 @@ use super::placement::ReplicaPlacer;
 use super::restore_topic::needs_pointers;
 use super::{
     ApiError, Context, Decision, FeatureUpdate, FeatureUpdateType, REMOVED_VOTERS, check_brokers, config_changes,
+    hold_deletions,
 };
-use crate::image::{BUCKET_VERSION_FEATURE, ConfigResource, FLEET, MetadataImage, SHORT_OF_DISK, Topic};
+use crate::image::{
+    BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, ConfigResource, DELETION_HOLD, DeletionHold, FLEET,
+    MetadataImage, SHORT_OF_DISK, Topic,
+};
 use crate::record::{
-    BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, MetadataRecord, PartitionRecord,
-    ProducerIdsRecord, RestoreStage, TopicLinkRecord, TopicOriginRecord, TopicRecord,
+    BackupsRecord, BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, MetadataRecord,
+    PartitionRecord, ProducerIdsRecord, RestoreStage, TopicLinkRecord, TopicOriginRecord, TopicRecord,
 };
 
 /// Each restore skips this many leader epochs. Clients may have seen later ones than the backup has. A link knows a
@@ -37,7 +41,8 @@ const PRODUCER_ID_MARGIN: i64 = 1 << 32;
 const MAX_STEP_RECORDS: usize = 20_000;
 
 /// Settings that describe the former cluster's nodes, disks and moves.
-pub(super) const LEFT_BEHIND: [&str; 8] = [
+pub(super) const LEFT_BEHIND: [&str; 9] = [
+    DELETION_HOLD,
     FLEET,
     SHORT_OF_DISK,
     REMOVED_VOTERS,
@@ -61,6 +66,9 @@ pub enum RestoreRequest {
     Begin {
         /// The generation of the restored cluster.
         generation: u64,
+        /// Whether it writes nothing to the bucket.
+        #[serde(default)]
+        is_read_only: bool,
     },
     /// Takes over features, settings, users, ACLs, quotas and producer ids.
     Settings {
@@ -69,6 +77,9 @@ pub enum RestoreRequest {
         /// The backup's image.
         #[serde(skip)]
         backup: Arc<MetadataImage>,
+        /// The hold on deletions with which the restored cluster begins.
+        #[serde(default)]
+        hold: Option<DeletionHold>,
     },
     /// Takes over some of the topics that are still missing. The step that takes the last one ends the restore.
     Topics {
@@ -113,7 +124,7 @@ fn step(image: &MetadataImage, request: &RestoreRequest, context: &Context<'_>) 
             }
             Ok(vec![BucketStateRecord { generation, ..state }.into()])
         }
-        (&RestoreRequest::Begin { generation }, _) if state.generation == 0 => {
+        (&RestoreRequest::Begin { generation, is_read_only }, _) if state.generation == 0 => {
             if image.topic_count() > 0 {
                 return Err(refused("The cluster has topics already."));
             }
@@ -126,9 +137,16 @@ fn step(image: &MetadataImage, request: &RestoreRequest, context: &Context<'_>) 
                 )));
             }
             let begun = BucketStateRecord { generation, restore: RestoreStage::Begun, ..state };
-            Ok(vec![feature(image, &BUCKET_VERSION_FEATURE.into(), 1, context)?, begun.into()])
+            let level = if is_read_only { BUCKET_VERSION_WITH_HISTORY } else { 1 };
+            let mut records = vec![feature(image, &BUCKET_VERSION_FEATURE.into(), level, context)?, begun.into()];
+            records.extend(is_read_only.then(|| BackupsRecord { is_read_only, ..Default::default() }.into()));
+            Ok(records)
         }
-        (RestoreRequest::Settings { cut_ms, backup }, RestoreStage::Begun) => settings(image, backup, *cut_ms, context),
+        (RestoreRequest::Settings { cut_ms, backup, hold }, RestoreStage::Begun) => {
+            let mut records = settings(image, backup, *cut_ms, context)?;
+            records.extend(hold.map(|hold| hold_deletions::begin(image, hold)));
+            Ok(records)
+        }
         (RestoreRequest::Topics { backup }, RestoreStage::Chosen { .. }) => topics(image, backup, context),
         (RestoreRequest::Release, RestoreStage::None) => {
             let released = image.restored_pointers().filter(|(topic_id, _)| !needs_pointers(image, *topic_id));
@@ -168,6 +186,9 @@ fn restores_since(image: &MetadataImage, backup: &MetadataImage) -> u32 {
 fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context: &Context<'_>) -> Records {
     let names = backup.features().chain(image.features().filter(|(name, _)| backup.feature_level(name) == 0));
     let changed = names.filter(|(name, _)| backup.feature_level(name) != image.feature_level(name));
+    let is_read_only = image.bucket().backups().is_read_only;
+    // A read-only restore needs the level with which it began.
+    let changed = changed.filter(|(name, _)| !is_read_only || &***name != BUCKET_VERSION_FEATURE);
     let features = changed.map(|(name, _)| feature(image, name, backup.feature_level(name), context));
     let mut records = features.collect::<Result<Vec<_>, _>>()?;
     records.extend(backup.to_records().filter(|record| match record {
@@ -191,6 +212,9 @@ fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context:
     let next_producer_id = ProducerId(backup.next_producer_id().get().saturating_add(margin));
     records
         .push(ProducerIdsRecord { broker: BrokerId::NONE, broker_epoch: BrokerEpoch::NONE, next_producer_id }.into());
+    if is_read_only {
+        records.push(BackupsRecord { is_read_only, restored_from_ms: Some(cut_ms), ..Default::default() }.into());
+    }
     let (sweep, restore) = (backup.bucket().state().sweep, RestoreStage::Chosen { cut_ms });
     records.push(BucketStateRecord { sweep, restore, ..image.bucket().state() }.into());
     Ok(records)

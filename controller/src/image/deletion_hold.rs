@@ -25,11 +25,19 @@ pub enum StepBack {
     Reclaim,
     /// The source of a link has gone back in time.
     RestoredSource,
+    /// The bucket has a backup of this cluster that its metadata do not know.
+    UnknownBackup,
 }
 
 impl StepBack {
-    const ALL: [Self; 5] =
-        [Self::Restore, Self::RecoveredQuorum, Self::CopiedDisk, Self::Reclaim, Self::RestoredSource];
+    const ALL: [Self; 6] = [
+        Self::Restore,
+        Self::RecoveredQuorum,
+        Self::CopiedDisk,
+        Self::Reclaim,
+        Self::RestoredSource,
+        Self::UnknownBackup,
+    ];
 
     /// Its stored name.
     pub fn name(self) -> &'static str {
@@ -39,6 +47,7 @@ impl StepBack {
             Self::CopiedDisk => "copied-disk",
             Self::Reclaim => "reclaim",
             Self::RestoredSource => "restored-source",
+            Self::UnknownBackup => "unknown-backup",
         }
     }
 

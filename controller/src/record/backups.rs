@@ -57,7 +57,7 @@ pub struct BackupsRecord {
     pub borrowed: Vec<BorrowedBackup>,
     /// Whether the cluster is a read-only restore, which writes nothing to the bucket.
     pub is_read_only: bool,
-    /// The time of the backup from which the cluster was restored.
+    /// The time of the backup from which such a cluster was restored.
     pub restored_from_ms: Option<i64>,
 }
 

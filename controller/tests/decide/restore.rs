@@ -53,8 +53,8 @@ fn empty() -> Cluster {
 /// A cluster of the brokers 7 and 8, restored in this generation.
 fn restored(generation: u64) -> Cluster {
     let mut cluster = empty();
-    assert_eq!(take(&mut cluster, RestoreRequest::Begin { generation }), Ok(generation));
-    take(&mut cluster, RestoreRequest::Settings { cut_ms: 4, backup: backup() }).unwrap();
+    assert_eq!(take(&mut cluster, RestoreRequest::Begin { generation, is_read_only: false }), Ok(generation));
+    take(&mut cluster, RestoreRequest::Settings { cut_ms: 4, backup: backup(), hold: None }).unwrap();
     assert!(take(&mut cluster, RestoreRequest::Topics { backup: backup() }).is_err(), "there is no broker");
     assert_eq!(cluster.image.bucket().state().restore, RestoreStage::Chosen { cut_ms: 4 });
     cluster.apply(registration(7, None, false));
@@ -81,8 +81,8 @@ fn links_and_their_copies_come_back() {
         cluster.defaults.supported_features.insert(feature.into(), (0, 1));
     }
     let backup = Arc::new(former.image);
-    take(&mut cluster, RestoreRequest::Begin { generation: FIRST }).unwrap();
-    take(&mut cluster, RestoreRequest::Settings { cut_ms: 4, backup: backup.clone() }).unwrap();
+    take(&mut cluster, RestoreRequest::Begin { generation: FIRST, is_read_only: false }).unwrap();
+    take(&mut cluster, RestoreRequest::Settings { cut_ms: 4, backup: backup.clone(), hold: None }).unwrap();
     cluster.apply(registration(7, None, false));
     take(&mut cluster, RestoreRequest::Topics { backup: backup.clone() }).unwrap();
     assert_eq!(cluster.image.links(), backup.links());
@@ -104,8 +104,8 @@ fn a_step_that_is_repeated_or_late_changes_nothing() {
     let mut cluster = restored(2 * FIRST);
     for late in [
         RestoreRequest::Claim { generation: 7 },
-        RestoreRequest::Begin { generation: 3 * FIRST },
-        RestoreRequest::Settings { cut_ms: 5, backup: backup() },
+        RestoreRequest::Begin { generation: 3 * FIRST, is_read_only: false },
+        RestoreRequest::Settings { cut_ms: 5, backup: backup(), hold: None },
         RestoreRequest::Topics { backup: backup() },
     ] {
         assert_eq!(cluster.decide(late), (Vec::new(), ControllerResponse::Restore(Ok(2 * FIRST))));
@@ -122,11 +122,11 @@ fn only_the_pointers_of_topics_that_are_not_tiered_are_released() {
 fn a_cluster_with_topics_or_brokers_and_a_request_without_its_image_are_refused() {
     let mut joined = empty();
     joined.apply(registration(7, None, false));
-    let refusal = take(&mut joined, RestoreRequest::Begin { generation: FIRST }).unwrap_err();
+    let refusal = take(&mut joined, RestoreRequest::Begin { generation: FIRST, is_read_only: false }).unwrap_err();
     assert!(refusal.to_string().contains("Broker 7 has joined without --restore"), "{refusal}");
     let mut used = empty().with_topic("orders", ORDERS, &[&[1]]);
-    assert!(take(&mut used, RestoreRequest::Begin { generation: FIRST }).is_err());
+    assert!(take(&mut used, RestoreRequest::Begin { generation: FIRST, is_read_only: false }).is_err());
     let mut cluster = empty();
-    take(&mut cluster, RestoreRequest::Begin { generation: FIRST }).unwrap();
-    assert!(take(&mut cluster, RestoreRequest::Settings { cut_ms: 0, backup: Arc::default() }).is_err());
+    take(&mut cluster, RestoreRequest::Begin { generation: FIRST, is_read_only: false }).unwrap();
+    assert!(take(&mut cluster, RestoreRequest::Settings { cut_ms: 0, backup: Arc::default(), hold: None }).is_err());
 }

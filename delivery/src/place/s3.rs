@@ -29,7 +29,7 @@ pub(super) fn open(node: &Node, bucket: &str, prefix: &str, access: Access<'_>) 
 pub(super) fn own(node: &Node) -> Option<&S3Config> {
     match node.bucket.as_ref()? {
         BucketConfig::S3(config) => Some(config),
-        BucketConfig::Directory(_) => None,
+        BucketConfig::Directory(_) | BucketConfig::ReadOnly { .. } => None,
     }
 }
 

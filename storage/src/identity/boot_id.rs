@@ -36,6 +36,18 @@ pub(super) fn read(dir: &Path) -> io::Result<Option<String>> {
     Ok((described == describe(dir)?).then_some(boot_id))
 }
 
+/// Whether the directory is a copy of one that a node has used, or an operator has removed its boot id to say so.
+///
+/// A copy changes the file's inode and its time of change. Either alone may change without one: the first on some network file
+/// systems, the second when Kubernetes sets the owner of a volume.
+pub fn is_copy(dir: &Path) -> bool {
+    let Ok(Some(described)) = read_line(&dir.join(INODE_FILE)) else { return false };
+    match describe(dir) {
+        Ok(present) => described.rsplit(' ').zip(present.rsplit(' ')).take(2).all(|(then, now)| then != now),
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
+    }
+}
+
 fn read_line(file: &Path) -> io::Result<Option<String>> {
     Ok(if_there(fs::read(file))?.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned()))
 }
@@ -63,6 +75,8 @@ pub(super) fn record(dir: &Path, boot_id: &str) -> io::Result<()> {
 /// Removes the file, because data written here may be lost although the operating system has not stopped. Only an open
 /// under the same boot would trust the file, so its removal need not be durable.
 pub(crate) fn forget(dir: &Path) -> io::Result<()> {
+    // A description without its file would mark the directory as a copy.
+    let _ = fs::remove_file(dir.join(INODE_FILE));
     let file = dir.join(BOOT_ID_FILE);
     if_there(fs::remove_file(&file)).map(drop).or_else(|error| {
         // An empty file has the same effect, where the file system no longer allows removals.
@@ -81,6 +95,22 @@ mod tests {
         record(dir.path(), "boot").unwrap();
         forget(dir.path()).unwrap();
         assert_eq!(read(dir.path()).unwrap(), None);
+    }
+
+    #[test]
+    fn a_copy_and_a_removed_boot_id_count_as_a_copy_and_a_failure_does_not() {
+        let [dir, copy] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        assert!(!is_copy(dir.path()));
+        record(dir.path(), "boot").unwrap();
+        let described = read_line(&dir.path().join(INODE_FILE)).unwrap().unwrap();
+        // The clock of a file system may be too coarse to tell two writes apart.
+        fs::write(copy.path().join(INODE_FILE), format!("{described}0")).unwrap();
+        fs::copy(dir.path().join(BOOT_ID_FILE), copy.path().join(BOOT_ID_FILE)).unwrap();
+        assert_eq!([is_copy(dir.path()), is_copy(copy.path())], [false, true]);
+        fs::remove_file(dir.path().join(BOOT_ID_FILE)).unwrap();
+        assert!(is_copy(dir.path()));
+        forget(dir.path()).unwrap();
+        assert!(!is_copy(dir.path()));
     }
 
     #[test]

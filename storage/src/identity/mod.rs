@@ -25,7 +25,7 @@ use crate::absent::if_there;
 use crate::shortage::Shortage;
 
 pub(crate) use boot_id::forget as forget_boot_id;
-pub use boot_id::{BOOT_ID_FILE, current_boot_id};
+pub use boot_id::{BOOT_ID_FILE, current_boot_id, is_copy};
 pub use clean_shutdown::CLEAN_SHUTDOWN_FILE;
 pub use error::IdentityError;
 pub use lock::LOCK_FILE;

@@ -13,9 +13,10 @@ use super::{nodes, until, wait_for_backup, wait_for_problem, weir};
 const ID: &str = "q1Sh-9_ISia_zwGINzRvyQ";
 const ONE: &[Roles] = &[Roles::Combined];
 
-/// Starts the cluster [`ID`], and waits for a backup with one record in each kind of topic.
+/// Starts the cluster [`ID`], and waits for a backup with one record in each kind of topic. It keeps only three backups.
 fn backed_up(dir: &Path) -> Cluster {
-    let mut cluster = Cluster::of(nodes(dir, "former", ONE, &format!("-o cluster.id={ID}"))).unwrap();
+    let arguments = format!("-o cluster.id={ID} -o bucket.backup.retention.ms=0");
+    let mut cluster = Cluster::of(nodes(dir, "former", ONE, &arguments)).unwrap();
     wait_for_backup(&mut cluster);
     weir(&cluster, "topic create tiered --config remote.storage.enable=true");
     weir(&cluster, "topic create table --config cleanup.policy=compact");
@@ -128,7 +129,7 @@ fn a_new_cluster_with_an_old_id_leaves_the_bucket_alone() {
 }
 
 #[test]
-fn only_a_few_backups_are_kept_and_an_idle_log_is_not_copied_again() {
+fn without_a_retention_only_a_few_backups_are_kept_and_an_idle_log_is_not_copied_again() {
     let dir = TempDir::new().unwrap();
     let mut cluster = backed_up(dir.path());
     for _ in 0..5 {

@@ -3,15 +3,18 @@
 //! 1. Each node takes the cluster's id from the bucket, and checks that it can read the newest backup (`source`).
 //! 2. The quorum forms as that of a new cluster. The node of the active controller takes the further steps, and all others
 //!    wait. The stage is in the metadata, so any node can continue after an interruption.
-//! 3. It takes a new generation, which stops a former cluster, and only then chooses the backup.
+//! 3. It makes sure that no cluster still makes backups there. It takes a new generation, which stops a former cluster, and only then chooses the backup.
 //! 4. It turns the backup's copies into pointers (`pointers`), and restores settings, users and ACLs.
 //! 5. The brokers register and enter service, with their listeners still closed. It then places the topics on them.
 //!
 //! Each replica starts from its pointer as any new replica does, so no tiered log is downloaded.
 
 pub(super) mod pointers;
+mod read_only;
 mod source;
 
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -19,7 +22,7 @@ use tokio::runtime::Runtime;
 use tokio::time::sleep;
 use weir_bucket::BucketError;
 use weir_controller::decide::{ControllerResponse, RestoreRequest};
-use weir_controller::image::MetadataImage;
+use weir_controller::image::{MetadataImage, StepBack};
 use weir_controller::quorum::{Controller, SubmitError};
 use weir_controller::record::RestoreStage;
 use weir_coordinator::clock::now_ms;
@@ -27,10 +30,13 @@ use weir_coordinator::is_internal;
 use weir_protocol::error_code::ErrorCode;
 
 use super::{generation, time};
+use crate::cluster::deletion_hold;
 use crate::config::BrokerConfig;
+use crate::config::in_metadata::layers;
 use crate::process::{StartError, StartInterrupt};
 use source::{Backup, Source};
 
+pub(crate) use read_only::join as join_read_only;
 pub(crate) use source::choose_cluster;
 
 /// Interval of the look at the stage.
@@ -85,6 +91,25 @@ enum RestoreError {
     BackupGone(String),
     #[error("cannot restore: the backup has {name} at level {level}, from a newer release; upgrade this node")]
     NewerFeature { name: Arc<str>, level: i16 },
+    #[error("cannot restore: no backup is as old as {at}; the oldest is that of {oldest}")]
+    TooEarly { at: String, oldest: String },
+    #[error(
+        "cannot restore: a running cluster is still making backups in {url}, the last at {cut}, and a restore would end them. \
+         Check bucket.url. To try a restore beside that cluster, add --read-only. To replace it, stop it first, or add --take-over"
+    )]
+    StillRunning { url: String, cut: String },
+    #[error(
+        "this cluster is a read-only restore, and must not write to its bucket: start every node with --read-only, or with \
+         restore.read.only=true"
+    )]
+    ReadOnlyCluster,
+    #[error(
+        "restore.read.only is set, but this node's cluster is no read-only restore: remove the setting, or start all nodes on \
+         empty directories with --restore --read-only"
+    )]
+    WritingCluster,
+    #[error("cannot restore: {path} cannot be written: {source}")]
+    Overlay { path: PathBuf, source: io::Error },
     #[error("cannot restore: {0}")]
     Controller(String),
 }
@@ -104,9 +129,8 @@ pub(crate) struct Restore<'a> {
 
 struct Steps<'a> {
     controller: &'a Controller,
+    config: &'a BrokerConfig,
     source: Source,
-    /// `--restore-brokers`.
-    wanted_brokers: Option<usize>,
     /// Read by a node that takes steps.
     backup: Option<Backup>,
     /// The number of brokers in service, and the time at which it last changed.
@@ -117,7 +141,7 @@ impl<'a> Restore<'a> {
     /// Returns once settings, users and ACLs are restored; at once and with `None` if there is nothing to restore. A restore
     /// that has begun is continued also without `--restore`.
     pub(crate) fn begin(
-        config: &BrokerConfig,
+        config: &'a BrokerConfig,
         controller: &'a Controller,
         interrupt: &'a StartInterrupt,
     ) -> Result<Option<Self>, StartError> {
@@ -131,7 +155,7 @@ impl<'a> Restore<'a> {
         let steps = Steps {
             controller,
             source: Source::open(config, controller.cluster_id().clone())?,
-            wanted_brokers: config.restore.and_then(|options| options.brokers),
+            config,
             backup: None,
             brokers: (0, Instant::now()),
         };
@@ -179,7 +203,7 @@ impl Steps<'_> {
             }
             if reminded.elapsed() >= REMINDER_INTERVAL {
                 reminded = Instant::now();
-                let (brokers, wanted) = (in_service(&image), self.wanted_brokers);
+                let (brokers, wanted) = (in_service(&image), self.wanted_brokers());
                 tracing::info!(
                     brokers,
                     wanted,
@@ -190,18 +214,35 @@ impl Steps<'_> {
         }
     }
 
+    fn wanted_brokers(&self) -> Option<usize> {
+        self.config.restore?.brokers
+    }
+
     async fn take_step(&mut self, image: &MetadataImage) -> Result<(), RestoreError> {
         let state = image.bucket().state();
+        let is_read_only = read_only::overlay(self.config).is_some();
+        if state.generation != 0 {
+            read_only::check_agreement(self.config, image)?;
+        }
         match (state.restore, &self.backup) {
             (RestoreStage::None, _) => {
+                if !is_read_only && !self.config.restore.is_some_and(|options| options.takes_over) {
+                    self.source.check_stopped().await?;
+                }
                 let generation = generation::after(self.source.newest_generation().await?);
-                self.submit(RestoreRequest::Begin { generation }).await
+                self.submit(RestoreRequest::Begin { generation, is_read_only }).await
             }
             (RestoreStage::Begun, Some(Backup { cut_ms, image })) => {
-                self.submit(RestoreRequest::Settings { cut_ms: *cut_ms, backup: image.clone() }).await
+                let hold = deletion_hold::from_now(
+                    StepBack::Restore,
+                    layers(self.config.node_id, &self.config.settings, image),
+                );
+                self.submit(RestoreRequest::Settings { cut_ms: *cut_ms, backup: image.clone(), hold: Some(hold) }).await
             }
             (RestoreStage::Begun, None) => {
-                self.source.take_over(state.generation).await?;
+                if !is_read_only {
+                    self.source.take_over(state.generation).await?;
+                }
                 self.backup = Some(self.source.newest_backup(state).await?);
                 Ok(())
             }
@@ -231,7 +272,7 @@ impl Steps<'_> {
         let is_alone = self.controller.peer_service().is_none();
         let patience = if brokers >= in_service(backup) { BROKER_SETTLE } else { BROKER_PATIENCE };
         brokers > 0
-            && (is_alone || self.wanted_brokers.map_or(self.brokers.1.elapsed() >= patience, |it| brokers >= it))
+            && (is_alone || self.wanted_brokers().map_or(self.brokers.1.elapsed() >= patience, |it| brokers >= it))
     }
 
     /// A step that another active controller or another set of brokers has overtaken is simply taken again.
@@ -270,7 +311,7 @@ fn tell(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64) {
             topic.partitions().filter_map(|(index, _)| backup.bucket().pointer(topic.id, index)).peekable();
         !backup.is_tiered(&topic.name) && pointers.peek().is_some() && pointers.all(|it| it.end.manifest.is_none())
     });
-    warn(emptied.map(|it| &*it.name).collect(), "topics that are neither tiered nor compacted have come back empty");
+    warn(emptied.map(|it| &*it.name).collect(), "topics of which the backup has no copy have come back empty");
     let thinned = backup
         .topics()
         .filter(|it| image.topic(it.id).is_some_and(|now| now.replication_factor() < it.replication_factor()));

@@ -2,24 +2,35 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
+use tokio::time::{Instant, sleep};
 use weir_bucket::{Bucket, BucketError};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BucketStateRecord;
+use weir_coordinator::clock::now_ms;
 use weir_storage::identity::{Owner, inspect};
 
 use super::pointers::with_pointers;
 use super::{RestoreError, runtime};
 use crate::backup::head::{Head, HeadName};
-use crate::backup::{generation, time};
+use crate::backup::{generation, inherited, time};
 use crate::cluster::features::FEATURES;
-use crate::config::BrokerConfig;
+use crate::config::{BrokerConfig, Settings};
 use crate::process::StartError;
+
+/// Interval of the look for a new backup of a cluster that may still run.
+const LIVENESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The objects of one cluster.
 pub(super) struct Source {
     bucket: Bucket,
     cluster_id: Arc<str>,
+    /// `restore.at`.
+    at_ms: Option<i64>,
+    /// This node's `bucket.upload.interval.ms`, which stands for that of a backup without notes.
+    upload_interval: Duration,
+    settings: Settings,
 }
 
 /// A backup that is ready for the controller.
@@ -51,10 +62,10 @@ pub(crate) fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError
     }
     let mut clusters = clusters.map_err(RestoreError::Store)?;
     if clusters.len() > 1 {
-        runtime.block_on(count_topics(&bucket, &mut clusters));
+        runtime.block_on(count_topics(config, &bucket, &mut clusters));
     }
     let id = choose(&clusters, config.cluster_id.as_deref(), url)?;
-    runtime.block_on(Source { bucket, cluster_id: id.as_str().into() }.check_readable())?;
+    runtime.block_on(Source::new(config, bucket, id.as_str().into()).check_readable())?;
     config.cluster_id = Some(id);
     Ok(())
 }
@@ -89,9 +100,9 @@ async fn backed_up_clusters(bucket: &Bucket) -> Result<Vec<Candidate>, BucketErr
 }
 
 /// The newest backup may be that of an empty cluster, which a start without `--restore` has formed.
-async fn count_topics(bucket: &Bucket, clusters: &mut [Candidate]) {
+async fn count_topics(config: &BrokerConfig, bucket: &Bucket, clusters: &mut [Candidate]) {
     for cluster in clusters {
-        let source = Source { bucket: bucket.clone(), cluster_id: cluster.id.as_str().into() };
+        let source = Source::new(config, bucket.clone(), cluster.id.as_str().into());
         cluster.topics = source.read(cluster.newest).await.ok().map(|head| head.image.topic_count());
     }
 }
@@ -114,7 +125,52 @@ fn is_damage(error: &RestoreError) -> bool {
 
 impl Source {
     pub(super) fn open(config: &BrokerConfig, cluster_id: Arc<str>) -> Result<Self, StartError> {
-        Ok(Self { bucket: open(config)?, cluster_id })
+        Ok(Self::new(config, open(config)?, cluster_id))
+    }
+
+    fn new(config: &BrokerConfig, bucket: Bucket, cluster_id: Arc<str>) -> Self {
+        let at_ms = config.restore.and_then(|options| options.at_ms);
+        let upload_interval = config.bucket.as_ref().map_or(Duration::ZERO, |bucket| bucket.upload_interval);
+        Self { bucket, cluster_id, at_ms, upload_interval, settings: config.settings.clone() }
+    }
+
+    /// Fails if a cluster is making backups here. After a recent backup, it waits until the next one is overdue.
+    pub(super) async fn check_stopped(&self) -> Result<(), RestoreError> {
+        let Some(newest) = self.heads().await?.pop() else { return Ok(()) };
+        let notes = self.read(newest).await.ok().and_then(|head| head.notes);
+        if notes.as_ref().is_some_and(|notes| notes.is_last) {
+            return Ok(());
+        }
+        let silence_ms = generation::silence_ms(notes.map_or(self.upload_interval, |notes| notes.upload_interval));
+        let age_ms = now_ms().saturating_sub(newest.cut_ms).max(0);
+        let Ok(wait) = u64::try_from(silence_ms - age_ms).map(Duration::from_millis) else { return Ok(()) };
+        tracing::info!(
+            "the newest backup is that of {}: the restore waits {} s to see whether its cluster still runs; --take-over skips that",
+            time(newest.cut_ms),
+            wait.as_secs() + 1
+        );
+        let deadline = Instant::now() + wait;
+        while Instant::now() < deadline {
+            sleep(LIVENESS_INTERVAL).await;
+            if let Some(later) = self.heads().await?.pop().filter(|head| *head > newest) {
+                return Err(RestoreError::StillRunning { url: self.bucket.url().to_owned(), cut: time(later.cut_ms) });
+            }
+        }
+        Ok(())
+    }
+
+    /// The heads that a restore tries, the best first.
+    async fn candidates(&self) -> Result<Vec<HeadName>, RestoreError> {
+        let mut heads = self.heads().await?;
+        if let Some(at_ms) = self.at_ms {
+            heads.sort_by_key(|head| head.cut_ms);
+            if let Some(oldest) = heads.first().filter(|oldest| oldest.cut_ms > at_ms) {
+                return Err(RestoreError::TooEarly { at: time(at_ms), oldest: time(oldest.cut_ms) });
+            }
+            heads.retain(|head| head.cut_ms <= at_ms);
+        }
+        heads.reverse();
+        Ok(heads)
     }
 
     pub(super) async fn newest_generation(&self) -> Result<Option<u64>, BucketError> {
@@ -128,10 +184,10 @@ impl Source {
         self.bucket.put(&name, content).await
     }
 
-    /// The newest backup that is whole.
+    /// The newest backup that is whole, up to `restore.at`.
     pub(super) async fn newest_backup(&self, state: BucketStateRecord) -> Result<Backup, RestoreError> {
         let mut failure = None;
-        for name in self.heads().await?.into_iter().rev() {
+        for name in self.candidates().await? {
             match self.prepare(name, state).await {
                 Err(error) if is_damage(&error) => {
                     let backup = time(name.cut_ms);
@@ -151,14 +207,22 @@ impl Source {
     }
 
     async fn prepare(&self, name: HeadName, state: BucketStateRecord) -> Result<Backup, RestoreError> {
-        let image = with_pointers(&self.bucket, &self.cluster_id, name, self.read(name).await?, state).await?;
+        let mut head = self.read(name).await?;
+        match &head.notes {
+            Some(notes) => inherited::bring_back(&mut head.image, &notes.settings, &self.settings),
+            None => tracing::warn!(
+                "this backup does not hold the defaults of the former nodes' files, such as log.retention.ms: set them again \
+                 before the hold on deletions ends"
+            ),
+        }
+        let image = with_pointers(&self.bucket, &self.cluster_id, name, head, state).await?;
         Ok(Backup { cut_ms: name.cut_ms, image: Arc::new(image) })
     }
 
     /// Fails for a wrong key, for a backup of a newer release, and if every head is damaged.
     async fn check_readable(&self) -> Result<(), RestoreError> {
         let mut failure = None;
-        for name in self.heads().await?.into_iter().rev() {
+        for name in self.candidates().await? {
             match self.read(name).await {
                 Err(error) if is_damage(&error) => drop(failure.get_or_insert(error)),
                 outcome => return outcome.map(drop),
@@ -199,7 +263,7 @@ mod tests {
         assert_eq!([chosen(1, None), chosen(2, Some("b"))], [Ok("a".to_owned()), Ok("b".to_owned())]);
         assert!(chosen(0, None).unwrap_err().contains("URL holds no backup"));
         assert!(chosen(1, Some("b")).unwrap_err().contains("no backup of cluster.id=b, only of a"));
-        let both = "a (backup of 1970-01-01T00:00:00Z), b (backup of 1970-01-01T00:00:01Z); choose one";
+        let both = "a (backup of 1970-01-01T00:00:00.000Z), b (backup of 1970-01-01T00:00:01.000Z); choose one";
         assert!(chosen(2, None).unwrap_err().contains(both));
     }
 }

@@ -97,7 +97,7 @@ impl Report {
     fn new(config: &BucketConfig, trial: &Trial, own_cluster: Option<&str>) -> Self {
         let s3 = match config {
             BucketConfig::S3(s3) => Some(s3),
-            BucketConfig::Directory(_) => None,
+            BucketConfig::Directory(_) | BucketConfig::ReadOnly { .. } => None,
         };
         let mut checks: Vec<_> = trial.steps.iter().map(|step| Checked::new(step.name, of_step(step, trial))).collect();
         checks.extend(trial.clock_ahead_s.map(|ahead_s| Checked::new("clock", clock(ahead_s))));

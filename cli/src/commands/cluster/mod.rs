@@ -6,6 +6,7 @@ mod describe;
 mod dirs;
 mod drain;
 mod quorum;
+mod resume_deletions;
 mod unregister;
 mod usage;
 mod voter;
@@ -51,6 +52,8 @@ enum Action {
     Undrain(drain::UndrainArguments),
     /// Forget a broker that will not come back; its replicas stay where they are until they are moved.
     Unregister(unregister::Arguments),
+    /// End the hold on deletions that follows a restore, a disk snapshot or recover-quorum.
+    ResumeDeletions(resume_deletions::Arguments),
     /// Show the limits of serverless mode and their use, or the usage over a period.
     Usage(usage::Arguments),
 }
@@ -70,6 +73,9 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::Drain(drain) => drain::drain(&admin().await?, &drain, format).await,
         Action::Undrain(undrain) => drain::undrain(&admin().await?, &undrain, format).await,
         Action::Unregister(unregister) => unregister::run(&admin().await?, &unregister, format).await,
+        Action::ResumeDeletions(resume) => {
+            resume_deletions::run(&arguments.cluster.connect().await?, &resume, format).await
+        }
         Action::Usage(usage) => usage::run(&arguments.cluster, &usage).await,
     }
 }

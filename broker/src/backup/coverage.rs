@@ -1,0 +1,95 @@
+//! Which records of a topic the backups copy.
+//!
+//! | topic | by default | with `backup.enable=false` |
+//! |---|---|---|
+//! | tiered | its pointer, and the records after it | only its pointer; also with `remote.log.copy.disable` |
+//! | compacted, or a repartition topic of Kafka Streams | all records | none |
+//! | any other | none; all with `bucket.backup.all.topics` or `backup.enable=true` | none |
+
+use weir_controller::image::MetadataImage;
+use weir_coordinator::{TRANSACTION_STATE, is_internal};
+use weir_protocol::troubles::{Severity, Trouble};
+
+use super::steps::Kind;
+use crate::cluster::administration::Administration;
+use crate::config::in_metadata::{is_repartition, layers, topic_config};
+use crate::config::key;
+
+/// The most topics that `weir health` names.
+const MAX_NAMED_TOPICS: usize = 10;
+
+/// The rule for one backup. The driver's setting counts, so that all brokers agree.
+#[derive(Clone, Copy)]
+pub(super) struct Coverage<'a> {
+    pub(super) image: &'a MetadataImage,
+    /// `bucket.backup.all.topics`.
+    pub(super) all_topics: bool,
+}
+
+impl<'a> Coverage<'a> {
+    /// The rule by this node's settings.
+    pub(super) fn of(node: &Administration, image: &'a MetadataImage) -> Self {
+        let all_topics = layers(node.id(), &node.settings, image).text(key!("bucket.backup.all.topics"));
+        Self { image, all_topics: all_topics.eq_ignore_ascii_case("true") }
+    }
+
+    /// The kind of a topic's partitions. The transactions' own state is left out: a restore aborts those that are open.
+    pub(super) fn kind(self, topic: &str, is_compacted: bool) -> Kind {
+        if self.image.is_tiered(topic) {
+            return Kind::Tiered;
+        }
+        // Without its repartition topics, a restored Streams application would lose the records that were between two steps.
+        let by_default = is_compacted || is_repartition(topic) || (self.all_topics && !is_internal(topic));
+        if topic != TRANSACTION_STATE.name && self.flag(topic, "backup.enable").unwrap_or(by_default) {
+            Kind::Compacted
+        } else {
+            Kind::Unsaved
+        }
+    }
+
+    /// The same for a topic with this node's defaults.
+    pub(super) fn kind_at(self, node: &Administration, topic: &str) -> Kind {
+        self.kind(topic, topic_config(node.id(), &node.settings, self.image, topic).log.cleanup.compact)
+    }
+
+    /// Whether the records after a tiered topic's pointer are copied. An earlier release restores no pointer without them.
+    pub(super) fn copies_tail(self, topic: &str) -> bool {
+        let is_withheld = self.flag(topic, "backup.enable") == Some(false)
+            || self.flag(topic, "remote.log.copy.disable") == Some(true);
+        !is_withheld || !self.image.has_backup_history()
+    }
+
+    /// The users' topics whose records a restore would lack, wholly or after their last upload.
+    pub(super) fn topics_without_copy(self, node: &Administration) -> Vec<String> {
+        let lacks_copy = |topic: &str| match self.kind_at(node, topic) {
+            Kind::Tiered => !self.copies_tail(topic),
+            Kind::Compacted => false,
+            Kind::Unsaved => true,
+        };
+        let names = self.image.topics().map(|topic| &*topic.name).filter(|name| !is_internal(name) && lacks_copy(name));
+        let mut names: Vec<_> = names.map(str::to_owned).collect();
+        names.sort_unstable();
+        names
+    }
+
+    fn flag(self, topic: &str, key: &str) -> Option<bool> {
+        Some(self.image.topic_configs(topic)?.get(key)?.trim().eq_ignore_ascii_case("true"))
+    }
+}
+
+/// The note that names topics without a copy.
+pub(super) fn note(topics: &[String]) -> Option<Trouble> {
+    let named = topics.get(..MAX_NAMED_TOPICS).unwrap_or(topics).join(", ");
+    let more = match topics.len().saturating_sub(MAX_NAMED_TOPICS) {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    (!topics.is_empty()).then(|| Trouble {
+        severity: Severity::Note,
+        what: format!("The backups have no copy of these topics: {named}{more}"),
+        effect: "A restore brings them back without their records, except for those that tiering has uploaded."
+            .to_owned(),
+        next: "to cover every topic that does not opt out, run `weir config set brokers bucket.backup.all.topics=true`"
+            .to_owned(),
+    })
+}

@@ -1,0 +1,178 @@
+//! Deletes the backups that `history` does not keep and the copies that no kept one names, and tells the sweep what the kept
+//! ones reach. It is the driver's, and remembers only what it could read again.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use ahash::AHashSet;
+use weir_bucket::BucketError;
+use weir_bucket::layout::Folder;
+use weir_controller::decide::{BackupsRequest, RestoreRequest};
+use weir_controller::image::{BucketImage, MetadataImage};
+use weir_controller::record::{BucketPointerRecord, BucketStateRecord};
+use weir_coordinator::clock::now_ms;
+use weir_protocol::bucket::ObjectId;
+
+use super::head::{Head, HeadName, Pin};
+use super::history::History;
+use super::{Backups, generation};
+use crate::partition::PartitionKey;
+use crate::tiering::{KEPT_BACKUPS, Reach};
+
+/// Time after a restore in which every replica in sync has started. The pointers of untiered topics go after that.
+const RELEASE_DELAY: Duration = Duration::from_secs(10);
+
+/// The most heads that a new driver reads after one backup, so that it delays no other for long.
+const MAX_HEADS_READ: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Keeper {
+    /// The objects of copies that each kept backup names.
+    named: BTreeMap<HeadName, Vec<ObjectId>>,
+    /// The pointers of the oldest backups; `None` for a head that is lost.
+    pointers: BTreeMap<HeadName, Option<BucketImage>>,
+    /// The restored partitions that were last seen with a pointer, and the time at which they first were.
+    restored: Option<(Vec<PartitionKey>, Instant)>,
+}
+
+/// A new backup, and the bucket around it.
+pub(super) struct Written<'a> {
+    /// All heads, with the new one as the last.
+    pub(super) heads: &'a [HeadName],
+    pub(super) pins: &'a [Pin],
+    /// The objects of copies that were there before the backup.
+    pub(super) objects: &'a AHashSet<ObjectId>,
+    /// The metadata from before the backup.
+    pub(super) before: &'a MetadataImage,
+}
+
+impl Keeper {
+    /// Notes the content of a head, which spares reading it.
+    pub(super) fn note(&mut self, name: HeadName, head: Option<&Head>) {
+        let copies = head.iter().flat_map(|head| &head.partitions).flat_map(|saved| &saved.copies);
+        let objects: AHashSet<_> = copies.map(|copy| copy.at.object).collect();
+        self.named.insert(name, objects.into_iter().collect());
+    }
+
+    pub(super) async fn tidy(&mut self, backups: &Backups, written: Written<'_>) -> Result<(), String> {
+        let image = backups.node.image();
+        if self.release_restored(backups, &image).await? {
+            return Ok(());
+        }
+        let Written { heads, pins, objects, before } = written;
+        let borrowed: Vec<HeadName> = image.bucket().backups().borrowed.iter().map(|it| it.backup.into()).collect();
+        let hold = image.deletion_hold(now_ms());
+        let history = History { heads, retention_ms: backups.retention_ms(), pins, borrowed: &borrowed, hold };
+        let (kept, dropped) = history.divide();
+        self.named.retain(|head, _| kept.binary_search(head).is_ok());
+        self.pointers.retain(|head, _| kept.binary_search(head).is_ok());
+        // The heads go first, so that no backup is left without its objects.
+        delete(backups, dropped.iter().map(|head| head.path(backups.cluster_id())).collect()).await?;
+        if let Some(oldest) = kept.iter().find(|head| !borrowed.contains(head))
+            && image.bucket().backups().borrowed.iter().any(|it| it.at_ms < oldest.cut_ms)
+        {
+            backups.ask_controller(BackupsRequest::Return { before_ms: oldest.cut_ms }).await?;
+        }
+        // A topic may have been restored from a backup just as that expired. Its objects are then reached by no kept one.
+        if !borrowed.iter().all(|head| kept.contains(head)) {
+            return Ok(());
+        }
+        if hold.is_none() {
+            let reached = self.oldest_pointers(backups, &kept).await.map_err(|error| error.to_string())?;
+            backups.tiering.on_backup(Reach { present: before.bucket().clone(), kept: reached });
+        }
+        let unread: Vec<_> = kept.iter().filter(|head| !self.named.contains_key(head)).copied().collect();
+        for &name in unread.iter().take(MAX_HEADS_READ) {
+            self.note(name, backups.read_head(name).await.map_err(|error| error.to_string())?.as_ref());
+        }
+        if unread.len() > MAX_HEADS_READ {
+            return Ok(());
+        }
+        // The copies of a head that is lost are all that is left of it, so those from before a hold outlast the hold.
+        let last_held = hold.and_then(|hold| kept.iter().rfind(|head| head.cut_ms <= hold.since_ms));
+        let mut garbage = garbage(objects, &self.named);
+        garbage.retain(|it| last_held.is_none_or(|head| it.sweep > head.number));
+        delete(backups, garbage.into_iter().map(|object| backups.tiering.store.name(Folder::Copies, object)).collect())
+            .await
+    }
+
+    /// Ends the pointers of restored topics that are not tiered, once their replicas have had time to start. Returns whether
+    /// there are any: those replicas may still need the copies of the backup that was restored.
+    async fn release_restored(&mut self, backups: &Backups, image: &MetadataImage) -> Result<bool, String> {
+        let restored: Vec<_> = image.restored_pointers().collect();
+        if restored.is_empty() {
+            self.restored = None;
+            return Ok(false);
+        }
+        // A topic that was restored since gets the whole time.
+        self.restored.take_if(|(known, _)| {
+            let known = AHashSet::from_iter(known.iter().copied());
+            !restored.iter().all(|key| known.contains(key))
+        });
+        if self.restored.get_or_insert_with(|| (restored, Instant::now())).1.elapsed() >= RELEASE_DELAY {
+            generation::in_answer(backups.node.controller_client.submit(RestoreRequest::Release).await)?;
+        }
+        Ok(true)
+    }
+
+    /// The pointers of the oldest backup of each generation that can be read.
+    async fn oldest_pointers(&mut self, backups: &Backups, kept: &[HeadName]) -> Result<Vec<BucketImage>, BucketError> {
+        let mut oldest = Vec::new();
+        let generations: Vec<_> = kept.chunk_by(|one, other| one.generation == other.generation).collect();
+        for heads in generations {
+            for &name in heads {
+                let pointers = match self.pointers.get(&name) {
+                    Some(known) => known.clone(),
+                    None => backups.read_head(name).await?.map(pointers_of),
+                };
+                self.pointers.insert(name, pointers.clone());
+                if let Some(pointers) = pointers {
+                    oldest.push(pointers);
+                    break;
+                }
+            }
+        }
+        Ok(oldest)
+    }
+}
+
+async fn delete(backups: &Backups, names: Vec<String>) -> Result<(), String> {
+    if names.is_empty() {
+        return Ok(());
+    }
+    backups.tiering.store.delete(&names).await.map_err(|error| error.to_string())
+}
+
+/// The pointers of a backup. They were noted a moment before its image, so they count as one sweep older.
+fn pointers_of(Head { mut image, partitions, .. }: Head) -> BucketImage {
+    let state = image.bucket().state();
+    let state = BucketStateRecord { sweep: state.sweep.saturating_sub(1), ..state };
+    let pointers = partitions.iter().map(|saved| {
+        BucketPointerRecord { topic_id: saved.topic_id, partition: saved.partition, pointer: saved.pointer }.into()
+    });
+    for record in pointers.chain([state.into()]) {
+        image.apply(&record).expect("a head that was decoded has the partitions that it saves");
+    }
+    image.bucket().clone()
+}
+
+/// The objects that no kept backup names. Those with the number of one of the last backups stay, because an attempt of
+/// another driver may still come to name them.
+fn garbage(objects: &AHashSet<ObjectId>, kept: &BTreeMap<HeadName, Vec<ObjectId>>) -> Vec<ObjectId> {
+    let settled_below = kept.keys().rev().take(KEPT_BACKUPS).map(|head| head.number).min().unwrap_or(0);
+    let named: AHashSet<_> = kept.values().flatten().copied().collect();
+    objects.iter().copied().filter(|object| object.sweep < settled_below && !named.contains(object)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_goes_once_it_is_older_than_the_last_backups_and_named_by_no_kept_one() {
+        let object = |sweep| ObjectId { sweep, random: 0 };
+        let head = |(number, named)| (HeadName { generation: 1, number, cut_ms: 0 }, vec![object(named)]);
+        let kept = BTreeMap::from([(2, 2), (5, 1), (6, 3), (7, 3)].map(head));
+        assert_eq!(garbage(&(1..=8).map(object).collect(), &kept), [object(4)]);
+    }
+}

@@ -1,0 +1,51 @@
+//! The words for a bucket that is not the cluster's.
+
+use weir_protocol::troubles::{Severity, Trouble};
+
+use super::{Found, Verdict};
+use crate::backup::time;
+
+const STOPPED: &str = "This cluster makes no backup, and uploads and deletes no object.";
+
+/// The trouble of a verdict that stops the cluster's writes.
+pub(in crate::backup) fn of(verdict: Verdict, found: Found, cluster_id: &str) -> Trouble {
+    let newest = found.head.map_or_else(|| "none".to_owned(), |head| time(head.cut_ms));
+    let (what, effect, next) = match verdict {
+        Verdict::Occupied => (
+            format!("The bucket holds the data of an earlier cluster with the id {cluster_id}"),
+            "Its disks fill up.",
+            "to bring that cluster back, start all nodes on empty disks with --restore; to keep this one, give it another \
+             prefix in bucket.url",
+        ),
+        Verdict::TakenOver => (
+            "Another cluster has taken the bucket over, by a restore or a reclaim".to_owned(),
+            "Its disks fill up, and its old records may go from the bucket.",
+            "move the clients to that cluster, and stop this one. If the takeover was a mistake, stop that cluster and run \
+             `weir backup reclaim` here",
+        ),
+        Verdict::Diverged => (
+            format!("The bucket has a backup of {newest} that this cluster does not know"),
+            "Either its metadata have gone back in time, as after a disk snapshot or recover-quorum, and it may lack records \
+             and topics that the backup has; or a copy of it runs on the same bucket.",
+            "if this is a copy, stop it. To get all that the backup has, stop this cluster and start on empty disks with \
+             --restore. To go on with this one instead, run `weir backup reclaim`, which names what that gives up",
+        ),
+        Verdict::Own | Verdict::Unmarked | Verdict::Empty | Verdict::Behind => (
+            format!("At this broker the bucket lacks the objects of this cluster (its newest backup there: {newest})"),
+            "This broker keeps all its segments, and may be unable to read records that have left the disks.",
+            "check bucket.url and bucket.endpoint, and that all brokers have the same volume mounted there. If this is the \
+             right bucket and has lost objects, run `weir backup reclaim`",
+        ),
+    };
+    Trouble { severity: Severity::Problem, what, effect: format!("{STOPPED} {effect}"), next: next.to_owned() }
+}
+
+/// The note of a read-only restore.
+pub(super) fn read_only() -> Trouble {
+    Trouble {
+        severity: Severity::Note,
+        what: "This cluster is a read-only restore".to_owned(),
+        effect: format!("{STOPPED} It reads the objects of another cluster, which deletes them in time."),
+        next: "use it for a drill or to copy records out, and then delete it".to_owned(),
+    }
+}

@@ -1,0 +1,43 @@
+//! Requests about a cluster's backups and its hold on deletions.
+
+use weir_admin::brokers::{self, Unanswered};
+use weir_admin::links;
+use weir_client::Client;
+use weir_insight::backups::{BackupAnswer, BackupRequest};
+use weir_protocol::error_code::ErrorCode;
+
+use crate::error::{CommandError, Failure};
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {doing}: {source}")]
+struct Failed {
+    doing: &'static str,
+    source: Unanswered,
+}
+
+impl Failure for Failed {
+    fn hint(&self) -> Option<String> {
+        let hint = match &self.source {
+            Unanswered::Refused(it) if it.code == ErrorCode::ClusterAuthorizationFailed => {
+                "a list needs DescribeConfigs on the cluster, and a change needs Alter"
+            }
+            Unanswered::Refused(_) | Unanswered::Closed => return None,
+            _ => "a change may have been made: see `weir backup list` and `weir health`",
+        };
+        Some(hint.to_owned())
+    }
+}
+
+/// Puts a request to any broker. `doing` follows "cannot" in an error.
+pub(crate) async fn ask(
+    client: &Client,
+    request: &BackupRequest,
+    doing: &'static str,
+) -> Result<BackupAnswer, CommandError> {
+    brokers::ask_any(client, request).await.map_err(|source| Failed { doing, source }.into())
+}
+
+/// The error for an answer that does not fit its request.
+pub(crate) fn other_answer(doing: &'static str) -> CommandError {
+    Failed { doing, source: links::other_answer() }.into()
+}

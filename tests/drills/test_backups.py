@@ -1,0 +1,177 @@
+"""Backups that one can go back to: `weir backup`, the options of a restore, and the hold on deletions."""
+
+import time
+
+from harness import eventually
+from rig import COMPACTED, TIERED, values
+
+RETENTION = "bucket.backup.retention.ms"
+# No backup is made unless a test asks for it.
+SLOW = {"bucket.upload.interval.ms": 600_000}
+MONTH_AGO_MS = int((time.time() - 30 * 86_400) * 1000)
+
+
+def files(bucket):
+    return {path: path.stat().st_mtime_ns for path in bucket.path.rglob("*") if path.is_file()}
+
+
+def test_create_returns_with_all_records_in_the_bucket_and_a_restore_goes_back_to_any_backup(site):
+    former = site.start(settings=SLOW)
+    for topic, settings in (("ledger", TIERED), ("table", COMPACTED), ("plain", {})):
+        former.create(topic, settings)
+    early = [former.write(topic, values("early", 50), key=b"key") for topic in ("ledger", "table")]
+    first = former.json("backup", "create")
+    assert first["topics_without_copy"] == ["plain"]
+    assert "no copy of these topics: plain" in former.until_health(True)
+    late = former.write("ledger", values("late", 50))
+    second = former.json("backup", "create")
+    former.weir("topic", "delete", "ledger", "--yes")
+    former.weir("backup", "create")
+    listed = {backup["time"]: backup["kept_for"] for backup in former.json("backup", "list")["backups"]}
+    assert listed[first["time"]] == "request" and second["time"] in listed
+    former.kill()
+
+    assert "no backup is as old as" in site.refusal("--restore", "--restore-at", "2001-01-01T00:00:00Z")
+    assert "restore.at" in site.refusal("--restore", "--restore-at", "yesterday")
+    at_first = site.start("--restore", "--take-over", "--restore-at", first["time"])
+    assert [at_first.read("ledger"), at_first.read("table")] == early
+    site.bucket.until_backups(4)
+    at_first.stop()
+    # The later backups have outlived that restore. The setting does what the flag does.
+    at_second = site.start(settings={"restore": "true", "restore.at": second["time"]})
+    assert at_second.read("ledger") == early[0] + late
+
+
+def test_a_clean_stop_makes_a_last_backup(site):
+    for nodes in (1, 3):
+        settings = {**SLOW, "bucket.url": site.new_bucket()}
+        former = site.start(nodes=nodes, settings=settings)
+        written = former.write(former.create("ledger", TIERED), values("record", 200))
+        former.stop()
+        assert "the last backup before this stop" in former.nodes[1].said()
+        flags = ["--take-over"] if nodes > 1 else []
+        restored = site.start("--restore", *flags, settings=settings)
+        assert restored.read("ledger") == written
+        restored.kill()
+
+
+def test_one_setting_covers_all_topics_and_a_topic_can_opt_out(site):
+    former = site.start(settings={"bucket.backup.all.topics": "true"})
+    tiered = {"remote.storage.enable": "true"}
+    withheld = {
+        "plain-out": {"backup.enable": "false"},
+        "table-out": {**COMPACTED, "backup.enable": "false"},
+        "tiered-out": {**tiered, "remote.log.copy.disable": "true"},
+    }
+    for topic, settings in withheld.items():
+        former.write(former.create(topic, settings), values("secret", 5), key=b"key")
+    plain = former.write(former.create("plain"), values("plain", 50))
+    uploaded = former.write(former.create("halted", tiered), values("uploaded", 50))
+    former.until_uploaded("halted")
+    former.weir("topic", "alter", "halted", "--set", "remote.log.copy.disable=true")
+    former.write("halted", values("secret", 5))
+    assert former.json("backup", "create")["topics_without_copy"] == sorted(["halted", *withheld])
+    former.stop()
+    assert not site.bucket.holds(b"secret", "**")
+
+    restored = site.start("--restore")
+    assert restored.read("plain") == plain
+    assert [restored.read(topic) for topic in withheld] == [[], [], []]
+    after = restored.write("halted", [b"after"])
+    assert restored.records("halted") == {**dict(enumerate(uploaded)), 55: after[0]}
+    assert "plain" not in restored.json("backup", "list")["topics_without_copy"]
+
+
+def test_a_restore_keeps_the_retention_of_the_former_files(site):
+    former = site.start(settings={"log.retention.ms": -1})
+    former.create("ledger", {"remote.storage.enable": "true", "local.retention.ms": 1000})
+    written = former.write("ledger", values("old", 100), timestamp=MONTH_AGO_MS)
+    former.until_uploaded("ledger", off_disk=True)
+    former.stop()
+
+    restored = site.start("--restore", settings={"log.retention.hours": 1})
+    assert "log.retention.ms=-1 of the former cluster" in restored.nodes[1].said()
+    # Once this topic has lost its record, retention has run without a hold.
+    restored.write(restored.create("probe", {**TIERED, "retention.ms": 1000}), [b"old"], timestamp=MONTH_AGO_MS)
+    restored.weir("cluster", "resume-deletions")
+    eventually(lambda: restored.read("probe") == [])
+    assert restored.read("ledger") == written
+
+
+def test_after_a_restore_retention_deletes_nothing_until_the_operator_resumes_it(site):
+    former = site.start(settings={"log.retention.check.interval.ms": 600_000})
+    topics = {"tiered": {"remote.storage.enable": "true"}, "copied": {"backup.enable": "true"}}
+    for topic, settings in topics.items():
+        written = former.write(former.create(topic, {"retention.ms": -1, **settings}), values("old", 20), timestamp=MONTH_AGO_MS)
+    former.stop()
+
+    restored = site.start("--restore")
+    assert "Deletions are on hold" in restored.until_health(True)
+    for topic in topics:
+        restored.weir("topic", "alter", topic, "--set", "retention.ms=1000")
+    site.bucket.until_backups(6)
+    assert [restored.read(topic) for topic in topics] == [written, written]
+    assert "ended the hold" in restored.weir("cluster", "resume-deletions")
+    eventually(lambda: [restored.read(topic) for topic in topics] == [[], []])
+    assert "on hold" not in restored.health()
+
+
+def test_a_read_only_restore_serves_on_several_nodes_and_changes_no_object(site):
+    former = site.start(settings=SLOW)
+    former.create("ledger", {**TIERED, "remote.copy.lag.ms": 1000}, partitions=3)
+    ledger = [former.write("ledger", values(f"ledger{index}", 20), index) for index in range(3)]
+    table = former.write(former.create("table", COMPACTED), [b"value"], key=b"key")
+    former.weir("backup", "create")
+    former.kill()
+    before = files(site.bucket)
+
+    drill = site.start("--restore", "--read-only", "--restore-brokers", 3, nodes=3)
+    assert "read-only restore" in drill.until_health(True)
+    ledger[0] += drill.write("ledger", [b"only here"])
+    assert [drill.read("ledger", index) for index in range(3)] == ledger
+    assert drill.read("table") == table
+    for command in (["create"], ["reclaim", "--yes"]):
+        status, said = drill.attempt("backup", *command)
+        assert status != 0 and "read-only" in said
+    drill.nodes[3].stop()
+    drill.nodes[3].launch()
+    assert drill.nodes[3].process.wait(60) != 0 and "--read-only" in drill.nodes[3].said()
+    drill.start("--read-only")
+    assert [drill.read("ledger", index) for index in range(3)] == ledger
+    drill.stop()
+    assert files(site.bucket) == before
+
+
+def test_objects_stay_while_a_backup_needs_them_and_copies_of_a_deleted_topic_go_after_that(site):
+    cluster = site.start(settings=SLOW)
+    for topic, settings in (("gone", COMPACTED), ("idle", COMPACTED), ("gone-tiered", TIERED)):
+        cluster.write(cluster.create(topic, settings), [f"record of {topic}.".encode()], key=b"key")
+    cluster.weir("backup", "create")
+    cluster.stop()
+    cluster.configure({"bucket.upload.interval.ms": 300, "bucket.sweep.interval.ms": 500})
+    cluster.start()
+    cluster.weir("topic", "delete", "gone", "gone-tiered", "--yes")
+    site.bucket.until_backups(40)
+    assert site.bucket.holds(b"of gone.", "backups/copies") and site.bucket.holds(b"of gone-tiered.")
+    assert "deletion" in [backup["kept_for"] for backup in cluster.json("backup", "list")["backups"]]
+
+    cluster.weir("config", "set", "brokers", f"{RETENTION}=0")
+    eventually(lambda: not site.bucket.holds(b"record of gone", "**"))
+    assert len(cluster.json("backup", "list")["backups"]) <= 4
+    cluster.stop()
+    assert site.start("--restore").read("idle") == [b"record of idle."]
+
+
+def test_the_last_backup_before_a_trim_is_marked(site):
+    cluster = site.start()
+    cluster.write(cluster.create("ledger", TIERED), values("record", 10))
+    site.bucket.until_backups()
+    cluster.weir("topic", "trim", "ledger", "--before", 5, "--yes")
+    eventually(lambda: "trim" in [backup["kept_for"] for backup in cluster.json("backup", "list")["backups"]])
+
+
+def test_the_commands_name_a_missing_bucket(site):
+    cluster = site.start(settings={"bucket.url": None})
+    for command in ("list", "create", "reclaim"):
+        status, said = cluster.attempt("backup", command)
+        assert status != 0 and "set bucket.url" in said

@@ -1,0 +1,116 @@
+"""The bucket is asked before it is changed: clones, snapshots, takeovers, and buckets that are not shared."""
+
+from harness import eventually
+from rig import TIERED, values
+
+UNKNOWN = "that this cluster does not know"
+# Nothing but the check protects the objects.
+NO_RETENTION = {"bucket.backup.retention.ms": 0}
+
+
+def names(bucket):
+    return set(bucket.objects())
+
+
+def with_snapshot(site, settings):
+    """Returns a running cluster, its records, and a snapshot of its disk from before the later half of them."""
+    cluster = site.start(settings=settings)
+    written = cluster.write(cluster.create("ledger", TIERED), values("early", 100))
+    cluster.until_uploaded("ledger", off_disk=True)
+    cluster.stop()
+    snapshot = cluster.nodes[1].snapshot()
+    written += cluster.start().write("ledger", values("late", 100))
+    cluster.until_uploaded("ledger", off_disk=True)
+    site.bucket.until_backups()
+    return cluster, written, snapshot
+
+
+def test_a_clone_leaves_the_bucket_to_the_original(site):
+    live, written, snapshot = with_snapshot(site, NO_RETENTION)
+    clone = site.cluster(settings=NO_RETENTION)
+    clone.nodes[1].put_back(snapshot)
+    clone.start().until_health(False, UNKNOWN)
+    clone.write("ledger", values("of the clone", 10))
+    site.bucket.until_backups(12)
+    clone.stop()
+    assert not site.bucket.holds(b"of the clone", "**")
+    assert live.health().ok
+    live.stop()
+    assert live.start().read("ledger") == written
+
+
+def test_a_snapshot_changes_nothing_until_it_reclaims_and_the_later_backups_outlive_that(site):
+    cluster, written, snapshot = with_snapshot(site, {})
+    cluster.kill()
+    before = names(site.bucket)
+    cluster.nodes[1].put_back(snapshot)
+    cluster.start().until_health(False, UNKNOWN, "Deletions are on hold")
+    assert cluster.read("ledger") == written[:100]
+    status, said = cluster.attempt("backup", "reclaim")
+    assert status != 0 and "ledger-0 up to offset 199" in said and "--yes" in said
+    assert cluster.attempt("backup", "create")[0] != 0
+    assert names(site.bucket) == before
+
+    other = cluster.json("backup", "reclaim", "--yes")["other_backup"]
+    cluster.write("ledger", [b"after"])
+    cluster.until_uploaded("ledger", off_disk=True)
+    assert cluster.until_health(True)
+    assert cluster.json("backup", "reclaim", "--yes") == {"reclaimed": False}
+    cluster.weir("cluster", "resume-deletions")
+    site.bucket.until_backups(20)
+    assert cluster.read("ledger") == [*written[:100], b"after"]
+    assert site.start("--restore", "--read-only", "--restore-at", other).read("ledger") == written
+
+
+def test_a_restore_spares_a_running_cluster_and_a_takeover_can_be_undone(site):
+    live = site.start()
+    written = live.write(live.create("ledger", TIERED), values("early", 100))
+    site.bucket.until_backups()
+    assert "still making backups" in site.refusal("--restore")
+    assert len(site.bucket.objects("generations")) == 1
+
+    mistake = site.start("--restore", "--take-over")
+    live.until_health(False, "has taken the bucket over", "weir backup reclaim")
+    site.bucket.until_backups()
+    mistake.kill()
+    written += live.write("ledger", values("late", 100))
+    live.weir("backup", "reclaim", "--yes")
+    live.weir("backup", "create")
+    assert live.until_health(True)
+    live.stop()
+    assert site.start("--restore").read("ledger") == written
+    mistake.start().until_health(False, "has taken the bucket over")
+
+
+def test_brokers_that_do_not_share_their_bucket_keep_every_segment(site):
+    cluster = site.start(nodes=3, settings={"bucket.url": "/proc/self/cwd/bucket"})
+    written = cluster.write(cluster.create("ledger", TIERED, "--replication-factor", 3), values("record", 100))
+    cluster.until_health(False, "the bucket lacks the objects of this cluster")
+    leader = cluster.nodes[cluster.partitions("ledger")[0]["leader"]]
+    for node in cluster.nodes.values():
+        assert any(path.stat().st_size for path in node.data.glob("ledger-0/*.log")), node.id
+    leader.kill()
+    assert cluster.read("ledger") == written
+
+
+def test_a_lost_marker_is_written_again(site):
+    cluster = site.start()
+    written = cluster.write(cluster.create("ledger", TIERED), values("record", 100))
+    cluster.until_uploaded("ledger", off_disk=True)
+    [marker] = site.bucket.objects("generations")
+    marker.unlink()
+    eventually(marker.exists)
+    written += cluster.write("ledger", [b"later"])
+    cluster.until_uploaded("ledger", off_disk=True)
+    assert cluster.read("ledger") == written and cluster.health().ok
+
+
+def test_a_recovered_quorum_holds_deletions_also_without_a_bucket(site):
+    cluster = site.start(nodes=3, settings={"bucket.url": None})
+    cluster.kill()
+    node = cluster.nodes[1]
+    options = [f"-o{key}={value}" for key, value in (node.settings | {"log.dirs": node.data}).items()]
+    cluster.weir("recover-quorum", *options, "--lost", "2,3")
+    cluster.nodes[2].wipe()
+    cluster.nodes[3].wipe()
+    eventually(lambda: "its quorum was recovered" in cluster.start().health())
