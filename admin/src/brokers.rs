@@ -46,19 +46,6 @@ pub struct Answers<A> {
     pub missing: BTreeMap<BrokerId, Unanswered>,
 }
 
-/// Asks the first broker that can be reached, once.
-pub async fn ask_any<Q: Question>(client: &Client, question: &Q) -> Result<Q::Answer, Unanswered> {
-    let failed = |error: ClientError| Unanswered::Failed(error.into());
-    let mut unreached = None;
-    for broker in client.refresh(Some(&[]), false).await.map_err(failed)?.brokers.keys() {
-        match client.connection(*broker).await {
-            Ok(_) => return ask(client, *broker, question).await,
-            Err(error) => unreached = Some(failed(error)),
-        }
-    }
-    Err(unreached.unwrap_or(Unanswered::Down))
-}
-
 /// Asks one broker, once. Dial and answer together get the client's request timeout.
 pub async fn ask<Q: Question>(client: &Client, broker: BrokerId, question: &Q) -> Result<Q::Answer, Unanswered> {
     let patience = client.config().request_timeout;

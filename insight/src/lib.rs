@@ -3,8 +3,8 @@
 //! Each is one of the [private APIs](weir_protocol::private_api). Its bodies are JSON, so that two releases understand each
 //! other: a field that is added later needs `#[serde(default)]`. This crate has no socket and no clock.
 
-pub mod bucket_usage;
 pub mod backups;
+pub mod bucket_usage;
 pub mod clients;
 pub mod groups;
 pub mod history;

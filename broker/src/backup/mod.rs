@@ -49,8 +49,8 @@ mod inherited;
 mod keeper;
 mod lost;
 mod ownership;
-mod pins;
 mod participant;
+mod pins;
 mod repack;
 mod requests;
 mod restore;
@@ -137,7 +137,7 @@ impl Backups {
             interval,
             calls,
             status,
-losses,
+            losses,
             ownership: Default::default(),
             wake: Notify::new(),
             wanted: Mutex::default(),

@@ -7,6 +7,7 @@ mod alter_partition;
 mod alter_partition_reassignments;
 mod assign_replicas_to_dirs;
 mod automatic_features;
+mod backups;
 mod broker_heartbeat;
 mod client_quotas;
 pub(crate) mod cluster;

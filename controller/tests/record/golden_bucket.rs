@@ -1,8 +1,8 @@
 //! Bytes of the records of the bucket, which are Weir's own.
 
 use weir_controller::record::{
-    BackupId, BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd, PointerStart, TopicOrigin,
-    TopicOriginRecord,
+    BackupId, BackupsRecord, BorrowedBackup, BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd,
+    PointerStart, TopicOrigin, TopicOriginRecord,
 };
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
@@ -55,4 +55,19 @@ fn the_origin_of_a_restored_topic() {
     let backup = "0000000000000003000000040000000000000005";
     let record = TopicOriginRecord { topic_id: id(1), origin: origin.into() };
     is(&format!("01a99c0100{ids}0274{backup}000000060000000700"), record.into());
+}
+
+#[test]
+fn the_backups_that_a_cluster_knows() {
+    let backup = BackupId { generation: 3, number: 4, cut_ms: 5 };
+    let record = BackupsRecord {
+        seen: Some(backup),
+        announced: vec![backup],
+        borrowed: vec![BorrowedBackup { backup, at_ms: 6 }],
+        is_read_only: true,
+        restored_from_ms: Some(7),
+    };
+    let id = "0000000000000003000000040000000000000005";
+    is(&format!("01a89c010001{id}02{id}02{id}00000000000000060101000000000000000700"), record.into());
+    is("01a89c0100000101000000", BackupsRecord::default().into());
 }

@@ -18,7 +18,8 @@ pub const RECORD_TEXT: &str = "................................";
 /// A text of the metadata log and of backups.
 const METADATA_TEXT: &str = "remote.storage.enable";
 /// Whatever takes minutes by default happens every few seconds.
-const SETTINGS: [&str; 4] = [
+const SETTINGS: [&str; 5] = [
+    "bucket.backup.retention.ms=4000",
     "bucket.upload.interval.ms=1000",
     "bucket.sweep.interval.ms=3000",
     "log.retention.check.interval.ms=300",

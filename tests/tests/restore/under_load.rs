@@ -131,7 +131,7 @@ fn producer_ids(cluster: &Cluster) -> Vec<i64> {
 #[test]
 fn no_transaction_is_restored_in_part_and_a_former_cluster_that_runs_harms_nothing() {
     let dir = TempDir::new().unwrap();
-    let sweeping = "-o bucket.sweep.interval.ms=5000";
+    let sweeping = "-o bucket.sweep.interval.ms=5000 -o bucket.backup.retention.ms=0";
     let mut former = Cluster::of(nodes(dir.path(), "former", &[Roles::Combined; 3], sweeping)).unwrap();
     wait_for_backup(&mut former);
     weir(&former, &format!("topic create tiered --partitions {PARTITIONS} --config remote.storage.enable=true"));
@@ -147,7 +147,8 @@ fn no_transaction_is_restored_in_part_and_a_former_cluster_that_runs_harms_nothi
     let promised: Vec<_> = progress().iter().map(|number| number - 2).collect();
     wait_for_backup(&mut former);
 
-    let mut one = Cluster::of(nodes(dir.path(), "one", &[Roles::Combined], "--restore --restore-brokers 1")).unwrap();
+    let mut one =
+        Cluster::of(nodes(dir.path(), "one", &[Roles::Combined], "--restore --take-over --restore-brokers 1")).unwrap();
     wait_for_problem(&former, "Another cluster has taken the bucket over");
     stop.store(true, Ordering::Relaxed);
     for worker in workers {

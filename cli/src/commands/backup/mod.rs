@@ -3,6 +3,7 @@
 mod create;
 mod list;
 mod reclaim;
+mod verify;
 
 use clap::{Args, Subcommand};
 
@@ -27,6 +28,7 @@ enum Action {
     List,
     /// Make a backup now, and return when everything acknowledged before is in the bucket.
     Create(create::Arguments),
+    Verify(verify::Arguments),
     /// Give the bucket back to this cluster: after a mistaken restore, a disk snapshot or recover-quorum.
     Reclaim(reclaim::Arguments),
 }
@@ -37,6 +39,7 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
     match action {
         Action::List => list::run(&client, format).await,
         Action::Create(create) => create::run(&client, &create, format).await,
+        Action::Verify(verify) => verify::run(&client, &verify, format).await,
         Action::Reclaim(reclaim) => reclaim::run(&client, &reclaim, format).await,
     }
 }

@@ -25,7 +25,7 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
     lost.lose()?;
 
     let mut nodes = NodeOptions::combined(&dir.path().join("restored"), 3, &settings)?;
-    nodes.iter_mut().for_each(|node| node.arguments.push("--restore".to_owned()));
+    nodes.iter_mut().for_each(|node| node.arguments.extend(["--restore", "--take-over"].map(str::to_owned)));
     let started = Instant::now();
     let restored = Cluster::of(nodes)?;
     restored.watch().wait_until_whole(TOPIC, PATIENCE)?;
