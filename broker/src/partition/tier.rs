@@ -91,7 +91,10 @@ impl Partition {
     pub(crate) fn follow_committed_start(&self, log: &Log) {
         if let Some(start) = self.pointer().map(|it| it.start.offset).filter(|start| *start > log.log_start_offset()) {
             // It fails for a replica that has not come that far yet.
-            let _ = log.advance_log_start_offset(start);
+            if log.advance_log_start_offset(start).is_ok() {
+                // A DeleteRecords request waits until the start is on disk, and the next fetch finds nothing to move.
+                self.local.logs.keep_log_start(log, |_| {});
+            }
         }
     }
 

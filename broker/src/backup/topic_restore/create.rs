@@ -15,7 +15,8 @@ use futures_util::stream::{self, StreamExt};
 use weir_bucket::BucketError;
 use weir_bucket::layout::Manifest;
 use weir_controller::decide::{
-    ControllerRequest, ControllerResponse, CreatedTopic, MeteredRequest, NewTopic, RestoreTopicRequest,
+    ControllerRequest, ControllerResponse, CreatedTopic, MeteredRequest, NewTopic, RESTORE_EPOCH_MARGIN,
+    RestoreTopicRequest,
 };
 use weir_controller::record::{BucketPointer, BucketStateRecord, PointerEnd, PointerStart, TopicOrigin};
 use weir_coordinator::clock::now_ms;
@@ -26,14 +27,11 @@ use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
 use super::error::RestoreError;
 use super::expiry::Planned;
 use super::objects::PARALLEL_MANIFESTS;
-use super::{Chosen, MAX_ATTEMPTS, Restorer, restored};
+use super::{Chosen, MAX_ATTEMPTS, Restorer, lost_in, restored};
 use crate::backup::head::Saved;
 use crate::config::TopicConfig;
 use crate::config::in_metadata::layers;
 use crate::tiering::is_lost;
-
-/// The topic skips this many leader epochs. Clients may have seen later ones under its name than the backup has.
-const EPOCH_MARGIN: i32 = 100_000;
 
 impl Restorer {
     pub(super) async fn create(&self, asked: &RestoreTopic, chosen: &Chosen) -> Result<Restored, RestoreError> {
@@ -151,7 +149,7 @@ fn request(asked: &RestoreTopic, chosen: &Chosen) -> Option<RestoreTopicRequest>
         ancestors: [former.id].into_iter().chain(chosen.held.ancestors.iter().copied()).collect(),
         name: former.name.clone(),
         backup: chosen.backup,
-        first_own_epoch: LeaderEpoch(last_epoch.get().saturating_add(EPOCH_MARGIN)),
+        first_own_epoch: LeaderEpoch(last_epoch.get().saturating_add(RESTORE_EPOCH_MARGIN)),
         after_number: 0,
     };
     Some(RestoreTopicRequest {
@@ -186,6 +184,7 @@ fn outcome(chosen: &Chosen, logs: &[Planned]) -> Restored {
         if let Some(held) = chosen.held.offsets.get(&manifest.partition).filter(|held| held.start.get() < start) {
             outcome.missing.push(Offsets { partition, start: held.start.get(), end: start });
         }
+        outcome.missing.extend(lost_in(manifest, start..pointer.end.offset.get()));
     }
     outcome.offsets.sort_unstable_by_key(|offsets| offsets.partition);
     let open = chosen.saved().filter_map(|saved| saved.copies.last()).map(|last| last.open().count() as u64);

@@ -25,7 +25,7 @@ use super::error::{Obstacle, RestoreError};
 use super::expiry::Planned;
 use super::objects::{PARALLEL_MANIFESTS, Split};
 use super::seam::{Loaded, seam};
-use super::{Chosen, MAX_ATTEMPTS, Restorer, restored};
+use super::{Chosen, MAX_ATTEMPTS, Restorer, lost_in, restored};
 use crate::backup::head::Saved;
 use crate::config::in_metadata::topic_config;
 use crate::partition::PartitionKey;
@@ -62,11 +62,11 @@ impl Restorer {
         for _ in 0..MAX_ATTEMPTS {
             let state = self.node.image().bucket().state();
             let mut prefixes = self.prefixes(chosen, state).await?;
-            if prefixes.is_empty() {
-                outcome.offsets = done.into_values().collect();
-                return Ok(Restored { missing: missing(&self.node.image(), chosen), ..outcome });
-            }
+            prefixes.retain(|prefix| !done.contains_key(&prefix.key.1.get()));
             for _ in 0..MAX_COMMITS {
+                if prefixes.is_empty() || !self.node.image().bucket().state().accepts(state.sweep) {
+                    break;
+                }
                 let (before, logs) = self.join_all(&prefixes).await?;
                 if done.is_empty() {
                     let config = topic_config(self.node.id(), &self.node.settings, &self.node.image(), &asked.name).log;
@@ -76,16 +76,15 @@ impl Restorer {
                 for log in logs.iter().filter(|log| !moved.contains(&log.manifest.partition)) {
                     let (partition, start) = (log.manifest.partition.get(), log.pointer.start.offset.get());
                     done.insert(partition, Offsets { partition, start, end: log.restored_end.get() });
+                    outcome.missing.extend(lost_in(&log.manifest, start..log.restored_end.get()));
                 }
                 prefixes.retain(|prefix| moved.contains(&prefix.key.1));
-                if prefixes.is_empty() || !self.node.image().bucket().state().accepts(state.sweep) {
-                    break;
-                }
             }
             // Retention may raise a start again at once, so a partition that is done is not looked at again.
             if chosen.saved().all(|it| done.contains_key(&it.partition.get()) || self.trimmed(chosen, it).is_none()) {
                 outcome.offsets = done.into_values().collect();
-                return Ok(Restored { missing: missing(&self.node.image(), chosen), ..outcome });
+                outcome.missing.extend(missing(&self.node.image(), chosen));
+                return Ok(outcome);
             }
         }
         Err(RestoreError::Overtaken)

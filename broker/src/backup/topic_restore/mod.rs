@@ -21,17 +21,21 @@ mod in_place;
 mod objects;
 mod seam;
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
+use weir_bucket::layout::Manifest;
 use weir_controller::decide::{ClusterLimits, ControllerRequest, ControllerResponse};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BackupId;
 use weir_coordinator::is_internal;
 use weir_insight::Refused;
-use weir_insight::topic_restore::{Change, Coverage, RestoreTopic, Restored, TopicRestoreAnswer, TopicRestoreRequest};
+use weir_insight::topic_restore::{
+    Change, Coverage, Offsets, RestoreTopic, Restored, TopicRestoreAnswer, TopicRestoreRequest,
+};
 use weir_protocol::error_code::ErrorCode;
 
 use super::Backups;
@@ -200,6 +204,15 @@ impl Restorer {
             response => Ok(response),
         }
     }
+}
+
+/// Those of `offsets` that the entries of a manifest flag as lost, by counting no bytes. `weir health` names the others once
+/// the leader has checked its objects.
+fn lost_in(manifest: &Manifest, offsets: Range<i64>) -> impl Iterator<Item = Offsets> {
+    let partition = manifest.partition.get();
+    let flagged = manifest.entries.iter().filter(|entry| entry.bytes == 0);
+    let within = flagged.map(move |it| (it.start.get().max(offsets.start), it.end.get().min(offsets.end)));
+    within.filter(|(start, end)| start < end).map(move |(start, end)| Offsets { partition, start, end })
 }
 
 /// An outcome without details.
