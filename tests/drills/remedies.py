@@ -50,7 +50,7 @@ def recover(scene, *remedies, named=frozenset()):
         assert health.ok, f"the cluster does not recover: {health.text}"
         assert set(scene.bucket.objects("backups/heads")) - heads, f"no backup is made: {health.text}"
         delivery = scene.live.json("delivery", "describe", DELIVERY)
-        assert delivery["state"] == "running", f"health passes, but the delivery does not run: {delivery}"
+        assert delivery["status"] == "running", f"health passes, but the delivery does not run: {delivery}"
         unreadable = scene.ledger.readable - oracles.served(scene, scene.live)
         assert not unreadable, f"health passes, but records cannot be read: {summary(unreadable)}"
         return True
