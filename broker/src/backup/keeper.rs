@@ -78,7 +78,7 @@ impl Keeper {
             return Ok(());
         }
         if hold.is_none() {
-            let reached = self.oldest_pointers(backups, &kept).await.map_err(|error| error.to_string())?;
+            let reached = self.oldest_pointers(backups, &kept, &borrowed).await.map_err(|error| error.to_string())?;
             backups.tiering.on_backup(Reach { present: before.bucket().clone(), kept: reached });
         }
         let unread: Vec<_> = kept.iter().filter(|head| !self.named.contains_key(head)).copied().collect();
@@ -116,7 +116,12 @@ impl Keeper {
     }
 
     /// The pointers of the oldest backup of each generation that can be read.
-    async fn oldest_pointers(&mut self, backups: &Backups, kept: &[HeadName]) -> Result<Vec<BucketImage>, BucketError> {
+    async fn oldest_pointers(
+        &mut self,
+        backups: &Backups,
+        kept: &[HeadName],
+        borrowed: &[HeadName],
+    ) -> Result<Vec<BucketImage>, BucketError> {
         let mut oldest = Vec::new();
         let generations: Vec<_> = kept.chunk_by(|one, other| one.generation == other.generation).collect();
         for heads in generations {
@@ -128,7 +133,10 @@ impl Keeper {
                 self.pointers.insert(name, pointers.clone());
                 if let Some(pointers) = pointers {
                     oldest.push(pointers);
-                    break;
+                    // A borrowed backup may be from before the restore of another topic, whose own backup was returned.
+                    if !borrowed.contains(&name) {
+                        break;
+                    }
                 }
             }
         }

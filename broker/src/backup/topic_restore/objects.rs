@@ -31,14 +31,11 @@ impl Restorer {
     pub(super) async fn backups(&self) -> Result<Vec<BackupId>, BucketError> {
         let folder = HeadName::folder(self.node.controller.cluster_id());
         let heads = HeadName::all_in(&self.tiering.store.list_folder(&folder).await?);
-        Ok(heads
-            .into_iter()
-            .map(|HeadName { generation, number, cut_ms }| BackupId { generation, number, cut_ms })
-            .collect())
+        Ok(heads.into_iter().map(BackupId::from).collect())
     }
 
     pub(super) async fn read_head(&self, backup: BackupId) -> Result<Head, RestoreError> {
-        let path = head_name(backup).path(self.node.controller.cluster_id());
+        let path = HeadName::from(backup).path(self.node.controller.cluster_id());
         let content = self.tiering.store.get(&path).await?;
         let head = on_disk(move || Head::decode(&content)).await;
         let head = head.ok_or(RestoreError::NoController(ErrorCode::BrokerNotAvailable))?;
@@ -53,7 +50,7 @@ impl Restorer {
         state: BucketStateRecord,
     ) -> Result<Vec<(PartitionKey, BucketPointer)>, BucketError> {
         let (bucket, cluster_id) = (self.tiering.store.bucket(), self.node.controller.cluster_id());
-        of_topic(bucket, cluster_id, head_name(chosen.backup), state, partitions, chosen.is_tiered()).await
+        of_topic(bucket, cluster_id, chosen.backup.into(), state, partitions, chosen.is_tiered()).await
     }
 
     pub(super) async fn get(&self, folder: Folder, at: Extent) -> Result<Bytes, BucketError> {
@@ -119,8 +116,4 @@ impl Chosen {
     pub(super) fn saved(&self) -> impl Iterator<Item = &Saved> {
         self.head.partitions.iter().filter(|saved| saved.topic_id == self.held.topic_id)
     }
-}
-
-fn head_name(BackupId { generation, number, cut_ms }: BackupId) -> HeadName {
-    HeadName { generation, number, cut_ms }
 }
