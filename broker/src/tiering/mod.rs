@@ -88,7 +88,6 @@ use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, P
 pub(crate) use figures::{Figures, Lag};
 pub(crate) use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
 pub(crate) use search::Sought;
-pub(crate) use splice::{Edit, SpliceError};
 pub(crate) use store::{Standing, Store, is_lost, is_of_object};
 pub(crate) use uploader::Paused;
 pub(crate) use whole_log::{FromBucket, LookUp, Position, ReadRequest, WholeLog, WholeRead};

@@ -180,5 +180,7 @@ async fn parts_from(loader: &Arc<Loader>, entries: Vec<Entry>, from: Offset) -> 
 
 /// Whether to copy the first part of a log without its trimmed records. A merge must not keep those for longer.
 fn is_worth_cutting(first: &Entry, start: Offset) -> bool {
-    first.start < start && (first.bytes <= MERGED_BYTES || start - first.start > first.end - start)
+    !first.is_flagged()
+        && first.start < start
+        && (first.bytes <= MERGED_BYTES || start - first.start > first.end - start)
 }

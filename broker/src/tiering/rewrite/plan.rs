@@ -56,7 +56,8 @@ impl Limits {
             let joins = |pair: &&[Entry]| {
                 bytes += pair[1].bytes;
                 let is_in_period = pair[1].newest_ms >> shift == first.newest_ms >> shift;
-                pair[0].end == pair[1].start && bytes <= self.bytes && is_in_period
+                let is_sound = !pair[0].is_flagged() && !pair[1].is_flagged();
+                is_sound && pair[0].end == pair[1].start && bytes <= self.bytes && is_in_period
             };
             let length = 1 + parts.windows(2).take_while(joins).count();
             let (run, rest) = parts.split_at(length);

@@ -83,6 +83,11 @@ pub(in crate::tiering) async fn survey(
             let witness = Witness { key, end: item.end };
             let path = loader.until_loaded(|| loader.path(&loader.manifest(key, at, Asker::TASK)?.entries, item.end));
             match path.await {
+                // The manifest has lost track of these offsets, and this object may be their only copy.
+                Ok(path) if item.level == 0 && path.last().is_some_and(Entry::is_placeholder) => {
+                    is_live = true;
+                    survey.witness.get_or_insert(witness);
+                }
                 Ok(path) => {
                     let mut in_object = path.iter().filter(|entry| entry.at.object == object).peekable();
                     survey.witness = survey.witness.or(in_object.peek().map(|_| witness));
