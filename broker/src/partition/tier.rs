@@ -89,12 +89,14 @@ impl Partition {
 
     /// Raises the start of `log` to the one that the controller has committed.
     pub(crate) fn follow_committed_start(&self, log: &Log) {
-        if let Some(start) = self.pointer().map(|it| it.start.offset).filter(|start| *start > log.log_start_offset()) {
+        let Some(start) = self.pointer().map(|pointer| pointer.start.offset) else { return };
+        if start > log.log_start_offset() {
             // It fails for a replica that has not come that far yet.
-            if log.advance_log_start_offset(start).is_ok() {
-                // A DeleteRecords request waits until the start is on disk, and the next fetch finds nothing to move.
-                self.local.logs.keep_log_start(log, |_| {});
-            }
+            let _ = log.advance_log_start_offset(start);
+        }
+        // DeleteRecords waits until the start is on disk. If it has moved here or by local retention, no fetch stores it.
+        if log.kept_log_start_offset() < start.min(log.log_start_offset()) {
+            self.local.logs.keep_log_start(log, |_| {});
         }
     }
 
