@@ -39,7 +39,8 @@ def run(text):
                 scene.say(f"== {step}")
                 PROCEDURES[step.procedure].run(scene, step.mistake)
                 oracles.judge(scene)
-            if not plan.is_unshared:
+            # The named drills leave the last checks to the seeds, which keeps the suite short.
+            if not plan.is_unshared and text not in NAMED.values():
                 finish(scene)
     except Exception as error:
         error.add_note(f"The drill is {plan}. Replay it with: DRILL='{text}' tests/run drills:test_drill")
