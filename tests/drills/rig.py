@@ -267,9 +267,9 @@ class Cluster(harness.Cluster):
         assert producer.flush(PATIENCE_S) == 0 and not any(errors), next(filter(None, errors), "no answer")
         return values
 
-    def scan(self, topic, partition=0, start=OFFSET_BEGINNING, isolation="read_committed", patience_s=PATIENCE_S):
+    def scan(self, topic, partition=0, start=OFFSET_BEGINNING, isolation="read_committed", patience_s=PATIENCE_S, settings=None):
         """Returns the messages from `start` on, and whether the end was reached. Gives up after `patience_s` without one."""
-        settings = {"enable.partition.eof": True, "isolation.level": isolation, "fetch.wait.max.ms": 50}
+        settings = {"enable.partition.eof": True, "isolation.level": isolation, "fetch.wait.max.ms": 50, **(settings or {})}
         found, deadline = [], time.monotonic() + patience_s
         with closing(self.consumer("unused", settings)) as consumer:
             consumer.assign([TopicPartition(topic, partition, start)])

@@ -175,3 +175,42 @@ def test_the_commands_name_a_missing_bucket(site):
     for command in ("list", "create", "reclaim"):
         status, said = cluster.attempt("backup", command)
         assert status != 0 and "set bucket.url" in said
+
+
+def test_the_backups_of_a_former_generation_keep_the_objects_of_a_topic_that_it_had_restored(site):
+    former = site.start(settings={RETENTION: 3_600_000})
+    written = former.write(former.create("ledger", TIERED), values("record", 100))
+    former.until_uploaded("ledger", off_disk=True)
+    site.bucket.until_backups()
+    former.weir("topic", "delete", "ledger", "--yes")
+    site.bucket.until_backups(20)
+    without = former.json("backup", "create")
+    former.weir("topic", "restore", "ledger")
+    with_it = former.json("backup", "create")["time"]
+    former.stop()
+
+    # The backup that the topic came from has expired, and the restored metadata do not know that it was needed.
+    for head in site.bucket.objects("backups/heads"):
+        if int(head.name.rsplit("-", 1)[1]) < without["time_ms"]:
+            head.unlink()
+    restored = site.start("--restore", "--restore-at", without["time"])
+    restored.weir("cluster", "resume-deletions")
+    site.bucket.until_backups(25)
+    restored.weir("topic", "restore", "ledger", "--at", with_it)
+    assert restored.read("ledger", patience_s=10) == written
+
+
+def test_after_a_restore_an_earlier_trim_can_be_undone_and_no_topic_is_tiered_while_it_is_filled(site):
+    former = site.start(settings=SLOW)
+    former.write(former.create("copied", {"backup.enable": "true"}), [b"record"])
+    written = former.write(former.create("ledger", TIERED), values("record", 100))
+    former.weir("backup", "create")
+    former.weir("topic", "trim", "ledger", "--before", 50, "--yes")
+    former.stop()
+
+    restored = site.start("--restore", settings=SLOW)
+    status, said = restored.attempt("topic", "alter", "copied", "--set", "remote.storage.enable=true")
+    assert status != 0 and "still being filled" in said
+    restored.weir("backup", "create")
+    restored.weir("topic", "restore", "ledger")
+    assert restored.read("ledger") == written

@@ -166,3 +166,68 @@ def test_a_gap_that_nothing_fills_stays_until_it_is_skipped_however_long_it_is(s
     written += upload(cluster, "ledger", "late")
     assert cluster.read("ledger") == written == consume(cluster, "ledger")
     cluster.until_health(True)
+
+
+def test_a_restore_takes_no_record_of_an_abandoned_history_for_a_lost_one(site):
+    first = site.start()
+    good = upload(first, first.create("orders", TIERED), "good", off_disk=False)
+    at = first.json("backup", "create")["time"]
+    upload(first, "orders", "undone", off_disk=False)
+    first.stop()
+    second = site.start("--restore", "--restore-at", at)
+    lags = ["local.retention.ms=-2", "remote.copy.lag.ms=3600000"]
+    second.weir("topic", "alter", "orders", *(f"--set={lag}" for lag in lags))
+    second.write("orders", values("newer", 10))
+    second.stop()
+    lose(site.bucket, b"newer-", "backups/copies")
+    third = site.start("--restore")
+    third.until_health(False, "offsets 10 to 19 of orders-0")
+    assert third.read("orders") == good
+
+
+def test_objects_that_arrive_after_a_restore_are_used_and_show_no_transaction_that_it_aborted(site):
+    former = site.start()
+    former.create("orders", TIERED)
+    former.create("waiting", {"remote.storage.enable": "true", "retention.ms": -1, "remote.copy.lag.ms": 3_600_000})
+    good = upload(former, "orders", "good", off_disk=False)
+    tail = former.write("waiting", values("tail", 10))
+    producer = former.producer({"transactional.id": "half"})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce("orders", b"half-1", partition=0)
+    producer.flush(60)
+    at = former.json("backup", "create")["time"]
+    producer.produce("orders", b"half-2", partition=0)
+    producer.commit_transaction(60)
+    eventually(lambda: site.bucket.holds(b"half-2"))
+    former.stop()
+    late = lose(site.bucket, b"half-1")
+    copies = {*holding(site.bucket, b"half-1", "backups/copies"), *holding(site.bucket, b"tail-0", "backups/copies")}
+    for path in copies:
+        late[path] = path.read_bytes()
+        path.unlink()
+
+    restored = site.start("--restore", "--restore-at", at)
+    restored.until_health(False, "offsets 0 to 9 of waiting-0")
+    for path, content in late.items():
+        path.write_bytes(content)
+    for topic in ("orders", "waiting"):
+        restored.weir("topic", "skip-lost", topic)
+    assert restored.read("waiting") == tail
+    assert restored.read("orders", isolation="read_uncommitted") == [*good, b"half-1"]
+    # Each answer has one part, so that the part after the repaired one cannot name the transaction for it.
+    assert restored.read("orders", settings={"max.partition.fetch.bytes": 1}) == good
+
+
+def test_records_that_were_trimmed_before_a_topic_was_tiered_are_no_loss(site):
+    cluster = site.start()
+    cluster.stop()
+    cluster.nodes[1].put_back(cluster.nodes[1].snapshot())
+    (cluster.nodes[1].data / ".weir-boot-id").unlink()
+    cluster.start().until_health(True, "Deletions are on hold")
+    written = cluster.write(cluster.create("people", {"backup.enable": "true"}), values("person", 10))
+    cluster.weir("backup", "create")
+    cluster.weir("topic", "trim", "people", "--before", 5, "--yes")
+    cluster.weir("topic", "alter", "people", "--set", "remote.storage.enable=true")
+    cluster.until_uploaded("people")
+    assert cluster.read("people") == written[5:]

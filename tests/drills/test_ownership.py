@@ -114,3 +114,21 @@ def test_a_recovered_quorum_holds_deletions_also_without_a_bucket(site):
     cluster.nodes[2].wipe()
     cluster.nodes[3].wipe()
     eventually(lambda: "its quorum was recovered" in cluster.start().health())
+
+
+def test_an_empty_bucket_gets_no_backup_of_a_cluster_that_has_some_until_it_is_reclaimed(site):
+    cluster = site.start()
+    cluster.weir("backup", "create")
+    cluster.stop()
+    empty = site.new_bucket()
+    cluster.configure({"bucket.url": empty})
+    cluster.start().until_health(False, "the bucket lacks the objects of this cluster")
+    assert not empty.objects()
+    cluster.stop()
+    cluster.configure({"bucket.url": site.bucket})
+    cluster.start().weir("backup", "create")
+    cluster.stop()
+    cluster.configure({"bucket.url": empty})
+    cluster.start().weir("backup", "reclaim", "--yes")
+    cluster.weir("backup", "create")
+    assert empty.objects("backups/heads") and cluster.until_health(True)

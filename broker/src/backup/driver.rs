@@ -172,6 +172,7 @@ impl Driver {
     /// The notes of the new backup `head`. It passes the pins of the last one on, and may add that one to them.
     fn notes(&self, backups: &Backups, head: &Head, heads: &[HeadName], reports: &[(BrokerId, Report)]) -> Notes {
         let node = &backups.node;
+        let settings = inherited::in_effect(layers(node.id(), &node.settings, &head.image));
         let mut pins = Vec::new();
         if let Some((last_name, Some(last))) = &self.last {
             pins.extend(
@@ -180,16 +181,15 @@ impl Driver {
             let ends = reports.iter().flat_map(|(_, report)| &report.ends);
             let trims: AHashMap<_, Offset> = ends.filter_map(|end| Some((end.key, end.trimmed_to?))).collect();
             let config = |image: &MetadataImage, topic: &str| topic_config(node.id(), &node.settings, image, topic).log;
-            if let Some(kept_for) = pins::between(last, head, &trims, config) {
+            // The node's files may have changed, which no image shows.
+            let is_shortened =
+                last.notes.as_ref().is_some_and(|notes| inherited::is_shortened(&notes.settings, &settings));
+            if let Some(kept_for) = pins::between(last, head, &trims, config).or(is_shortened.then_some(KeptFor::Trim))
+            {
                 history::pin(&mut pins, *last_name, kept_for);
             }
         }
-        Notes {
-            settings: inherited::in_effect(layers(node.id(), &node.settings, &head.image)),
-            upload_interval: backups.interval,
-            is_last: false,
-            pins,
-        }
+        Notes { settings, upload_interval: backups.interval, is_last: false, pins }
     }
 
     /// Finds the copies that the backup `number` may reuse. Returns the objects of copies.

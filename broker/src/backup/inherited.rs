@@ -73,6 +73,14 @@ pub(super) fn bring_back(image: &mut MetadataImage, former: &[(String, String)],
     }
 }
 
+/// Whether one of the values `now` keeps less than it did in `former`.
+pub(super) fn is_shortened(former: &[(String, String)], now: &[(String, String)]) -> bool {
+    let was_longer = |name, value: &String| {
+        former.iter().any(|(key, was)| key == name && was != value && keeps_less(key, value, was))
+    };
+    now.iter().any(|(name, value)| was_longer(name, value))
+}
+
 fn keeps_less(name: &str, own: &str, former: &str) -> bool {
     let limit = |text: &str| text.parse::<u64>().unwrap_or(u64::MAX);
     name == POLICY || (LIMITS.contains(&name) && limit(own) < limit(former))

@@ -2,6 +2,7 @@
 //! ones reach. It is the driver's, and remembers only what it could read again.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::time::{Duration, Instant};
 
 use ahash::AHashSet;
@@ -12,6 +13,7 @@ use weir_controller::image::{BucketImage, MetadataImage};
 use weir_controller::record::{BucketPointerRecord, BucketStateRecord};
 use weir_coordinator::clock::now_ms;
 use weir_protocol::bucket::ObjectId;
+use weir_protocol::ids::TopicId;
 
 use super::head::{Head, HeadName, Pin};
 use super::history::History;
@@ -27,12 +29,29 @@ const MAX_HEADS_READ: usize = 32;
 
 #[derive(Default)]
 pub(super) struct Keeper {
-    /// The objects of copies that each kept backup names.
-    named: BTreeMap<HeadName, Vec<ObjectId>>,
-    /// The pointers of the oldest backups; `None` for a head that is lost.
-    pointers: BTreeMap<HeadName, Option<BucketImage>>,
+    /// The facts of each kept backup; `None` for a head that is lost.
+    named: BTreeMap<HeadName, Option<Named>>,
+    /// The pointers of the backups by which the sweep judges.
+    pointers: BTreeMap<HeadName, BucketImage>,
     /// The restored partitions that were last seen with a pointer, and the time at which they first were.
     restored: Option<(Vec<PartitionKey>, Instant)>,
+}
+
+/// The facts of one backup.
+struct Named {
+    /// The objects of its copies.
+    objects: Vec<ObjectId>,
+    /// Its restored topics, each with the number that tells one of its restores from another.
+    restores: Vec<(TopicId, u32)>,
+}
+
+impl Named {
+    fn of(head: &Head) -> Self {
+        let copies = head.partitions.iter().flat_map(|saved| &saved.copies);
+        let objects: AHashSet<_> = copies.map(|copy| copy.at.object).collect();
+        let restores = head.image.bucket().origins().map(|(topic_id, origin)| (topic_id, origin.after_number));
+        Self { objects: objects.into_iter().collect(), restores: restores.collect() }
+    }
 }
 
 /// A new backup, and the bucket around it.
@@ -49,9 +68,7 @@ pub(super) struct Written<'a> {
 impl Keeper {
     /// Notes the content of a head, which spares reading it.
     pub(super) fn note(&mut self, name: HeadName, head: Option<&Head>) {
-        let copies = head.iter().flat_map(|head| &head.partitions).flat_map(|saved| &saved.copies);
-        let objects: AHashSet<_> = copies.map(|copy| copy.at.object).collect();
-        self.named.insert(name, objects.into_iter().collect());
+        self.named.insert(name, head.map(Named::of));
     }
 
     pub(super) async fn tidy(&mut self, backups: &Backups, written: Written<'_>) -> Result<(), String> {
@@ -65,7 +82,6 @@ impl Keeper {
         let history = History { heads, retention_ms: backups.retention_ms(), pins, borrowed: &borrowed, hold };
         let (kept, dropped) = history.divide();
         self.named.retain(|head, _| kept.binary_search(head).is_ok());
-        self.pointers.retain(|head, _| kept.binary_search(head).is_ok());
         // The heads go first, so that no backup is left without its objects.
         delete(backups, dropped.iter().map(|head| head.path(backups.cluster_id())).collect()).await?;
         if let Some(oldest) = kept.iter().find(|head| !borrowed.contains(head))
@@ -77,16 +93,17 @@ impl Keeper {
         if !borrowed.iter().all(|head| kept.contains(head)) {
             return Ok(());
         }
-        if hold.is_none() {
-            let reached = self.oldest_pointers(backups, &kept, &borrowed).await.map_err(|error| error.to_string())?;
-            backups.tiering.on_backup(Reach { present: before.bucket().clone(), kept: reached });
-        }
         let unread: Vec<_> = kept.iter().filter(|head| !self.named.contains_key(head)).copied().collect();
         for &name in unread.iter().take(MAX_HEADS_READ) {
             self.note(name, backups.read_head(name).await.map_err(|error| error.to_string())?.as_ref());
         }
         if unread.len() > MAX_HEADS_READ {
             return Ok(());
+        }
+        if hold.is_none() {
+            let reached = self.judges_pointers(backups).await.map_err(|error| error.to_string())?;
+            let Some(kept) = reached else { return Ok(()) };
+            backups.tiering.on_backup(Reach { present: before.bucket().clone(), kept });
         }
         // The copies of a head that is lost are all that is left of it, so those from before a hold outlast the hold.
         let last_held = hold.and_then(|hold| kept.iter().rfind(|head| head.cut_ms <= hold.since_ms));
@@ -115,33 +132,40 @@ impl Keeper {
         Ok(true)
     }
 
-    /// The pointers of the oldest backup of each generation that can be read.
-    async fn oldest_pointers(
-        &mut self,
-        backups: &Backups,
-        kept: &[HeadName],
-        borrowed: &[HeadName],
-    ) -> Result<Vec<BucketImage>, BucketError> {
-        let mut oldest = Vec::new();
-        let generations: Vec<_> = kept.chunk_by(|one, other| one.generation == other.generation).collect();
-        for heads in generations {
-            for &name in heads {
-                let pointers = match self.pointers.get(&name) {
-                    Some(known) => known.clone(),
-                    None => backups.read_head(name).await?.map(pointers_of),
+    /// The pointers of the [`judges`]. `None` if one of them turns out to be lost: the next call chooses another.
+    async fn judges_pointers(&mut self, backups: &Backups) -> Result<Option<Vec<BucketImage>>, BucketError> {
+        let judges = judges(&self.named);
+        self.pointers.retain(|head, _| judges.contains(head));
+        for name in judges {
+            if let Entry::Vacant(unread) = self.pointers.entry(name) {
+                let Some(head) = backups.read_head(name).await? else {
+                    self.named.insert(name, None);
+                    return Ok(None);
                 };
-                self.pointers.insert(name, pointers.clone());
-                if let Some(pointers) = pointers {
-                    oldest.push(pointers);
-                    // A borrowed backup may be from before the restore of another topic, whose own backup was returned.
-                    if !borrowed.contains(&name) {
-                        break;
-                    }
-                }
+                unread.insert(pointers_of(head));
             }
         }
-        Ok(oldest)
+        Ok(Some(self.pointers.values().cloned().collect()))
     }
+}
+
+/// The backups by which the sweep judges. A settled object that a backup does not reach is reached by no later one of its
+/// generation, unless a topic is restored in between. So these are the oldest of each generation, and the first two after each
+/// restore of a topic: the pointers of the first may have been noted before it.
+fn judges(kept: &BTreeMap<HeadName, Option<Named>>) -> Vec<HeadName> {
+    let mut judges = Vec::new();
+    let mut last = None::<(HeadName, &Named)>;
+    let mut last_had_news = false;
+    for (&name, named) in kept.iter().filter_map(|(name, named)| Some((name, named.as_ref()?))) {
+        let before = last.filter(|(last, _)| last.generation == name.generation).map(|(_, named)| &named.restores);
+        let has_news = named.restores.iter().any(|restore| before.is_none_or(|before| !before.contains(restore)));
+        if before.is_none() || has_news || last_had_news {
+            judges.push(name);
+        }
+        last = Some((name, named));
+        last_had_news = has_news;
+    }
+    judges
 }
 
 async fn delete(backups: &Backups, names: Vec<String>) -> Result<(), String> {
@@ -166,9 +190,9 @@ fn pointers_of(Head { mut image, partitions, .. }: Head) -> BucketImage {
 
 /// The objects that no kept backup names. Those with the number of one of the last backups stay, because an attempt of
 /// another driver may still come to name them.
-fn garbage(objects: &AHashSet<ObjectId>, kept: &BTreeMap<HeadName, Vec<ObjectId>>) -> Vec<ObjectId> {
+fn garbage(objects: &AHashSet<ObjectId>, kept: &BTreeMap<HeadName, Option<Named>>) -> Vec<ObjectId> {
     let settled_below = kept.keys().rev().take(KEPT_BACKUPS).map(|head| head.number).min().unwrap_or(0);
-    let named: AHashSet<_> = kept.values().flatten().copied().collect();
+    let named: AHashSet<_> = kept.values().flatten().flat_map(|named| &named.objects).copied().collect();
     objects.iter().copied().filter(|object| object.sweep < settled_below && !named.contains(object)).collect()
 }
 
@@ -177,9 +201,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_sweep_judges_by_the_oldest_backup_of_each_generation_and_by_those_after_a_restored_topic() {
+        let head = |generation, number, restore: Option<u32>| {
+            let named =
+                Named { objects: Vec::new(), restores: Vec::from_iter(restore.map(|after| (TopicId::nil(), after))) };
+            (HeadName { generation, number, cut_ms: 0 }, (number != 1).then_some(named))
+        };
+        let restores = [None, None, None, Some(3), Some(3), Some(3), Some(6), None, None];
+        let first = (1..).zip(restores).map(|(number, restore)| head(1, number, restore));
+        let kept = first.chain([head(2, 10, None), head(2, 11, None)]).collect();
+        assert_eq!(judges(&kept).iter().map(|head| head.number).collect::<Vec<_>>(), [2, 4, 5, 7, 8, 10]);
+    }
+
+    #[test]
     fn a_copy_goes_once_it_is_older_than_the_last_backups_and_named_by_no_kept_one() {
         let object = |sweep| ObjectId { sweep, random: 0 };
-        let head = |(number, named)| (HeadName { generation: 1, number, cut_ms: 0 }, vec![object(named)]);
+        let head = |(number, named)| {
+            (
+                HeadName { generation: 1, number, cut_ms: 0 },
+                Some(Named { objects: vec![object(named)], restores: Vec::new() }),
+            )
+        };
         let kept = BTreeMap::from([(2, 2), (5, 1), (6, 3), (7, 3)].map(head));
         assert_eq!(garbage(&(1..=8).map(object).collect(), &kept), [object(4)]);
     }

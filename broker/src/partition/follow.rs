@@ -163,7 +163,7 @@ impl Partition {
     /// again, as after a restore.
     fn lacks_start_of_copy(&self, log: &Log) -> bool {
         let is_empty = log.log_start_offset() == log.log_end_offset();
-        is_empty && !self.is_tiered() && log.config().first_own_epoch != LeaderEpoch::NONE
+        is_empty && !self.is_tiered() && self.is_copy()
     }
 
     /// Appends fetched records. If the leader has deleted records up to the middle of a batch, an empty log that starts

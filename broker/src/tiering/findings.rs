@@ -124,7 +124,7 @@ impl Tiering {
         let image = self.node.image();
         local_start > Offset(0)
             && image.has_backup_history()
-            && image.deletion_hold(now_ms()).is_some()
+            && image.deletion_hold(now_ms()).is_some_and(|hold| hold.cause.leaves_disks_ahead())
             && !self.findings.was_searched(partition.key(), local_start)
     }
 

@@ -133,7 +133,7 @@ pub(crate) type Lost = AHashMap<PartitionKey, Vec<Range<Offset>>>;
 pub(crate) struct Reach {
     /// The cluster's own, which a complete backup has followed.
     pub(crate) present: BucketImage,
-    /// Those of the oldest kept backup of each generation. No later backup reaches a settled object that these do not.
+    /// Those of some kept backups. No other one reaches a settled object that these do not.
     pub(crate) kept: Vec<BucketImage>,
 }
 

@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
 use tokio::time::sleep;
 use weir_bucket::BucketError;
@@ -36,23 +35,19 @@ pub(crate) struct Edit {
     /// The pointer from which the change was made.
     pub(crate) pointer: BucketPointer,
     /// Parts to write. With `entries`, they take the place of all parts with their offsets, and must not begin within one. They
-    /// may also continue the log at its end, or go before its start.
+    /// may also continue the log at its end.
     pub(crate) parts: Vec<Part>,
     /// Parts and pages that are in the bucket already. The caller sees to it that the sweep spares them meanwhile.
     pub(crate) entries: Vec<Entry>,
     /// The change is dropped if the log no longer has one of these entries, unless that has expired.
     pub(crate) expected: Vec<Entry>,
-    /// An earlier start of the log, which a kept backup has. Only that keeps the objects of expired parts.
-    pub(crate) start: Option<PointerStart>,
-    /// The producers at the end of the log, if they change.
-    pub(crate) producers: Option<Bytes>,
 }
 
 impl Edit {
     /// A change of nothing.
     pub(crate) fn new(key: PartitionKey, pointer: BucketPointer) -> Self {
         let (parts, entries, expected) = Default::default();
-        Self { key, pointer, parts, entries, expected, start: None, producers: None }
+        Self { key, pointer, parts, entries, expected }
     }
 }
 
@@ -205,13 +200,10 @@ impl Pending {
             return Ok(Prepared::Done(before));
         }
         let end = edit.entries.last().map_or(edit.pointer.end.offset, |last| last.end);
-        let moves_end = end > edit.pointer.end.offset || edit.producers.is_some();
-        if (moves_end && before.end.offset != edit.pointer.end.offset)
-            || (edit.start.is_some() && before.start.offset != edit.pointer.start.offset)
-        {
+        if end > edit.pointer.end.offset && before.end.offset != edit.pointer.end.offset {
             return Err(SpliceError::Changed);
         }
-        let mut start = edit.start.unwrap_or(before.start);
+        let mut start = before.start;
         let mut manifest = self.manifest(loader, before).await?;
         if before.end.manifest != edit.pointer.end.manifest {
             for entry in edit.expected.iter().filter(|entry| entry.end > before.start.offset) {
@@ -231,7 +223,6 @@ impl Pending {
         if last < before.end.offset {
             return Err(SpliceError::Misfit(last));
         }
-        manifest.producers = edit.producers.clone().unwrap_or(manifest.producers);
 
         let expired = loader.until_loaded(|| expired_bytes(loader, &manifest, start.offset)).await;
         let size = manifest.bytes().saturating_sub(expired.unwrap_or(0));

@@ -69,9 +69,9 @@ async fn try_start(tiering: &Tiering, partition: &Arc<Partition>) -> Result<(), 
     };
     let key = partition.key();
     let read = async {
-        let producers = producers(tiering, key, pointer).await?;
-        let has_open = producers.iter().any(|it| it.current_transaction_first_offset().is_some());
         let is_leader = tiering.node.image().partition(key.0, key.1).is_some_and(|it| it.leader == tiering.node.id());
+        let producers = producers(tiering, key, pointer, is_leader).await?;
+        let has_open = producers.iter().any(|it| it.current_transaction_first_offset().is_some());
         let aborted = if has_open && is_leader { last_aborted(tiering, key, pointer).await? } else { None };
         Ok::<_, String>(Start { producers, aborted })
     };
@@ -116,6 +116,7 @@ async fn producers(
     tiering: &Tiering,
     key: PartitionKey,
     pointer: Option<BucketPointer>,
+    is_leader: bool,
 ) -> Result<Vec<ProducerStateEntry>, String> {
     let Some(at) = pointer.and_then(|pointer| pointer.end.manifest) else { return Ok(Vec::new()) };
     let loader = &tiering.loader;
@@ -126,8 +127,9 @@ async fn producers(
         }),
     });
     match producers.await {
-        // That can cost one duplicate of each producer. To wait would keep the partition offline for good.
-        Err(error) if is_lost(&error) => {
+        // That can cost one duplicate of each producer. To wait would keep the partition offline for good. But a follower
+        // whose bucket may not be the shared one copies from its leader, instead of skipping records that it cannot read.
+        Err(error) if is_lost(&error) && (is_leader || tiering.store.is_own()) => {
             tracing::warn!(%error, "a replica starts without the producers of its manifest");
             Ok(Vec::new())
         }

@@ -27,7 +27,7 @@ use crate::image::{
 };
 use crate::record::{
     BackupsRecord, BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, MetadataRecord,
-    PartitionRecord, ProducerIdsRecord, RestoreStage, TopicLinkRecord, TopicOriginRecord, TopicRecord,
+    PartitionRecord, ProducerIdsRecord, RestoreStage, RestoredFrom, TopicLinkRecord, TopicOriginRecord, TopicRecord,
 };
 
 /// Each restore skips this many leader epochs. Clients may have seen later ones than the backup has. A link knows a
@@ -212,8 +212,9 @@ fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context:
     let next_producer_id = ProducerId(backup.next_producer_id().get().saturating_add(margin));
     records
         .push(ProducerIdsRecord { broker: BrokerId::NONE, broker_epoch: BrokerEpoch::NONE, next_producer_id }.into());
-    if is_read_only {
-        records.push(BackupsRecord { is_read_only, restored_from_ms: Some(cut_ms), ..Default::default() }.into());
+    if is_read_only || backup.has_backup_history() {
+        let restored_from = Some(RestoredFrom { generation: backup.bucket().state().generation, cut_ms });
+        records.push(BackupsRecord { is_read_only, restored_from, ..Default::default() }.into());
     }
     let (sweep, restore) = (backup.bucket().state().sweep, RestoreStage::Chosen { cut_ms });
     records.push(BucketStateRecord { sweep, restore, ..image.bucket().state() }.into());

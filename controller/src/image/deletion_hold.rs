@@ -51,6 +51,11 @@ impl StepBack {
         }
     }
 
+    /// Whether the brokers' logs may be later than the metadata. A restore begins with empty disks.
+    pub fn leaves_disks_ahead(self) -> bool {
+        !matches!(self, Self::Restore | Self::RestoredSource)
+    }
+
     /// The step with this stored name.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|step| step.name() == name)

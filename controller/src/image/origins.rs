@@ -36,6 +36,11 @@ impl BucketImage {
         self.origins.by_topic.get(&topic_id)
     }
 
+    /// All restored topics, each with its origin.
+    pub fn origins(&self) -> impl Iterator<Item = (TopicId, &Arc<TopicOrigin>)> {
+        self.origins.by_topic.iter().map(|(id, origin)| (*id, origin))
+    }
+
     /// The other topics whose manifests may name parts that were uploaded for `topic_id`: those that were restored from
     /// it, directly or through further restores. A part has the same partition and offsets in all of them.
     pub fn heirs(&self, topic_id: TopicId) -> impl Iterator<Item = TopicId> {

@@ -46,6 +46,22 @@ pub struct BorrowedBackup {
     pub at_ms: i64,
 }
 
+/// The point in a former cluster's history from which a restored one goes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoredFrom {
+    /// The generation of the backup.
+    pub generation: u64,
+    /// The time of its cut.
+    pub cut_ms: i64,
+}
+
+impl RestoredFrom {
+    /// Whether `backup` is the restored one, or an earlier one of the same cluster.
+    pub fn includes(self, backup: BackupId) -> bool {
+        backup.generation == self.generation && backup.cut_ms <= self.cut_ms
+    }
+}
+
 /// The cluster's knowledge of its backups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupsRecord {
@@ -57,8 +73,8 @@ pub struct BackupsRecord {
     pub borrowed: Vec<BorrowedBackup>,
     /// Whether the cluster is a read-only restore, which writes nothing to the bucket.
     pub is_read_only: bool,
-    /// The time of the backup from which such a cluster was restored.
-    pub restored_from_ms: Option<i64>,
+    /// The backup from which the cluster was restored.
+    pub restored_from: Option<RestoredFrom>,
 }
 
 impl BackupsRecord {
@@ -88,8 +104,9 @@ impl RecordBody for BackupsRecord {
             out.i64(borrowed.at_ms);
         });
         out.bool(self.is_read_only);
-        out.bool(self.restored_from_ms.is_some());
-        if let Some(cut_ms) = self.restored_from_ms {
+        out.bool(self.restored_from.is_some());
+        if let Some(RestoredFrom { generation, cut_ms }) = self.restored_from {
+            out.i64(generation.cast_signed());
             out.i64(cut_ms);
         }
         out.no_tags();
@@ -103,7 +120,11 @@ impl RecordBody for BackupsRecord {
                 Ok(BorrowedBackup { backup: BackupId::read(input)?, at_ms: input.i64()? })
             })?,
             is_read_only: input.bool()?,
-            restored_from_ms: if input.bool()? { Some(input.i64()?) } else { None },
+            restored_from: if input.bool()? {
+                Some(RestoredFrom { generation: input.i64()?.cast_unsigned(), cut_ms: input.i64()? })
+            } else {
+                None
+            },
         };
         input.skip_tags()?;
         Ok(record)

@@ -28,7 +28,7 @@ mod topic_origin;
 
 pub use access_key::{AccessKeyRecord, RemoveAccessKeyRecord};
 pub use acl::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
-pub use backups::{BackupId, BackupsRecord, BorrowedBackup};
+pub use backups::{BackupId, BackupsRecord, BorrowedBackup, RestoredFrom};
 pub use broker::{
     BrokerEndpoint, BrokerFeature, BrokerRegistrationChangeRecord, FenceBrokerRecord, RegisterBrokerRecord,
     UnfenceBrokerRecord, UnregisterBrokerRecord,

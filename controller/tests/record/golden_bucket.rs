@@ -2,7 +2,7 @@
 
 use weir_controller::record::{
     BackupId, BackupsRecord, BorrowedBackup, BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd,
-    PointerStart, TopicOrigin, TopicOriginRecord,
+    PointerStart, RestoredFrom, TopicOrigin, TopicOriginRecord,
 };
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
@@ -65,9 +65,9 @@ fn the_backups_that_a_cluster_knows() {
         announced: vec![backup],
         borrowed: vec![BorrowedBackup { backup, at_ms: 6 }],
         is_read_only: true,
-        restored_from_ms: Some(7),
+        restored_from: Some(RestoredFrom { generation: 8, cut_ms: 7 }),
     };
     let id = "0000000000000003000000040000000000000005";
-    is(&format!("01a89c010001{id}02{id}02{id}00000000000000060101000000000000000700"), record.into());
+    is(&format!("01a89c010001{id}02{id}02{id}000000000000000601010000000000000008000000000000000700"), record.into());
     is("01a89c0100000101000000", BackupsRecord::default().into());
 }

@@ -3,13 +3,14 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use weir_bucket::layout::{Manifest, Part};
+use weir_bucket::BucketError;
+use weir_bucket::layout::{Aborted, Manifest, Part};
 use weir_controller::record::BucketPointer;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::loss::{Cause, Loss, Piece, in_words, losses, named, without};
-use super::objects::{Access, Objects};
+use super::objects::{Access, Objects, unless_lost};
 use super::output::{Output, covering, pointer_to};
 use super::salvage::Salvage;
 use super::sources::{Lineage, Sources};
@@ -54,7 +55,7 @@ impl Losses {
     pub(super) fn sources<'a>(&self, objects: &'a Objects<'a>, partitions: &[Arc<Partition>]) -> Sources<'a> {
         let image = self.node.image();
         let generation = image.bucket().state().generation;
-        let lineage = Lineage::Running { generation, restored_from_ms: image.bucket().backups().restored_from_ms };
+        let lineage = Lineage::Running { generation, restored_from: image.bucket().backups().restored_from };
         Sources::new(objects, lineage, partitions.iter().map(|partition| partition.key()).collect())
     }
 
@@ -133,6 +134,7 @@ impl Losses {
         if order.searches {
             let leader_epoch = image.partition(key.0, key.1).map_or(LeaderEpoch::NONE, |it| it.leader_epoch);
             let is_sweep_held = image.deletion_hold(now_ms()).is_some();
+            let closed = aborted_across_holes(objects, &pieces).await?;
             let mut salvage = Salvage {
                 sources: &mut *sources,
                 output: &mut output,
@@ -140,7 +142,8 @@ impl Losses {
                 leader_epoch,
                 log,
                 is_sweep_held,
-                closed: &[],
+                takes_copies: before.is_some(),
+                closed: &closed,
             };
             pieces = salvage.run(pieces).await?;
         }
@@ -224,4 +227,34 @@ impl Losses {
         }
         self.tiering.forget_manifest(partition.key());
     }
+}
+
+/// The aborted transactions that were open at the end of a restore's hole. The former cluster may have committed them later, so
+/// its parts do not name them. The first part after the hole does.
+async fn aborted_across_holes(objects: &Objects<'_>, pieces: &[Piece]) -> Result<Vec<Aborted>, BucketError> {
+    let mut aborted = Vec::new();
+    let mut hole_end = None;
+    for piece in pieces {
+        let (mut entry, end) = match (piece, hole_end) {
+            (Piece::Lost(loss), _) if loss.cause == Cause::Hole => {
+                hole_end = Some(loss.offsets.end);
+                continue;
+            }
+            (Piece::Sound(entry), Some(end)) => (*entry, end),
+            _ => continue,
+        };
+        while entry.level > 0
+            && let Ok(entries) = unless_lost(objects.page(&entry).await)?
+        {
+            entry = entries[0];
+        }
+        if entry.level == 0
+            && !entry.is_hole()
+            && let Ok(part) = unless_lost(objects.part(&entry).await)?
+        {
+            aborted.extend(part.aborted().iter().filter(|it| it.first_offset < end));
+            hole_end = None;
+        }
+    }
+    Ok(aborted)
 }

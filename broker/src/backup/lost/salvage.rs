@@ -20,12 +20,17 @@ use super::output::Output;
 use super::sources::Sources;
 use super::survey::{Survey, manifest_of};
 use super::tail;
-use crate::backup::head::Saved;
+use crate::backup::head::{Copied, Saved};
 use crate::partition::PartitionKey;
 use crate::tiering::on_disk;
 
 /// Metadata that have gone back in time may lack this many leader epochs. A restore skips many more.
 const MAX_UNKNOWN_EPOCHS: i32 = 10_000;
+
+/// The lowest leader epoch that the records of a backup's copy can have. So no record from before a restore passes for one.
+pub(crate) fn least_epoch(copy: &Copied) -> LeaderEpoch {
+    LeaderEpoch(copy.last_epoch.get().saturating_sub(MAX_UNKNOWN_EPOCHS))
+}
 
 /// The search for the lost records of one partition.
 pub(crate) struct Salvage<'s, 'a> {
@@ -38,6 +43,9 @@ pub(crate) struct Salvage<'s, 'a> {
     pub(crate) log: Option<Arc<Log>>,
     /// Whether no sweep runs. Otherwise a part that nothing names may be deleted at any moment, and is therefore copied.
     pub(crate) is_sweep_held: bool,
+    /// Whether the records are known to have been in the tiered log. Otherwise a backup's copy may hold them although they
+    /// were deleted before the topic was tiered.
+    pub(crate) takes_copies: bool,
     /// The transactions that a restore aborts, whatever the former cluster did after the backup.
     pub(crate) closed: &'s [Aborted],
 }
@@ -148,6 +156,7 @@ impl Salvage<'_, '_> {
                     }
                 }
             }
+            Source::Copies(_) if !self.takes_copies => {}
             Source::Copies(number) => {
                 let saved = self.sources.saved(number, self.key).await?;
                 if let Some(saved) = saved.filter(|it| it.start < within.end && within.start < it.end) {

@@ -7,6 +7,7 @@ use ahash::{AHashMap, AHashSet};
 use futures_util::stream::{self, StreamExt};
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Contained, Entry, Folder, HEADER_BYTES, contents_range, decode_contents};
+use weir_controller::record::RestoredFrom;
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::ids::Offset;
 
@@ -15,7 +16,7 @@ use crate::backup::head::{HeadName, Saved};
 use crate::partition::PartitionKey;
 use crate::tiering::is_of_object;
 
-/// The most backups that are searched.
+/// The most backups of one generation that are searched.
 const MAX_HEADS: usize = 16;
 
 /// The most tables of contents that are read at a time, and the most parts.
@@ -34,7 +35,7 @@ pub(crate) enum Lineage {
     /// This one, and the earlier ones of its generation.
     UpTo(HeadName),
     /// Those of a running cluster, and those before the backup from which it was restored.
-    Running { generation: u64, restored_from_ms: Option<i64> },
+    Running { generation: u64, restored_from: Option<RestoredFrom> },
 }
 
 /// A part in a table of contents.
@@ -63,8 +64,8 @@ impl Lineage {
     fn has(self, head: &HeadName) -> bool {
         match self {
             Self::UpTo(last) => head.generation == last.generation && *head <= last,
-            Self::Running { generation, restored_from_ms } => {
-                head.generation == generation || restored_from_ms.is_some_and(|cut_ms| head.cut_ms <= cut_ms)
+            Self::Running { generation, restored_from } => {
+                head.generation == generation || restored_from.is_some_and(|from| from.includes((*head).into()))
             }
         }
     }
@@ -79,7 +80,9 @@ impl<'a> Sources<'a> {
     pub(crate) async fn backups(&mut self) -> Result<usize, BucketError> {
         if self.heads.is_none() {
             let all = self.objects.heads().await?;
-            self.heads = Some(all.into_iter().rev().filter(|it| self.lineage.has(it)).take(MAX_HEADS).collect());
+            let related: Vec<_> = all.into_iter().rev().filter(|it| self.lineage.has(it)).collect();
+            let generations = related.chunk_by(|one, other| one.generation == other.generation);
+            self.heads = Some(generations.flat_map(|heads| heads.iter().take(MAX_HEADS)).copied().collect());
         }
         Ok(self.heads.as_ref().map_or(0, Vec::len))
     }

@@ -11,7 +11,7 @@ use super::loss::{Piece, losses, named, without};
 use super::objects::Objects;
 use super::output::Output;
 use super::restored::{copy_entry, salvage_copies, survey_copies};
-use super::salvage::Salvage;
+use super::salvage::{Salvage, least_epoch};
 use super::sources::{Lineage, Sources};
 use super::survey::{Survey, manifest_of};
 use crate::backup::head::{HeadName, Saved};
@@ -45,9 +45,18 @@ pub(super) async fn verify(objects: &Objects<'_>, name: HeadName) -> Result<Answ
             let leader_epoch = topic.partition(key.1).map_or(LeaderEpoch::NONE, |it| it.leader_epoch);
             let sources = &mut sources;
             let output = &mut output;
-            Salvage { sources, output, key, leader_epoch, log: None, is_sweep_held: true, closed: &[] }
-                .run(pieces)
-                .await?
+            Salvage {
+                sources,
+                output,
+                key,
+                leader_epoch,
+                log: None,
+                is_sweep_held: true,
+                takes_copies: true,
+                closed: &[],
+            }
+            .run(pieces)
+            .await?
         } else {
             salvage_copies(&mut sources, key, pieces).await?
         };
@@ -76,9 +85,10 @@ async fn survey(
     let mut copies = survey_copies(objects, copies, &[]).await?;
     if saved.pointer.is_some() {
         // The former cluster may have uploaded these records after the backup.
-        for piece in &mut copies {
+        for (piece, copy) in copies.iter_mut().zip(&saved.copies) {
             if let Piece::Lost(loss) = piece {
                 loss.entry = None;
+                loss.epoch = loss.epoch.max(least_epoch(copy));
             }
         }
     }

@@ -69,7 +69,9 @@ impl Backups {
             Verdict::Own => {}
             Verdict::Unmarked if is_driver => self.put_marker(look.lineage.generation).await?,
             Verdict::Unmarked if look.found.generation() == Some(look.lineage.generation) => {}
-            Verdict::Empty if is_driver && !has_uploads => look.lineage = self.begin_bucket(&look.lineage).await?,
+            Verdict::Empty if is_driver && !has_uploads && look.lineage.backups.knows_none() => {
+                look.lineage = self.begin_bucket(&look.lineage).await?
+            }
             _ => return Err(self.stop_writes(&mut ownership, &look).await),
         }
         ownership.lacking_since = None;

@@ -34,7 +34,7 @@ pub(in crate::backup) fn of(verdict: Verdict, found: Found, cluster_id: &str) ->
             format!("At this broker the bucket lacks the objects of this cluster (its newest backup there: {newest})"),
             "This broker keeps all its segments, and may be unable to read records that have left the disks.",
             "check bucket.url and bucket.endpoint, and that all brokers have the same volume mounted there. If this is the \
-             right bucket and has lost objects, run `weir backup reclaim`",
+             right bucket, and it is new or has lost objects, run `weir backup reclaim`",
         ),
     };
     Trouble { severity: Severity::Problem, what, effect: format!("{STOPPED} {effect}"), next: next.to_owned() }

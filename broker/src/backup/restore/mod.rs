@@ -226,6 +226,7 @@ impl Steps<'_> {
         }
         match (state.restore, &self.backup) {
             (RestoreStage::None, _) => {
+                self.source.check_readable().await?;
                 if !is_read_only && !self.config.restore.is_some_and(|options| options.takes_over) {
                     self.source.check_stopped().await?;
                 }

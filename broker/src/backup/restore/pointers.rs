@@ -30,7 +30,7 @@ use crate::backup::lost::loss::{Cause, Loss, Piece, in_words, losses, named, wit
 use crate::backup::lost::objects::{Access, Objects, unless_lost};
 use crate::backup::lost::output::{Output, covering, pointer_to};
 use crate::backup::lost::restored::{abort_marker, copy_entry, salvage_copies, survey_copies};
-use crate::backup::lost::salvage::{Salvage, batches_within};
+use crate::backup::lost::salvage::{Salvage, batches_within, least_epoch};
 use crate::backup::lost::sources::{Lineage, Sources};
 use crate::backup::lost::survey::{Survey, Surveyed, manifest_of};
 use crate::backup::lost::tail;
@@ -205,7 +205,8 @@ impl<'a> Writer<'a> {
                     }
                     Err(error) => {
                         let cause = Cause::Batches(error);
-                        let loss = Loss { offsets, cause, entry: None, epoch: log.epoch, newest_ms: self.name.cut_ms };
+                        let epoch = log.epoch.max(least_epoch(copy));
+                        let loss = Loss { offsets, cause, entry: None, epoch, newest_ms: self.name.cut_ms };
                         self.add_lost(&mut log, saved, vec![Piece::Lost(loss)], &closing.closed).await?;
                         log.epoch = copy.last_epoch;
                     }
@@ -268,6 +269,7 @@ impl<'a> Writer<'a> {
             leader_epoch,
             log: None,
             is_sweep_held: self.image.is_some(),
+            takes_copies: true,
             closed,
         };
         let pieces = salvage.run(pieces).await?;

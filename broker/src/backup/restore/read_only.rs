@@ -23,14 +23,14 @@ const COMPLETE: &str = ".complete";
 pub(crate) fn join(config: &BrokerConfig, controller: &Controller) -> Result<(), StartError> {
     let image = controller.image();
     check_agreement(config, &image)?;
-    let (Some(overlay), Some(cut_ms)) = (overlay(config), image.bucket().backups().restored_from_ms) else {
+    let (Some(overlay), Some(from)) = (overlay(config), image.bucket().backups().restored_from) else {
         return Ok(());
     };
     if config.roles.is_controller_only() || overlay.join(COMPLETE).exists() {
         return Ok(());
     }
     let source = Source::open(config, controller.cluster_id().clone())?;
-    runtime()?.block_on(source.backup_of(cut_ms, image.bucket().state()))?;
+    runtime()?.block_on(source.backup_of(from.cut_ms, image.bucket().state()))?;
     let marked = fs::create_dir_all(overlay).and_then(|()| fs::write(overlay.join(COMPLETE), "1\n"));
     Ok(marked.map_err(|source| RestoreError::Overlay { path: PathBuf::from(overlay), source })?)
 }

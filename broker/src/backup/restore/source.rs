@@ -65,7 +65,10 @@ pub(crate) fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError
         runtime.block_on(count_topics(config, &bucket, &mut clusters));
     }
     let id = choose(&clusters, config.cluster_id.as_deref(), url)?;
-    runtime.block_on(Source::new(config, bucket, id.as_str().into()).check_readable())?;
+    let mut source = Source::new(config, bucket, id.as_str().into());
+    // This node may replace one of a cluster that was restored long ago. Otherwise the active controller checks the time.
+    source.at_ms.take_if(|_| config.quorum.is_some());
+    runtime.block_on(source.check_readable())?;
     config.cluster_id = Some(id);
     Ok(())
 }
@@ -220,7 +223,7 @@ impl Source {
     }
 
     /// Fails for a wrong key, for a backup of a newer release, and if every head is damaged.
-    async fn check_readable(&self) -> Result<(), RestoreError> {
+    pub(super) async fn check_readable(&self) -> Result<(), RestoreError> {
         let mut failure = None;
         for name in self.candidates().await? {
             match self.read(name).await {

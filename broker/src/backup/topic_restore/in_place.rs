@@ -210,7 +210,7 @@ impl Restorer {
 
 fn check_topic(image: &MetadataImage, chosen: &Chosen) -> Result<(), Obstacle> {
     let is_own_history = chosen.backup.generation == image.bucket().state().generation
-        || image.bucket().backups().restored_from_ms.is_some_and(|cut_ms| chosen.backup.cut_ms <= cut_ms);
+        || image.bucket().backups().restored_from.is_some_and(|from| from.includes(chosen.backup));
     if !chosen.is_tiered() {
         Err(Obstacle::NotTiered)
     } else if image.links().of_topic(chosen.held.topic_id).is_some_and(|link| !link.is_promoted()) {

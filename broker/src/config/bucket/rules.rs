@@ -125,6 +125,9 @@ pub(in crate::config) fn check_topic(
     // A topic that is tiered can always be changed, and so be switched off.
     if !was_tiered {
         check_cluster(image, layers).map_err(|reason| format!("{DISABLED} {reason}."))?;
+        if has_restored_pointers(image, name) {
+            return Err(format!("The replicas of {name} are still being filled from a backup. Try again in a minute."));
+        }
     }
     let values = Values { layers, set: configs, prefix: "" };
     if values.is_compacted() {
@@ -152,13 +155,7 @@ pub(crate) fn implied_tiering(
     }
     let set = image.topic_configs(name).map_or(&NOTHING_SET, |set| set);
     let was_compacted = image.topic_by_name(name).is_some() && Values { layers, set, prefix: "" }.is_compacted();
-    // Switching tiering on would end the pointers from which a restore fills the replicas.
-    let has_pointer =
-        |topic: &Topic| topic.partitions().any(|(index, _)| image.bucket().pointer(topic.id, index).is_some());
-    let is_restored = || {
-        image.bucket().state().restore != RestoreStage::None
-            || image.topic_by_name(name).is_some_and(|it| has_pointer(it))
-    };
+    let is_restored = || image.bucket().state().restore != RestoreStage::None || has_restored_pointers(image, name);
     if !was_compacted && !image.is_tiered(name) && is_restored() {
         return None;
     }
@@ -166,6 +163,13 @@ pub(crate) fn implied_tiering(
     tiered.insert(ENABLE.into(), "true".into());
     let value = if was_compacted { "false" } else { "true" };
     check_topic(image, layers, name, &tiered).is_ok().then(|| (ENABLE.into(), value.into()))
+}
+
+/// Whether a topic that is not tiered has the pointers from which a restore fills its replicas. Tiering would end them.
+fn has_restored_pointers(image: &MetadataImage, name: &str) -> bool {
+    let has_pointer =
+        |topic: &Topic| topic.partitions().any(|(index, _)| image.bucket().pointer(topic.id, index).is_some());
+    image.topic_by_name(name).is_some_and(|topic| has_pointer(topic))
 }
 
 /// Checks the defaults of a node that starts. Kafka starts with any lag, because topics may set their own.
