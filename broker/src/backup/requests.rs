@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
+use weir_controller::decide::BackupsRequest;
 use weir_coordinator::clock::now_ms;
 
 use super::steps::{Done, Step, Terms};
@@ -22,8 +23,12 @@ const STOP_PATIENCE: Duration = Duration::from_secs(20);
 /// A stop gives up after so many failed attempts. A change of leaders fails one or two.
 const MAX_FAILURES: usize = 3;
 
-/// Interval of a stop's look whether the quorum still has a leader.
-const QUORUM_INTERVAL: Duration = Duration::from_millis(50);
+/// Delay before a stop's request is repeated.
+const RETRY: Duration = Duration::from_millis(50);
+
+/// Interval of a stop's check that the quorum still has a majority, and the time limit of its answer.
+const QUORUM_INTERVAL: Duration = Duration::from_secs(1);
+const QUORUM_PATIENCE: Duration = Duration::from_secs(3);
 
 /// The reason for a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,7 +119,7 @@ impl Backups {
         self.tiering.runtime().spawn(async move {
             let made = tokio::select! {
                 made = backups.until_complete(if is_last { Purpose::LastStop } else { Purpose::Stop }) => made,
-                () = backups.until_without_quorum() => Err("no controller is active".to_owned()),
+                () = backups.until_without_quorum() => Err("the controller does not answer".to_owned()),
             };
             let _ = sender.send(made);
         });
@@ -154,13 +159,13 @@ impl Backups {
                 if failures == MAX_FAILURES {
                     return Err(reason);
                 }
-                sleep(QUORUM_INTERVAL).await;
+                sleep(RETRY).await;
             }
         }
     }
 
     async fn until_without_quorum(&self) {
-        while self.node.controller.active_controller().is_some() {
+        while let Ok(Ok(_)) = timeout(QUORUM_PATIENCE, self.ask_controller(BackupsRequest::Look)).await {
             sleep(QUORUM_INTERVAL).await;
         }
     }

@@ -32,7 +32,7 @@ pub(crate) fn current(node: &Administration, Owner { listener, user, is_by_link 
     let (accounts, secret) = (image.accounts(), session_secret(&image));
     let of_file = logins.sealing_key.as_ref().map(|key| key.derived("sessions of the console"));
     let root = of_file.or_else(|| secret.map(Secret::new))?;
-    let restores = image.bucket().state().ordinal().saturating_sub(1).to_string();
+    let restores = image.bucket().restores().to_string();
     let names = [secret.unwrap_or_default(), node.controller.cluster_id(), &restores, user].map(str::as_bytes);
     let scram = ScramMechanism::ALL.into_iter().filter_map(|it| Some(&accounts.credential(user, it)?.stored_key));
     let plain = logins.listeners.get(listener).and_then(|it| it.plain_users.get(user));

@@ -110,9 +110,11 @@ fn change(
                 return Err("The cluster has taken another generation meanwhile, or has no bucket.".to_owned());
             }
             *own = generation;
-            records.push(BucketStateRecord { generation, sweep: sweep.max(state.sweep), ..state }.into());
+            let after = BucketStateRecord { generation, sweep: sweep.max(state.sweep), ..state };
+            records.push(after.into());
             records.extend(hold.map(|hold| hold_deletions::begin(image, hold)));
             if has_history {
+                backups.reclaimed += after.ordinal().saturating_sub(state.ordinal().max(1));
                 backups.seen = newest;
                 backups.announced.clear();
             }

@@ -43,6 +43,11 @@ impl BucketImage {
         &self.backups
     }
 
+    /// 0 for a cluster that was never restored. Each restore raises it, and a reclaim does not.
+    pub fn restores(&self) -> u32 {
+        self.state.ordinal().saturating_sub(self.backups.reclaimed).saturating_sub(1)
+    }
+
     /// The pointer of a partition.
     pub fn pointer(&self, topic_id: TopicId, partition: PartitionIndex) -> Option<&BucketPointer> {
         self.pointers.get(&(topic_id, partition))

@@ -71,6 +71,8 @@ pub struct BackupsRecord {
     pub announced: Vec<BackupId>,
     /// The backups that restored topics depend on.
     pub borrowed: Vec<BorrowedBackup>,
+    /// The amount by which reclaims have raised the ordinal of the generation since the last restore.
+    pub reclaimed: u32,
     /// Whether the cluster is a read-only restore, which writes nothing to the bucket.
     pub is_read_only: bool,
     /// The backup from which the cluster was restored.
@@ -103,6 +105,7 @@ impl RecordBody for BackupsRecord {
             BackupId::write(out, &borrowed.backup);
             out.i64(borrowed.at_ms);
         });
+        out.i32(self.reclaimed.cast_signed());
         out.bool(self.is_read_only);
         out.bool(self.restored_from.is_some());
         if let Some(RestoredFrom { generation, cut_ms }) = self.restored_from {
@@ -119,6 +122,7 @@ impl RecordBody for BackupsRecord {
             borrowed: input.array("borrowed", |input| {
                 Ok(BorrowedBackup { backup: BackupId::read(input)?, at_ms: input.i64()? })
             })?,
+            reclaimed: input.i32()?.cast_unsigned(),
             is_read_only: input.bool()?,
             restored_from: if input.bool()? {
                 Some(RestoredFrom { generation: input.i64()?.cast_unsigned(), cut_ms: input.i64()? })

@@ -60,6 +60,7 @@ fn a_reclaim_takes_its_generation_once_and_begins_a_hold() {
     let lineage = ask(&mut cluster, reclaim.clone()).unwrap();
     assert_eq!((lineage.generation, lineage.backups.seen, lineage.backups.announced), (SECOND, Some(id(7)), vec![]));
     assert_eq!((cluster.image.bucket().state().sweep, cluster.image.deletion_hold(99)), (5, Some(HOLD)));
+    assert_eq!(cluster.image.bucket().restores(), 0, "deliveries and sessions go on");
     assert!(ask(&mut cluster, reclaim).is_err());
 }
 

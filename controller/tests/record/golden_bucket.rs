@@ -64,10 +64,14 @@ fn the_backups_that_a_cluster_knows() {
         seen: Some(backup),
         announced: vec![backup],
         borrowed: vec![BorrowedBackup { backup, at_ms: 6 }],
+        reclaimed: 9,
         is_read_only: true,
         restored_from: Some(RestoredFrom { generation: 8, cut_ms: 7 }),
     };
     let id = "0000000000000003000000040000000000000005";
-    is(&format!("01a89c010001{id}02{id}02{id}000000000000000601010000000000000008000000000000000700"), record.into());
-    is("01a89c0100000101000000", BackupsRecord::default().into());
+    is(
+        &format!("01a89c010001{id}02{id}02{id}00000000000000060000000901010000000000000008000000000000000700"),
+        record.into(),
+    );
+    is("01a89c010000010100000000000000", BackupsRecord::default().into());
 }

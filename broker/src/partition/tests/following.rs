@@ -4,8 +4,8 @@ use weir_controller::record::{BucketPointer, PointerEnd, PointerStart};
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::world::*;
-use crate::partition::FollowError;
 use crate::partition::decide::FollowerStep;
+use crate::partition::{FollowError, Start};
 
 /// Fetches until the follower's log equals the leader's, within ten fetches.
 fn catch_up(world: &World, follower: i32) {
@@ -180,7 +180,22 @@ fn a_wait_for_the_bucket_is_told_from_a_fault_also_once_it_is_over() {
     };
     follower.set_pointer(Some(&pointer));
     let refusal = follower.open().unwrap_err();
-    follower.start_from_bucket(Some((&pointer, Vec::new()))).unwrap();
+    follower.start_from_bucket(Some((&pointer, Start { producers: Vec::new(), aborted: None }))).unwrap();
     assert_eq!(world.log_end(2), 7);
     assert!(refusal.is_awaiting_bucket(), "{refusal:?}");
+}
+
+#[test]
+fn a_follower_of_a_promoted_topic_keeps_its_end_when_its_retention_is_ahead_of_its_leaders() {
+    let mut world = World::without_topic();
+    world.config.log.first_own_epoch = LeaderEpoch(0);
+    world.create(&[1, 2]);
+    world.produce(1, 3).unwrap();
+    for _ in 0..3 {
+        world.fetch(2);
+    }
+    world.partition(2).log().unwrap().advance_log_start_offset(Offset(3)).unwrap();
+    world.produce(1, 1).unwrap();
+    world.fetch(2);
+    assert_eq!(world.log_end(2), 4);
 }

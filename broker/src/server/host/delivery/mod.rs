@@ -88,7 +88,7 @@ impl DeliveryHost for DeliveryNode {
     }
 
     fn restores(&self) -> u64 {
-        self.host.node.image().bucket().state().ordinal().saturating_sub(1).into()
+        self.host.node.image().bucket().restores().into()
     }
 
     fn default_folder(&self) -> Option<PathBuf> {
