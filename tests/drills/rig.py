@@ -31,6 +31,7 @@ FAST = {
     "bucket.sweep.interval.ms": 2000,
     "log.retention.check.interval.ms": 500,
     "log.segment.delete.delay.ms": 100,
+    "log.initial.task.delay.ms": 100,
     "log.cleaner.backoff.ms": 500,
     "offsets.topic.num.partitions": 2,
     "transaction.state.log.num.partitions": 2,
