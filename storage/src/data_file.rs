@@ -8,12 +8,12 @@
 //! A file whose name has a salt is encrypted ([`crate::encryption`]). Callers read and write plain bytes at the same
 //! positions either way, but they write each position of an encrypted file only once.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{File, Metadata, OpenOptions};
 use std::io::{self, IoSliceMut};
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::AsFd;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::time::SystemTime;
 
@@ -95,6 +95,12 @@ impl DataFile {
     /// The device number of the file system that holds the file.
     pub fn device(&self) -> io::Result<u64> {
         Ok(rustix::fs::fstat(&self.file)?.st_dev)
+    }
+
+    /// Whether `other` describes this very file, and not a copy.
+    pub(crate) fn is(&self, other: &Metadata) -> io::Result<bool> {
+        let own = self.file.metadata()?;
+        Ok((own.dev(), own.ino()) == (other.dev(), other.ino()))
     }
 
     /// Fills `buffer` from `position` on. Fails with `UnexpectedEof` if the file ends before.

@@ -110,7 +110,12 @@ def test_the_only_replica_rejects_writes_once_its_folder_is_known_to_be_gone(sit
     cluster = site.start(settings=NO_BUCKET)
     cluster.create("orders", partitions=2)
     written = cluster.write("orders", values("before", 10))
-    shutil.rmtree(cluster.nodes[1].data / "orders-0")
+    folder = cluster.nodes[1].data / "orders-0"
+    copy = shutil.copytree(folder, cluster.folder / "copy")
+    shutil.rmtree(folder)
+    cluster.until_health(False, "orders-0", "is gone")
+    # Appends would still go to the deleted file.
+    copy.rename(folder)
     cluster.until_health(False, "orders-0", "is gone")
     errors, producer = [], cluster.producer({"enable.idempotence": False, "retries": 0})
     producer.produce("orders", b"after", partition=0, on_delivery=lambda error, _: errors.append(error))

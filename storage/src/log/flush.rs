@@ -179,7 +179,7 @@ impl Log {
     }
 
     /// The reason why the log can keep no records, if it is closed or its folder has been removed. A log that
-    /// is found without its folder takes no more appends, even if a folder of that name appears again.
+    /// is found without its folder takes no appends until its own files are back there; another folder of that name does not do.
     pub(crate) fn defect(&self) -> Option<String> {
         let state = self.lock_as_it_is().ok()?;
         let (is_closed, dir) = (state.closed, Arc::clone(&state.dir));
@@ -190,7 +190,11 @@ impl Log {
         let is_missing = matches!(dir.try_exists(), Ok(false));
         let mut state = self.lock_as_it_is().ok()?;
         // A move or a deletion may have renamed it meanwhile.
-        state.folder_gone |= is_missing && Arc::ptr_eq(&state.dir, &dir);
+        if is_missing && Arc::ptr_eq(&state.dir, &dir) {
+            state.folder_gone = true;
+        } else if state.folder_gone {
+            state.folder_gone = !state.active.segment.lies_in(&state.dir, state.active.size).unwrap_or(false);
+        }
         state.folder_gone.then(|| format!("its folder {} is gone", dir.display()))
     }
 

@@ -154,6 +154,13 @@ impl Segment {
         self.handles.close();
     }
 
+    /// Whether `dir` has the data file that appends would go to, with at least `size` bytes.
+    pub(crate) fn lies_in(&self, dir: &Path, size: u32) -> io::Result<bool> {
+        let found = std::fs::metadata(self.path(dir, SegmentFile::Log))?;
+        let is_the_open_one = self.handles.data().map_or(Ok(true), |file| file.is(&found))?;
+        Ok(is_the_open_one && found.len() >= u64::from(size))
+    }
+
     /// Time of the last write to the data file, according to the file system. No record in it was appended later.
     pub(crate) fn last_write_ms(&self, dir: &Path) -> io::Result<i64> {
         let modified = std::fs::metadata(self.path(dir, SegmentFile::Log))?.modified()?;
