@@ -32,6 +32,7 @@ const PAGES: &[&str] = &[
     "docs/limits.md",
     "docs/inspecting.md",
     "docs/encryption.md",
+    "docs/backups.md",
     "docs/restore.md",
     "docs/topic-restore.md",
     "docs/web.md",
