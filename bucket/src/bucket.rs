@@ -195,6 +195,14 @@ impl Bucket {
         }
     }
 
+    /// Stores the ring keys again that this node has opened and the bucket lacks. Takes one request if there is none.
+    pub async fn replace_lost_keys(&self) -> Result<(), BucketError> {
+        match &self.ring {
+            Some(ring) => ring.replace_lost(&self.store).await,
+            None => Ok(()),
+        }
+    }
+
     /// Counts the ring keys, and changes nothing. Fails if the node has master keys, and they open none.
     pub async fn ring_keys(&self) -> Result<RingKeys, BucketError> {
         match &self.ring {

@@ -142,6 +142,17 @@ impl Ring {
         Ok(self.maintain(store).await?.count)
     }
 
+    /// Stores the keys again that are not listed.
+    pub(crate) async fn replace_lost(&self, store: &Store) -> Result<(), BucketError> {
+        let known: Vec<KeyId> = self.keys.lock().keys().copied().collect();
+        let listed = list(store).await?;
+        if !known.iter().all(|id| listed.contains_key(id)) {
+            tracing::warn!("a ring key has left the bucket, and is stored again: find out what deletes objects there");
+            self.refresh(store).await?;
+        }
+        Ok(())
+    }
+
     /// Counts the ring keys, and changes nothing. Takes one request if this node has opened all of them before.
     pub(crate) async fn survey(&self, store: &Store) -> Result<RingKeys, BucketError> {
         if list(store).await?.keys().all(|id| self.known(*id).is_some()) {

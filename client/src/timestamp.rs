@@ -79,6 +79,16 @@ fn digits<T: FromStr>(text: &str, count: usize) -> Option<T> {
     text.parse().ok().filter(|_| valid)
 }
 
+/// Fails for a time that is more than a minute ahead. As the limit of a search in the past, that is a local time taken for UTC.
+pub fn check_past(time_ms: i64) -> Result<i64, String> {
+    const CLOCK_SKEW_MS: i64 = 60_000;
+    let now_ms = now_ms();
+    if time_ms <= now_ms + CLOCK_SKEW_MS {
+        return Ok(time_ms);
+    }
+    Err(format!("it is in the future: a time without a zone is UTC, and it is {} now", format(now_ms)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -109,7 +109,7 @@ pub struct Reclaimed {
     pub cause: String,
     /// The time of the newest backup, if another cluster has made it.
     pub foreign_cut_ms: Option<i64>,
-    /// The partitions of which that backup has later offsets than this cluster has uploaded, with their end there.
+    /// The partitions of which that backup may have records that this cluster lacks, with their end there.
     pub ahead: Vec<(String, i64)>,
     /// The time for which that backup stays.
     pub retention_ms: i64,

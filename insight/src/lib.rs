@@ -49,6 +49,13 @@ pub struct Refused {
     pub message: String,
 }
 
+impl Refused {
+    /// A refusal with its own words.
+    pub fn new(code: ErrorCode, message: impl ToString) -> Self {
+        Self { code, message: message.to_string() }
+    }
+}
+
 impl From<ErrorCode> for Refused {
     fn from(code: ErrorCode) -> Self {
         Self { code, message: code.message().to_owned() }

@@ -35,6 +35,13 @@ pub enum Task {
         /// The topic.
         topic: String,
     },
+    /// Uploads lost records that the broker's followers still have on disk. Needs Delete on the topic.
+    Supply {
+        /// The topic.
+        topic: String,
+        /// The offsets that their leaders have not found.
+        offsets: Vec<Offsets>,
+    },
     /// Replaces offsets by holes, as far as they are still lost. Needs Delete on the topic.
     Skip {
         /// The topic.

@@ -73,6 +73,8 @@ pub struct Restored {
     pub aborted_transactions: u64,
     /// The number of restored offsets that are beyond the topic's retention by now.
     pub expiring_offsets: u64,
+    /// The settings that a new topic has got because the brokers' defaults keep less than they did at the backup.
+    pub former_defaults: Vec<(String, String)>,
     /// The times of later backups that were skipped because they are damaged.
     pub damaged_ms: Vec<i64>,
     /// The time of an older backup that has other records under this name.
@@ -131,6 +133,6 @@ pub struct Committed {
 pub struct Coverage {
     /// Its time.
     pub backup_ms: i64,
-    /// Those of the topics of which it has records.
+    /// The asked topics of which it has all records up to its time.
     pub topics: Vec<String>,
 }

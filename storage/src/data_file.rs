@@ -97,6 +97,11 @@ impl DataFile {
         Ok(rustix::fs::fstat(&self.file)?.st_dev)
     }
 
+    /// Whether it has no name any more.
+    pub(crate) fn is_removed(&self) -> io::Result<bool> {
+        Ok(rustix::fs::fstat(&self.file)?.st_nlink == 0)
+    }
+
     /// Whether `other` describes this very file, and not a copy.
     pub(crate) fn is(&self, other: &Metadata) -> io::Result<bool> {
         let own = self.file.metadata()?;

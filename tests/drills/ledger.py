@@ -45,6 +45,8 @@ class Ledger:
         self.copied = set()
         # Records of aborted transactions, which no consumer may get.
         self.aborted = set()
+        # Records in the holes that `weir topic skip-lost` has made.
+        self.skipped = set()
         self._given_up = set()
 
     def draw(self, topic):

@@ -53,8 +53,11 @@ def nothing_vanished(scene):
 
 
 def _restorable(scene, records):
-    """Rule 1 for encrypted records, which no search finds: the standby serves them, or a restore from a copy of the bucket."""
-    records = records - load.read(scene.standby).keys()
+    """Rule 1 for encrypted records, which no search finds: the standby serves them, or a restore from a copy of the bucket.
+
+    A topic without a backup cannot show its records that way. They stay due, so the cluster must serve them once it has recovered.
+    """
+    records = records - of_topics(scene.ledger.readable, load.PLAIN_TOPICS) - load.read(scene.standby).keys()
     if not records:
         return
     trial = scene.new_cluster({"bucket.url": scene.site.new_bucket(copy_of=scene.bucket)}, "single")

@@ -16,6 +16,8 @@ DRILLS_KEEP=1 keeps the folders with the nodes' logs, and prints where they are.
 
 import os
 import shutil
+import socket
+import struct
 import tempfile
 import time
 from contextlib import ExitStack, closing, suppress
@@ -39,6 +41,7 @@ FAST = {
 # The settings of a topic that is kept for ever, and whose records leave the disks soon after their upload.
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": 1000, "retention.ms": -1}
 COMPACTED = {"cleanup.policy": "compact"}
+IDEMPOTENT = {"enable.idempotence": True}
 
 
 class Refused(Exception):
@@ -168,6 +171,21 @@ class Node(harness.Node):
     def wipe(self):
         """Empties the disk."""
         shutil.rmtree(self.data, ignore_errors=True)
+
+    def segments(self, topic, partition=0):
+        """Returns the batches of a partition on this disk."""
+        return b"".join(path.read_bytes() for path in sorted(self.data.glob(f"{topic}-{partition}/*.log")))
+
+    def repeat(self, topic, batch, partition=0):
+        """Sends a stored batch again, as its producer does after a lost answer. Returns the offset in the answer."""
+        name, batch = struct.pack(">ih", 1, len(topic)) + topic.encode(), bytes(8) + batch[8:]
+        request = struct.pack(">hhihhhi", 0, 3, 1, -1, -1, -1, 30_000) + name + struct.pack(">iii", 1, partition, len(batch)) + batch
+        host, port = self.address.split(":")
+        with socket.create_connection((host, int(port)), PATIENCE_S) as connection, connection.makefile("rb") as answers:
+            connection.sendall(struct.pack(">i", len(request)) + request)
+            error, offset = struct.unpack_from(">hq", answers.read(int.from_bytes(answers.read(4), "big")), 12 + len(name))
+        assert error == 0
+        return offset
 
 
 class Cluster(harness.Cluster):

@@ -1,9 +1,11 @@
 """Backups that one can go back to: `weir backup`, the options of a restore, and the hold on deletions."""
 
+import shutil
 import time
 
+import pytest
 from harness import eventually
-from rig import COMPACTED, TIERED, values
+from rig import COMPACTED, TIERED, Refused, values
 
 RETENTION = "bucket.backup.retention.ms"
 # No backup is made unless a test asks for it.
@@ -214,3 +216,62 @@ def test_after_a_restore_an_earlier_trim_can_be_undone_and_no_topic_is_tiered_wh
     restored.weir("backup", "create")
     restored.weir("topic", "restore", "ledger")
     assert restored.read("ledger") == written
+
+
+def test_a_time_that_is_left_from_an_earlier_restore_undoes_no_later_write(site):
+    former = site.start()
+    written = former.write(former.create("ledger", TIERED), values("early", 5))
+    at = former.json("backup", "create")["time"]
+    former.write("ledger", values("undone", 5))
+    former.stop()
+    assert "is UTC" in site.refusal("--restore", "--restore-at", "2999-01-01 00:00:00")
+    restored = site.start("--restore", "--restore-at", at)
+    assert "passes over later backups" in restored.nodes[1].said()
+    written += restored.write("ledger", values("late", 5))
+    later = restored.json("backup", "create")["time"]
+    restored.stop()
+    assert "--restore-at has no effect" in restored.start("--restore", "--restore-at", later).nodes[1].said()
+    restored.stop()
+
+    assert "remove it to get the newest backup" in site.refusal("--restore", "--restore-at", at)
+    assert site.start("--restore").read("ledger") == written
+
+
+def test_a_restore_refuses_the_partitions_of_the_former_cluster(site):
+    former = site.start()
+    former.write(former.create("ledger", TIERED), values("record", 5))
+    former.stop()
+    shutil.rmtree(former.nodes[1].data / "__cluster_metadata-0")
+    with pytest.raises(Refused, match="holds records of the former cluster"):
+        former.start("--restore")
+    assert len(site.bucket.objects("generations")) == 1
+
+
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_a_head_that_is_away_for_a_while_keeps_its_objects(site, is_listed):
+    cluster = site.start()
+    written = cluster.write(cluster.create("table", COMPACTED), [b"value"], key=b"key")
+    site.bucket.until_backups()
+    cluster.weir("topic", "delete", "table", "--yes")
+    site.bucket.until_backups(4)
+    away = {path: path.read_bytes() for path in site.bucket.objects("backups/heads")[:-3]}
+    if is_listed:
+        cluster.stop()
+    for path in away:
+        path.write_bytes(b"damaged") if is_listed else path.unlink()
+    cluster.start().until_health(True, "are missing or damaged")
+    site.bucket.until_backups(6)
+    for path, content in away.items():
+        path.write_bytes(content)
+    eventually(lambda: "are missing or damaged" not in cluster.health())
+    cluster.weir("topic", "restore", "table")
+    assert cluster.read("table") == written
+
+
+def test_verify_misses_the_newest_backup(site):
+    cluster = site.start(settings=SLOW)
+    for _ in range(2):
+        newest = cluster.json("backup", "create")["time"]
+    site.bucket.objects("backups/heads")[-1].unlink()
+    status, said = cluster.attempt("backup", "verify")
+    assert status == 1 and f"{newest}, is missing" in said

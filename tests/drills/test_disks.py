@@ -4,6 +4,7 @@ import json
 import shutil
 import subprocess
 import threading
+import time
 import uuid
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
@@ -122,6 +123,17 @@ def test_the_only_replica_rejects_writes_once_its_folder_is_known_to_be_gone(sit
     assert producer.flush(30) == 0 and errors[0]
     assert cluster.read("orders") == written, "the open files still serve a rescue"
     cluster.write("orders", values("other", 1), partition=1)
+
+
+def test_a_write_notices_within_a_second_that_the_folder_is_gone(site):
+    cluster = site.start(nodes=3, settings=NO_BUCKET)
+    written = cluster.write(cluster.create("orders", None, "--replication-factor", 3), values("before", 10))
+    leader = cluster.partitions("orders")[0]["leader"]
+    shutil.rmtree(cluster.nodes[leader].data / "orders-0")
+    time.sleep(1)
+    written += cluster.write("orders", [b"after"])
+    assert cluster.partitions("orders")[0]["leader"] != leader
+    assert cluster.read("orders") == written
 
 
 def test_a_leader_whose_folder_is_gone_hands_over_and_copies_the_partition_after_a_restart(site):

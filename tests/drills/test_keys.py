@@ -65,6 +65,18 @@ def test_a_broker_that_cannot_open_a_ring_key_fails_health_and_keeps_its_segment
     cluster.until_health(True)
 
 
+@pytest.mark.parametrize("command", ["create", "verify"])
+def test_a_backup_command_succeeds_only_with_its_ring_key_in_the_bucket(site, command):
+    settings = {"encryption.key": new_key(), "bucket.upload.interval.ms": 600_000}
+    cluster = site.start(settings=settings)
+    written = cluster.write(cluster.create("ledger", TIERED), values("record", 10))
+    cluster.weir("backup", "create")
+    shutil.rmtree(site.bucket.path / "keys")
+    cluster.weir("backup", command)
+    cluster.kill()
+    assert site.start("--restore", "--take-over", settings=settings).read("ledger") == written
+
+
 @pytest.mark.parametrize(
     ("key", "value"),
     [

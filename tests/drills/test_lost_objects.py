@@ -1,9 +1,10 @@
 """A missing or corrupt object costs only its own offsets, which are named until they are repaired or skipped."""
 
 import json
+import time
 
 from harness import eventually
-from rig import COMPACTED, TIERED, values
+from rig import COMPACTED, IDEMPOTENT, TIERED, values
 
 
 def upload(cluster, topic, *tags, off_disk=True):
@@ -231,3 +232,128 @@ def test_records_that_were_trimmed_before_a_topic_was_tiered_are_no_loss(site):
     cluster.weir("topic", "alter", "people", "--set", "remote.storage.enable=true")
     cluster.until_uploaded("people")
     assert cluster.read("people") == written[5:]
+
+
+def lose_all(bucket, folder):
+    for path in bucket.objects(folder):
+        path.unlink()
+
+
+def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
+    cluster = site.start(nodes=3)
+    cluster.create("orders", {**TIERED, "local.retention.ms": 3_600_000})
+    written = upload(cluster, "orders", "first", "second", off_disk=False)
+    [follower] = cluster.partitions("orders")[0]["replicas"][:1]
+    for replicas in ((follower,), (follower % 3 + 1, follower)):
+        cluster.weir("partition", "move", f"orders-0={','.join(map(str, replicas))}")
+        eventually(lambda replicas=replicas: sorted(cluster.partitions("orders")[0]["in_sync"]) == sorted(replicas))
+    eventually(lambda: cluster.attempt("partition", "elect", "orders-0") and cluster.partitions("orders")[0]["leader"] != follower)
+    site.bucket.until_backups()
+    lose(site.bucket, b"first-0")
+
+    outcome = cluster.json("topic", "skip-lost", "orders")
+    assert (ranges(outcome["recovered"]), outcome["skipped"]) == ([("orders", 0, 9)], [])
+    assert cluster.read("orders") == written
+    cluster.until_health(True)
+
+
+def test_a_rebuilt_manifest_knows_the_last_batches_of_producers(site):
+    cluster = site.start()
+    cluster.create("orders", {**TIERED, "local.retention.ms": 3_600_000})
+    written = cluster.write("orders", [b"once"], settings=IDEMPOTENT)
+    batch = cluster.nodes[1].segments("orders")
+    cluster.until_uploaded("orders")
+    site.bucket.until_backups()
+    cluster.kill()
+    lose_all(site.bucket, "manifests")
+    at_restore = site.start("--restore", settings={"bucket.url": site.new_bucket(copy_of=site.bucket)})
+    cluster.start()
+    eventually(lambda: "records were recovered" in cluster.nodes[1].said())
+    cluster.stop()
+    for restored in (at_restore, site.start("--restore")):
+        assert eventually(lambda restored=restored: [restored.nodes[1].repeat("orders", batch)]) == [0]
+        assert restored.read("orders") == written
+
+
+def test_a_rebuilt_manifest_has_no_part_of_an_abandoned_history(site):
+    first = site.start()
+    good = upload(first, first.create("orders", TIERED), "good")
+    at = first.json("backup", "create")["time"]
+    upload(first, "orders", "undone")
+    first.stop()
+    second = site.start("--restore", "--restore-at", at)
+    upload(second, "orders", "newer")
+    second.kill()
+    lose(site.bucket, b"newer-0")
+    lose_all(site.bucket, "manifests")
+    lose_all(site.bucket, "backups/copies")
+
+    second.start().until_health(False, "offsets 10 to 19 of orders-0")
+    assert ranges(second.json("topic", "skip-lost", "orders", "--yes")["skipped"]) == [("orders", 10, 19)]
+    assert second.read("orders") == good
+
+
+def test_a_rebuilt_manifest_has_no_abort_that_a_restore_has_written(site):
+    cluster = site.start()
+    cluster.create("orders", TIERED)
+    producer = cluster.producer({"transactional.id": "open"})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce("orders", b"paid-1", partition=0)
+    producer.flush(60)
+    at = cluster.json("backup", "create")["time"]
+    producer.produce("orders", b"paid-2", partition=0)
+    producer.commit_transaction(60)
+    eventually(lambda: site.bucket.holds(b"paid-2"))
+    written = [b"paid-1", b"paid-2", *upload(cluster, "orders", "later")]
+    site.bucket.until_backups(12)
+    cluster.weir("topic", "restore", "orders", "--at", at, "--as", "copy")
+    site.start("--restore", "--take-over", "--restore-at", at).kill()
+    cluster.weir("backup", "reclaim", "--yes")
+    cluster.kill()
+    lose_all(site.bucket, "manifests")
+
+    cluster.start()
+    eventually(lambda: "of orders-0" in cluster.nodes[1].said())
+    assert cluster.read("orders") == written
+
+
+def test_retention_makes_no_gap_and_the_age_of_the_uploads_explains_none(site):
+    old_ms = int(time.time() * 1000) - 7_200_000
+    cluster = site.start()
+    for topic in ("expiring", "ledger"):
+        cluster.write(cluster.create(topic, TIERED), values("uploaded", 10), timestamp=old_ms)
+        cluster.until_uploaded(topic, off_disk=True)
+    settings = ["local.retention.ms=-2", "remote.log.copy.disable=true", "retention.ms=1h"]
+    cluster.weir("topic", "alter", "expiring", *(f"--set={setting}" for setting in settings))
+    cluster.write("expiring", values("on disk", 10), timestamp=old_ms)
+    eventually(lambda: not any(path.stat().st_size for path in cluster.nodes[1].data.glob("expiring-0/*.log")))
+    cluster.kill()
+    # Only a step back in time makes such a gap. Its records may be young.
+    folder = cluster.nodes[1].data / "ledger-0"
+    for path in folder.glob("0*"):
+        path.unlink()
+    (folder / f"{20:020}.log").touch()
+
+    cluster.start().weir("topic", "alter", "ledger", "--set", "retention.ms=1h")
+    assert cluster.partitions("expiring")[0]["start_offset"] == 20
+    site.bucket.until_backups(10)
+    assert "expiring-0" not in cluster.until_health(False, "offsets 10 to 19 of ledger-0").text
+    assert "expiring-0 (" not in cluster.nodes[1].said()
+
+
+def test_records_that_left_with_tiering_stay_away_after_a_restart_during_a_hold(site):
+    cluster = site.start()
+    upload(cluster, cluster.create("people", TIERED), "erased")
+    cluster.stop()
+    cluster.nodes[1].put_back(cluster.nodes[1].snapshot())
+    (cluster.nodes[1].data / ".weir-boot-id").unlink()
+    cluster.start().until_health(True, "Deletions are on hold")
+    off = ["remote.storage.enable=false", "remote.log.delete.on.disable=true", "local.retention.ms=-2"]
+    cluster.weir("topic", "alter", "people", *(f"--set={setting}" for setting in off))
+    cluster.weir("topic", "alter", "people", "--set", "remote.storage.enable=true")
+    site.bucket.until_backups(6)
+    cluster.stop()
+    cluster.start()
+    written = upload(cluster, "people", "later", off_disk=False)
+    assert cluster.read("people") == written

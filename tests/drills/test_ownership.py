@@ -39,6 +39,22 @@ def test_a_clone_leaves_the_bucket_to_the_original(site):
     assert live.start().read("ledger") == written
 
 
+def test_a_clone_that_gets_the_bucket_first_deletes_nothing_of_the_original(site):
+    live = site.start()
+    written = live.write(live.create("ledger", TIERED), values("record", 100))
+    live.until_uploaded("ledger", off_disk=True)
+    live.stop()
+    clone = site.cluster()
+    clone.nodes[1].put_back(live.nodes[1].snapshot())
+    clone.start().weir("topic", "delete", "ledger", "--yes")
+    clone.attempt("cluster", "resume-deletions", "--yes")
+    site.bucket.until_backups(20)
+    live.start().until_health(False, UNKNOWN)
+    clone.kill()
+    live.weir("backup", "reclaim", "--yes")
+    assert live.until_health(True) and live.read("ledger") == written
+
+
 def test_a_snapshot_changes_nothing_until_it_reclaims_and_the_later_backups_outlive_that(site):
     cluster, written, snapshot = with_snapshot(site, {})
     cluster.kill()
@@ -65,15 +81,19 @@ def test_a_snapshot_changes_nothing_until_it_reclaims_and_the_later_backups_outl
 def test_a_restore_spares_a_running_cluster_and_a_takeover_can_be_undone(site):
     live = site.start()
     written = live.write(live.create("ledger", TIERED), values("early", 100))
+    live.write(live.create("idle", TIERED), values("idle", 10))
+    live.create("plain")
     site.bucket.until_backups()
     assert "still making backups" in site.refusal("--restore")
     assert len(site.bucket.objects("generations")) == 1
 
     mistake = site.start("--restore", "--take-over")
-    live.until_health(False, "has taken the bucket over", "weir backup reclaim")
+    live.until_health(False, "has taken the bucket over", "weir backup reclaim", "exist only here", "no copy of these topics: plain")
+    mistake.write("ledger", values("other", 10))
     site.bucket.until_backups()
     mistake.kill()
     written += live.write("ledger", values("late", 100))
+    assert live.json("backup", "reclaim", "--dry-run")["ahead"] == [{"partition": "ledger-0", "end_offset": 110}]
     live.weir("backup", "reclaim", "--yes")
     live.weir("backup", "create")
     assert live.until_health(True)

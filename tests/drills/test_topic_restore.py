@@ -1,12 +1,15 @@
 """`weir topic restore` brings back deleted and trimmed topics in a running cluster."""
 
+import gzip
+import re
 import time
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 from confluent_kafka import TopicPartition
 from harness import PATIENCE_S, eventually, unique
-from rig import COMPACTED, TIERED, values
+from rig import COMPACTED, IDEMPOTENT, TIERED, values
 
 # Uploads wait, so the records are only in the backups' tails.
 NOT_UPLOADED = {"remote.storage.enable": "true", "retention.ms": -1, "remote.copy.lag.ms": 3_600_000, "remote.copy.lag.bytes": -1}
@@ -160,6 +163,8 @@ def test_a_time_chooses_the_backup_and_refusals_name_the_next_step(cluster, buck
     cluster.write(plain, [b"plain"])
     bucket.until_backups()
     assert "--as NEW" in refusal(cluster, topic)
+    assert "An earlier one may" in refusal(cluster, topic, "--at", now())
+    assert "is UTC" in cluster.attempt("topic", "restore", topic, "--at", "2999-01-01 00:00:00")[1]
     delete(cluster, topic, plain)
     cluster.create(topic, TIERED)
     cluster.write(topic, [b"of another topic"])
@@ -232,12 +237,15 @@ def test_a_restore_needs_the_rights_for_both_names_and_for_each_group(site):
     cluster.write("secret", values("secret", 5))
     for group in ("mine", "theirs"):
         commit(cluster, group, "secret", 3)
+    rights = ("--topic open --operation create --operation read", "--group mine --operation read")
+    user, heir = cluster.user(*rights, "--topic secret --operation read"), cluster.user(*rights)
     site.bucket.until_backups()
     delete(cluster, "secret")
 
-    user = cluster.user("--topic open --operation create --operation read", "--group mine --operation read")
-    assert "not authorised" in refusal(cluster, "secret", "--as", "open", user=user)
-    cluster.allow(user, "--topic secret --operation read")
+    assert "not authorised" in refusal(cluster, "secret", "--as", "open", user=heir)
+    # The name may have a new owner.
+    cluster.allow(heir, "--topic secret --operation read")
+    assert "did not let this user read" in refusal(cluster, "secret", "--as", "open", user=heir)
     assert "not authorised" in refusal(cluster, "secret", user=user)
     report = restore(cluster, "secret", "--as", "open", user=user)
     assert [(group["group"], group["outcome"]) for group in report["groups"]] == [("mine", "restored")]
@@ -245,3 +253,63 @@ def test_a_restore_needs_the_rights_for_both_names_and_for_each_group(site):
 
     restore(cluster, "secret", "--as", "open")
     assert committed(cluster, "theirs", "open")[0] == 3
+
+
+def test_a_partition_that_is_added_to_a_restored_topic_knows_a_repeated_batch(cluster, bucket):
+    topic = cluster.create(unique("orders"), {**TIERED, "local.retention.ms": 3_600_000})
+    cluster.write(topic, [b"first"])
+    bucket.until_backups()
+    delete(cluster, topic)
+    restore(cluster, topic)
+    cluster.weir("topic", "alter", topic, "--partitions", 2)
+    cluster.settle()
+    written = cluster.write(topic, [b"once"], 1, IDEMPOTENT)
+    leader = cluster.nodes[cluster.partitions(topic)[1]["leader"]]
+    assert leader.repeat(topic, leader.segments(topic, 1), 1) == 0
+    assert cluster.read(topic, 1) == written
+
+
+def test_offsets_that_a_topic_has_kept_out_of_the_bucket_are_named(cluster, bucket):
+    topic = cluster.create(unique("orders"), {"remote.storage.enable": "true"})
+    uploaded = cluster.write(topic, values("uploaded", 5))
+    cluster.until_uploaded(topic)
+    cluster.weir("topic", "alter", topic, "--set", "remote.log.copy.disable=true")
+    cluster.settle()
+    cluster.write(topic, values("withheld", 5))
+    bucket.until_backups()
+    delete(cluster, topic)
+    assert restore(cluster, topic)["missing"] == [{"partition": 0, "start": 5, "end": 10}]
+    assert cluster.read(topic) == uploaded
+
+
+def test_a_restored_topic_keeps_the_defaults_that_it_had_inherited(site):
+    cluster = site.start(settings={"bucket.backup.all.topics": "true"})
+    cluster.write(cluster.create("events"), values("event", 5), key=b"key")
+    site.bucket.until_backups()
+    delete(cluster, "events")
+    cluster.weir("config", "set", "brokers", "log.cleanup.policy=compact", "log.retention.ms=3600000")
+    notes = " ".join(restore(cluster, "events", "-c", "retention.ms=2h")["notes"])
+    assert "cleanup.policy=delete" in notes and "retention.ms" not in notes
+    assert "cleanup.policy=delete" in cluster.weir("topic", "describe", "events").replace(" ", "")
+
+
+def test_a_delivery_of_a_restored_topic_repeats_no_record(site):
+    cluster = site.start()
+    cluster.create("orders", TIERED)
+    cluster.weir("delivery", "create", "orders", "--files", "--interval", "1s")
+
+    def delivered():
+        place = cluster.json("delivery", "describe", "orders")["place"].removeprefix("file://")
+        files = [path for path in Path(place).rglob("*.jsonl*") if "_staged" not in path.parts]
+        texts = [gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes() for path in files]
+        return sorted(re.findall(rb"order-\w+", b"".join(texts)))
+
+    written = cluster.write("orders", values("order", 5))
+    site.bucket.until_backups()
+    eventually(lambda: delivered() == written)
+    delete(cluster, "orders")
+    assert restore(cluster, "orders")["groups"] == []
+    written += cluster.write("orders", [b"order-later"])
+    eventually(lambda: "--from beginning" in cluster.health())
+    cluster.weir("delivery", "alter", "orders", "--from", "beginning")
+    assert eventually(lambda: b"order-later" in (found := delivered()) and found) == written

@@ -27,18 +27,20 @@ from link import (
 from rig import metric
 
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": 1, "segment.bytes": 1 << 20}
+# No backup is made unless a test asks for it.
+SLOW = {"bucket.upload.interval.ms": 600_000}
 
 
 @pytest.fixture
 def with_bucket(new_cluster, tmp_path):
     """Starts a node with a directory as its bucket. Its key outlives its disk."""
 
-    def start(nodes=1):
+    def start(nodes=1, settings=None):
         bucket, key = tmp_path / unique("bucket"), tmp_path / unique("key")
         bucket.mkdir()
         key.write_bytes(base64.b64encode(os.urandom(32)))
         times = {"bucket.upload.interval.ms": 1000, "log.retention.check.interval.ms": 300}
-        return new_cluster(nodes=nodes, settings={"bucket.url": bucket, "secrets.key.file": key, **times})
+        return new_cluster(nodes=nodes, settings={"bucket.url": bucket, "secrets.key.file": key, **times, **(settings or {})})
 
     return start
 
@@ -260,3 +262,68 @@ def test_a_source_that_uses_a_leader_epoch_again_after_a_disk_snapshot_is_found(
     link.resync()
     link.has_copied(topic)
     assert read(here, topic) == values
+
+
+def test_a_resync_of_a_compacted_copy_brings_earlier_values_back_and_reaches_its_backups(new_cluster, with_bucket, tmp_path):
+    source, here = new_cluster(settings={"log.cleaner.enable": "false"}), with_bucket(settings={"log.cleaner.backoff.ms": 100, **SLOW})
+    eager = {"segment.ms": 100, "min.cleanable.dirty.ratio": 0.01}
+    cleaned, whole = (source.topic(settings={"cleanup.policy": "compact", **more}) for more in (eager, {}))
+
+    def put(*pairs):
+        for topic in (cleaned, whole):
+            for key, value in pairs:
+                send(source.producer(), topic, [{"key": key, "value": value.ljust(200, b"."), "partition": 0}])
+
+    node = source.nodes[1]
+    put((b"a", b"earlier"), (b"b", b"kept"))
+    node.stop()
+    shutil.copytree(node.folder / "data", tmp_path / "snapshot")
+    node.start()
+    put((b"a", b"dropped"))
+    link = Link(source, here, cleaned, whole).create()
+    link.has_copied(whole)
+
+    def is_compacted():
+        send(source.producer(), cleaned, [{"key": b"c", "value": b"filler", "partition": 0}])
+        return not any(value.startswith(b"earlier") for value in read(here, cleaned))
+
+    eventually(is_compacted)
+    link.command("pause")
+    node.stop()
+    shutil.rmtree(node.folder / "data")
+    shutil.copytree(tmp_path / "snapshot", node.folder / "data")
+    node.start()
+    put((b"d", b"other"))
+    link.command("resume")
+    link.problem(cleaned, "drops offsets 0 to", "copies the partition anew")
+    link.problem(whole, "drops offsets 2 to 2")
+    here.weir("backup", "create")
+    link.resync()
+    link.has_copied(whole)
+    eventually(lambda: read(here, cleaned) == read(source, cleaned))
+    here.weir("backup", "create")
+    here.weir("topic", "restore", whole, "--at", "0s", "--as", "check")
+    assert read(here, "check") == read(source, whole)
+
+
+def test_a_second_restore_of_the_source_holds_deletions_again(with_bucket, new_cluster):
+    source, standby = with_bucket(), new_cluster()
+    topic = filled(source, settings=TIERED)
+    Link(source, standby, topic).create().has_copied(topic)
+    for _ in range(2):
+        restore(source)
+        eventually(lambda: "Deletions are on hold" in health(standby)[1])
+        standby.weir("cluster", "resume-deletions", "--yes")
+
+
+def test_records_that_the_source_gets_back_before_the_start_of_the_copy_are_named(with_bucket, here):
+    source = with_bucket()
+    topic = filled(source, settings=TIERED)
+    write(source, topic)
+    source.weir("backup", "create")
+    link = Link(source, here, topic).create()
+    trim(source, topic, 3)
+    assert link.has_copied(topic).start == 3
+    source.weir("topic", "restore", topic)
+    link.left_behind(topic, "lacks offsets 0 to 2")
+    assert "lacks offsets 0 to 2" in str(link.promote()["remarks"])

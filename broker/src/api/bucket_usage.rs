@@ -21,21 +21,20 @@ pub(super) fn handle(call: PrivateCall) -> Dispatch {
 
 async fn answer(call: &PrivateCall, lists: bool) -> Outcome<ShowBucketUsage> {
     call.authorise(Operation::Describe)?;
-    let refused = |code, message: &str| Refused { code, message: message.to_owned() };
     let tiering = call.broker.tiering.get();
     let tiering =
-        tiering.ok_or_else(|| refused(ErrorCode::InvalidConfig, "the cluster has no bucket: set bucket.url"))?;
+        tiering.ok_or_else(|| Refused::new(ErrorCode::InvalidConfig, "the cluster has no bucket: set bucket.url"))?;
     let mut space = tiering.swept_space();
     if lists {
         let own = tiering.clone();
         match tiering.runtime().spawn(async move { timeout(LISTING_TIME, own.present_space()).await }).await {
             Ok(Ok(listed)) => {
-                space = Some(listed.map_err(|error| refused(ErrorCode::KafkaStorageError, &error.to_string()))?);
+                space = Some(listed.map_err(|error| Refused::new(ErrorCode::KafkaStorageError, error))?);
             }
             _ if space.is_some() => {}
             _ => {
                 let message = "the bucket cannot be listed in time, and no sweep has measured it yet";
-                return Err(refused(ErrorCode::RequestTimedOut, message));
+                return Err(Refused::new(ErrorCode::RequestTimedOut, message));
             }
         }
     }

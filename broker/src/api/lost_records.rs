@@ -20,13 +20,13 @@ pub(super) fn handle(call: PrivateCall) -> Dispatch {
 async fn answer(call: &PrivateCall, question: LostRecords) -> Outcome<LostRecords> {
     match &question.task {
         Task::Verify { .. } => call.authorise(Operation::Alter)?,
-        Task::Repair { topic } | Task::Skip { topic, .. } => {
+        Task::Repair { topic } | Task::Supply { topic, .. } | Task::Skip { topic, .. } => {
             // Nobody may delete from the brokers' own topics, whose lost copies must be skipped too.
             if !(call.access().is_topic_of_brokers(topic) && call.allows(Operation::Alter, Resource::Cluster)) {
                 call.authorise_on(Operation::Delete, Resource::Topic(topic))?;
             }
         }
     }
-    let no_bucket = || Refused { code: ErrorCode::InvalidRequest, message: "the broker has no bucket.url".to_owned() };
+    let no_bucket = || Refused::new(ErrorCode::InvalidRequest, "the broker has no bucket.url");
     call.broker.backups.get().ok_or_else(no_bucket)?.losses.answer(question).await
 }

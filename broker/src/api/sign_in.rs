@@ -40,19 +40,19 @@ async fn link(call: &PrivateCall, expires_ms: Option<i64>) -> Outcome<SignIn> {
     // The session would outlast a token that its owner has ended early.
     if session.is_by_delegation_token() || session.acts_for_user() {
         let message = "A delegation token gets no link: log in as its owner.";
-        return Err(refused(ErrorCode::DelegationTokenRequestNotAllowed, message));
+        return Err(Refused::new(ErrorCode::DelegationTokenRequestNotAllowed, message));
     }
     let user = session.principal().name().to_owned();
     let key = key::obtain(&call.node, owner(site, &user)).await?;
     // After the key is known: it must not follow from credentials that the caller never had.
     if session.stored_login.borrow().as_ref().is_some_and(|login| login.is_revoked(&call.node.image(), &user)) {
         let message = "The password or access key of this connection no longer holds: log in again.";
-        return Err(refused(ErrorCode::SaslAuthenticationFailed, message));
+        return Err(Refused::new(ErrorCode::SaslAuthenticationFailed, message));
     }
     let text = ticket_text(call.node.id, random_bytes());
     let ticket = Ticket { text: Secret::new(&text), grant: Grant { user: user.clone(), expires_ms }, key };
     if !call.broker.sign_in_links.keep(ticket, Instant::now()) {
-        return Err(refused(
+        return Err(Refused::new(
             ErrorCode::ThrottlingQuotaExceeded,
             "Too many links are unused: open one, or wait a minute.",
         ));
@@ -70,7 +70,8 @@ fn redeem(call: &PrivateCall, text: &str) -> Outcome<SignIn> {
 }
 
 async fn end_sessions(call: &PrivateCall) -> Outcome<SignIn> {
-    call.authorise(Operation::Alter).map_err(|code| refused(code, "That needs the right Alter on the cluster."))?;
+    call.authorise(Operation::Alter)
+        .map_err(|code| Refused::new(code, "That needs the right Alter on the cluster."))?;
     key::replace_all(&call.node).await?;
     call.access().note_change(|| "ended all sessions of the console".to_owned());
     Ok(Answer::Ended)
@@ -85,7 +86,7 @@ fn site(call: &PrivateCall) -> Result<&Site, Refused> {
         }
         Some(site) => return Ok(site),
     };
-    Err(refused(ErrorCode::ListenerNotFound, message))
+    Err(Refused::new(ErrorCode::ListenerNotFound, message))
 }
 
 /// The host that Metadata tells the caller for this broker.
@@ -99,8 +100,4 @@ fn known_host(PrivateCall { node, connection, .. }: &PrivateCall) -> String {
 
 fn owner<'a>(site: &'a Site, user: &'a str) -> Owner<'a> {
     Owner { listener: &site.listener, user, is_by_link: true }
-}
-
-fn refused(code: ErrorCode, message: &str) -> Refused {
-    Refused { code, message: message.to_owned() }
 }

@@ -12,7 +12,7 @@ use weir_protocol::error_code::ErrorCode;
 use super::private_call::{PrivateCall, refuse_private};
 use crate::backup::Payer;
 use crate::metering::limits::Bound;
-use crate::net::Dispatch;
+use crate::net::{Dispatch, User};
 use crate::security::{Operation, Resource};
 
 pub(super) fn handle(call: PrivateCall) -> Dispatch {
@@ -45,7 +45,7 @@ async fn answer(call: &PrivateCall, request: TopicRestoreRequest) -> Outcome<Top
         let message = "the broker has no bucket.url, so the cluster has no backups".to_owned();
         return Err(Refused { code: ErrorCode::InvalidRequest, message });
     };
-    let mut answer = backups.restore_topic(request, payer(call)).await?;
+    let mut answer = backups.restore_topic(request, payer(call, is_operator)).await?;
     if let TopicRestoreAnswer::GroupOffsets(offsets) = &mut answer {
         let all = offsets.groups.len();
         offsets.groups.retain(|(group, _)| call.allows(Operation::Describe, Resource::Group(group)));
@@ -80,11 +80,13 @@ fn authorise(call: &PrivateCall, asked: &RestoreTopic, is_operator: bool) -> Res
     call.authorise_on(Operation::Create, Resource::Topic(target)).map_err(denied)
 }
 
-fn payer(call: &PrivateCall) -> Payer {
+fn payer(call: &PrivateCall, is_operator: bool) -> Payer {
     let limits = call.node.quotas.limits.as_deref().map(|limits| ClusterLimits {
         max_partitions: limits.value(Bound::Partitions),
         max_mutations: limits.value(Bound::Mutations),
         allowance: None,
     });
-    Payer { user: call.connection.state.session.principal().name().into(), limits }
+    let session = &call.connection.state.session;
+    let user = User { name: session.principal().name().to_owned(), address: session.address(&call.connection) };
+    Payer { user, is_operator, limits }
 }

@@ -146,6 +146,11 @@ impl Copier {
         if noted.end.kind == Kind::Tiered && lacks_aborted(log, noted.start, &earlier) {
             return Vec::new();
         }
+        // The source of a link may use a leader epoch twice, and a resync then replaces the records here.
+        let last = earlier.last().filter(|last| last.last_epoch < log.config().first_own_epoch);
+        if last.is_some_and(|it| it.last_crc.is_some() && noted.partition.batch_crc(it.end + -1) != it.last_crc) {
+            return Vec::new();
+        }
         let present = Present {
             start: noted.start,
             end: noted.end.offset,
@@ -192,16 +197,17 @@ impl Copier {
             copies.clear();
             return Ok(true);
         }
-        if noted.end.kind == Kind::Compacted {
+        if noted.end.kind == Kind::Whole {
             // Its replicas index the aborted transactions themselves.
             scanned.transactions.retain(|transaction| transaction.marker == Offset::NONE);
         }
         self.written_bytes += export.batches.len() as u64;
-        let Scanned { last_epoch, transactions, has_gap } = scanned;
+        let Scanned { last_epoch, last_crc, transactions, has_gap } = scanned;
         copies.push(Copied {
             start,
             end: export.end,
             last_epoch,
+            last_crc,
             at: object.add(export.batches),
             is_encrypted: self.encrypts,
             level_ms,
@@ -273,6 +279,7 @@ impl Present<'_> {
 /// The facts of a copy that its batches tell.
 pub(super) struct Scanned {
     pub(super) last_epoch: LeaderEpoch,
+    last_crc: Option<u32>,
     pub(super) transactions: Vec<Uncommitted>,
     /// Whether compaction has removed a record.
     has_gap: bool,
@@ -281,12 +288,14 @@ pub(super) struct Scanned {
 /// Reads the headers of the batches from `start` on, before which the transactions `open` had no marker.
 pub(super) fn scan(start: Offset, open: impl Iterator<Item = Uncommitted>, bytes: &Bytes) -> Result<Scanned, String> {
     let mut open: BTreeMap<_, _> = open.map(|transaction| (transaction.producer_id, transaction)).collect();
-    let mut scanned = Scanned { last_epoch: LeaderEpoch::NONE, transactions: Vec::new(), has_gap: false };
+    let mut scanned =
+        Scanned { last_epoch: LeaderEpoch::NONE, last_crc: None, transactions: Vec::new(), has_gap: false };
     let mut next = start.get();
     for batch in batches(bytes) {
         let (header, batch) = batch.map_err(|error| error.to_string())?;
         scanned.has_gap |= header.base_offset > next || header.records_count <= header.last_offset_delta;
         (scanned.last_epoch, next) = (LeaderEpoch(header.partition_leader_epoch), header.next_offset());
+        scanned.last_crc = Some(header.crc);
         let (producer_id, offset) = (ProducerId(header.producer_id), Offset(header.base_offset));
         if header.is_control() {
             if let Some(marker) = marker(bytes.slice_ref(batch))
@@ -369,7 +378,7 @@ mod tests {
         let log = Arc::clone(&partition.log().unwrap());
         let failure = |cut| {
             let (offset, leader_epoch) = (Offset(cut), LeaderEpoch(0));
-            let end = End { key: partition.key(), leader_epoch, offset, kind: Kind::Compacted, trimmed_to: None };
+            let end = End { key: partition.key(), leader_epoch, offset, kind: Kind::Whole, trimmed_to: None };
             let (log, partition) = (log.clone(), partition.clone());
             let mut copier = Copier::new(1, 0, false, AHashMap::new());
             copier

@@ -40,8 +40,8 @@ impl<'a> Coverage<'a> {
         }
         // Without its repartition topics, a restored Streams application would lose the records that were between two steps.
         let by_default = is_compacted || is_repartition(topic) || (self.all_topics && !is_internal(topic));
-        if topic != TRANSACTION_STATE.name && self.flag(topic, "backup.enable").unwrap_or(by_default) {
-            Kind::Compacted
+        if topic != TRANSACTION_STATE.name && flag(self.image, topic, "backup.enable").unwrap_or(by_default) {
+            Kind::Whole
         } else {
             Kind::Unsaved
         }
@@ -54,16 +54,14 @@ impl<'a> Coverage<'a> {
 
     /// Whether the records after a tiered topic's pointer are copied. An earlier release restores no pointer without them.
     pub(super) fn copies_tail(self, topic: &str) -> bool {
-        let is_withheld = self.flag(topic, "backup.enable") == Some(false)
-            || self.flag(topic, "remote.log.copy.disable") == Some(true);
-        !is_withheld || !self.image.has_backup_history()
+        !withholds_tail(self.image, topic) || !self.image.has_backup_history()
     }
 
     /// The users' topics whose records a restore would lack, wholly or after their last upload.
     pub(super) fn topics_without_copy(self, node: &Administration) -> Vec<String> {
         let lacks_copy = |topic: &str| match self.kind_at(node, topic) {
             Kind::Tiered => !self.copies_tail(topic),
-            Kind::Compacted => false,
+            Kind::Whole => false,
             Kind::Unsaved => true,
         };
         let names = self.image.topics().map(|topic| &*topic.name).filter(|name| !is_internal(name) && lacks_copy(name));
@@ -71,10 +69,15 @@ impl<'a> Coverage<'a> {
         names.sort_unstable();
         names
     }
+}
 
-    fn flag(self, topic: &str, key: &str) -> Option<bool> {
-        Some(self.image.topic_configs(topic)?.get(key)?.trim().eq_ignore_ascii_case("true"))
-    }
+/// Whether a tiered topic keeps the records after its pointer out of the bucket.
+pub(super) fn withholds_tail(image: &MetadataImage, topic: &str) -> bool {
+    flag(image, topic, "backup.enable") == Some(false) || flag(image, topic, "remote.log.copy.disable") == Some(true)
+}
+
+fn flag(image: &MetadataImage, topic: &str, key: &str) -> Option<bool> {
+    Some(image.topic_configs(topic)?.get(key)?.trim().eq_ignore_ascii_case("true"))
 }
 
 /// The note that names topics without a copy.

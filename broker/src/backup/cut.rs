@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn a_saved_partition_needs_its_end_in_the_epoch_that_holds_after_the_cut() {
-        let judge = |after, reported| judge("t", Kind::Compacted, Some((1, 3)), Some(after), reported);
+        let judge = |after, reported| judge("t", Kind::Whole, Some((1, 3)), Some(after), reported);
         assert_eq!(judge((1, 3), Some(3)), Some(vec![]));
         assert_eq!([judge((2, 4), Some(3)), judge((1, 5), Some(3)), judge((1, 3), None)], [None, None, None]);
     }

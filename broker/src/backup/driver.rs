@@ -20,7 +20,7 @@ use weir_protocol::ids::{BrokerId, Offset};
 
 use super::attempt::{Attempt, Cut, UNEXPECTED};
 use super::head::{Head, HeadName, Notes, Saved};
-use super::keeper::{Keeper, Written};
+use super::keeper::{self, Keeper, Written};
 use super::ownership::Look;
 use super::repack::{Copies, repack};
 use super::requests::Purpose;
@@ -51,6 +51,7 @@ pub(super) async fn run(backups: Arc<Backups>) {
         let is_driver = driving_broker(&backups.node.image()) == Some(backups.node.id());
         if was_driver && !is_driver {
             driver = Driver::default();
+            keeper::report(&backups, &[]);
         }
         if Instant::now() >= due || (is_driver && !was_driver) {
             began = Instant::now();
@@ -153,6 +154,7 @@ impl Driver {
             }
             head.notes = Some(notes);
         }
+        backups.tiering.store.replace_lost_keys().await.map_err(|error| error.to_string())?;
         let head = Arc::new(head);
         let encoded = head.clone();
         let content = on_disk(move || encoded.encode()).await.ok_or("the broker stops")?;

@@ -3,7 +3,8 @@
 //! ```text
 //! head          version i16, [metadata record as bytes], [partition], notes (from version 1 on)
 //! partition     topic id uuid, partition i32, start i64, end i64, has pointer bool, pointer, [copy]
-//! copy          start i64, end i64, last epoch i32, extent, is encrypted bool, time i64, [transaction]
+//! copy          start i64, end i64, last epoch i32, extent, is encrypted bool, time i64, [transaction],
+//!               last CRC i64 (from version 1 on; -1 if it is unknown)
 //! transaction   producer id i64, producer epoch i16, first offset i64, offset of the abort marker i64
 //! notes         [key string, value string], upload interval i64, is last bool, [pin]
 //! pin           generation i64, number i32, cut i64, reason i8: 0 request, 1 deletion, 2 trim
@@ -166,6 +167,9 @@ pub(crate) struct Copied {
     pub(super) end: Offset,
     /// The leader epoch of the last batch.
     pub(super) last_epoch: LeaderEpoch,
+    /// The CRC of that batch; `None` in the copy of an earlier release.
+    #[serde(default)]
+    pub(super) last_crc: Option<u32>,
     pub(super) at: Extent,
     /// Whether the broker that wrote it had a master key.
     pub(super) is_encrypted: bool,
@@ -196,7 +200,7 @@ impl Saved {
         (self.topic_id, self.partition)
     }
 
-    fn write(out: &mut Writer, saved: &Self) {
+    fn write(out: &mut Writer, saved: &Self, version: i16) {
         out.uuid(&saved.topic_id);
         out.i32(saved.partition.get());
         out.i64(saved.start.get());
@@ -205,17 +209,17 @@ impl Saved {
         if let Some(pointer) = &saved.pointer {
             pointer.write(out);
         }
-        out.array(&saved.copies, Copied::write);
+        out.array(&saved.copies, |out, copy| Copied::write(out, copy, version));
     }
 
-    fn read(input: &mut Reader<'_>) -> Result<Self, ReadError> {
+    fn read(input: &mut Reader<'_>, version: i16) -> Result<Self, ReadError> {
         Ok(Self {
             topic_id: input.uuid()?,
             partition: PartitionIndex(input.i32()?),
             start: Offset(input.i64()?),
             end: Offset(input.i64()?),
             pointer: if input.bool()? { Some(BucketPointer::read(input)?) } else { None },
-            copies: input.array("copies", Copied::read)?,
+            copies: input.array("copies", |input| Copied::read(input, version))?,
         })
     }
 
@@ -232,7 +236,7 @@ impl Copied {
         self.transactions.iter().filter(|it| it.marker == Offset::NONE).copied()
     }
 
-    fn write(out: &mut Writer, copy: &Self) {
+    fn write(out: &mut Writer, copy: &Self, version: i16) {
         out.i64(copy.start.get());
         out.i64(copy.end.get());
         out.i32(copy.last_epoch.get());
@@ -245,9 +249,12 @@ impl Copied {
             out.i64(transaction.first_offset.get());
             out.i64(transaction.marker.get());
         });
+        if version >= 1 {
+            out.i64(copy.last_crc.map_or(-1, i64::from));
+        }
     }
 
-    fn read(input: &mut Reader<'_>) -> Result<Self, ReadError> {
+    fn read(input: &mut Reader<'_>, version: i16) -> Result<Self, ReadError> {
         Ok(Self {
             start: Offset(input.i64()?),
             end: Offset(input.i64()?),
@@ -263,6 +270,7 @@ impl Copied {
                     marker: Offset(input.i64()?),
                 })
             })?,
+            last_crc: if version >= 1 { u32::try_from(input.i64()?).ok() } else { None },
         })
     }
 }
@@ -272,9 +280,10 @@ impl Head {
         let records = self.image.to_records().filter(|record| !matches!(record, MetadataRecord::BucketPointer(_)));
         let records = records.map(|record| record.encode()).collect::<Result<Vec<_>, _>>()?;
         let mut out = Writer::flexible(Vec::new());
-        out.i16(if self.notes.is_some() { VERSION } else { 0 });
+        let version = if self.notes.is_some() { VERSION } else { 0 };
+        out.i16(version);
         out.array(&records, |out, record| out.bytes(record));
-        out.array(&self.partitions, Saved::write);
+        out.array(&self.partitions, |out, saved| Saved::write(out, saved, version));
         if let Some(notes) = &self.notes {
             notes.write(&mut out);
         }
@@ -297,7 +306,7 @@ impl Head {
             })?;
             image.apply(&record).map_err(|_| LayoutError::Contradictory("the metadata contradict themselves"))?;
         }
-        let partitions = input.array("partitions", Saved::read)?;
+        let partitions = input.array("partitions", |input| Saved::read(input, version))?;
         let notes = (version >= 1).then(|| Notes::read(&mut input)).transpose()?;
         input.finish()?;
         if !partitions.iter().all(|it| it.is_sound() && image.partition(it.topic_id, it.partition).is_some()) {
@@ -335,7 +344,16 @@ pub(super) mod tests {
     pub(in super::super) fn copy(start: i64, end: i64, length: u32, level_ms: i64) -> Copied {
         let at = Extent { object: ObjectId { sweep: 2, random: 3 }, position: 4, length };
         let (start, end) = (Offset(start), Offset(end));
-        Copied { start, end, last_epoch: LeaderEpoch(1), at, is_encrypted: false, level_ms, transactions: Vec::new() }
+        Copied {
+            start,
+            end,
+            last_epoch: LeaderEpoch(1),
+            last_crc: None,
+            at,
+            is_encrypted: false,
+            level_ms,
+            transactions: Vec::new(),
+        }
     }
 
     fn head() -> Head {
@@ -354,18 +372,21 @@ pub(super) mod tests {
     fn with_notes() -> Head {
         let pins = vec![Pin { head: HeadName { generation: 1, number: 2, cut_ms: 3 }, kept_for: KeptFor::Trim }];
         let settings = vec![("k".to_owned(), "v".to_owned())];
-        Head { notes: Some(Notes { settings, upload_interval: Duration::from_secs(1), is_last: true, pins }), ..head() }
+        let mut head = head();
+        head.partitions[0].copies[0].last_crc = Some(u32::MAX);
+        Head { notes: Some(Notes { settings, upload_interval: Duration::from_secs(1), is_last: true, pins }), ..head }
     }
 
     #[test]
-    fn notes_follow_the_partitions_in_version_1() {
+    fn version_1_adds_a_crc_to_each_copy_and_notes_after_the_partitions() {
         let bytes = with_notes().encode().unwrap();
         let plain = head().encode().unwrap();
         let hex: String = bytes[plain.len()..].iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!((&bytes[..2], &bytes[2..plain.len()]), (&[0, 1][..], &plain[2..]));
         assert_eq!(
             hex,
-            "02 026b 0276 00000000000003e8 01 02 0000000000000001 00000002 0000000000000003 02".replace(' ', "")
+            "00000000ffffffff 02 026b 0276 00000000000003e8 01 02 0000000000000001 00000002 0000000000000003 02"
+                .replace(' ', "")
         );
         assert_eq!(Head::decode(&bytes), Ok(with_notes()));
     }

@@ -73,6 +73,16 @@ pub(super) fn bring_back(image: &mut MetadataImage, former: &[(String, String)],
     }
 }
 
+/// The topic keys whose default by `layers` keeps less than the `former` one, each with its former value.
+pub(super) fn shortened_for_topics(former: &[(String, String)], layers: Layers<'_>) -> Vec<(&'static str, String)> {
+    let shortened = TOPIC_KEYS.iter().filter_map(|key| {
+        let (name, value) = former.iter().find(|(name, _)| key.synonyms.first().is_some_and(|it| it.0 == name))?;
+        let own = layers.topic_value(&NOTHING_SET, key).value?;
+        (own != *value && keeps_less(name, &own, value)).then(|| (key.definition.name, value.clone()))
+    });
+    shortened.collect()
+}
+
 /// Whether one of the values `now` keeps less than it did in `former`.
 pub(super) fn is_shortened(former: &[(String, String)], now: &[(String, String)]) -> bool {
     let was_longer = |name, value: &String| {

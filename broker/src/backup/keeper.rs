@@ -1,8 +1,10 @@
 //! Deletes the backups that `history` does not keep and the copies that no kept one names, and tells the sweep what the kept
-//! ones reach. It is the driver's, and remembers only what it could read again.
+//! ones reach. It is the driver's.
+//!
+//! A head that has vanished or cannot be read is no reason to delete: whatever it may name stays until it would have expired.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use ahash::AHashSet;
@@ -14,6 +16,7 @@ use weir_controller::record::{BucketPointerRecord, BucketStateRecord};
 use weir_coordinator::clock::now_ms;
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::ids::TopicId;
+use weir_protocol::troubles::{Severity, Trouble};
 
 use super::head::{Head, HeadName, Pin};
 use super::history::History;
@@ -76,7 +79,8 @@ impl Keeper {
         if self.release_restored(backups, &image).await? {
             return Ok(());
         }
-        let Written { heads, pins, objects, before } = written;
+        let Written { heads: listed, pins, objects, before } = written;
+        let heads = &Vec::from_iter(listed.iter().chain(self.named.keys()).copied().collect::<BTreeSet<_>>());
         let borrowed: Vec<HeadName> = image.bucket().backups().borrowed.iter().map(|it| it.backup.into()).collect();
         let hold = image.deletion_hold(now_ms());
         let history = History { heads, retention_ms: backups.retention_ms(), pins, borrowed: &borrowed, hold };
@@ -100,17 +104,30 @@ impl Keeper {
         if unread.len() > MAX_HEADS_READ {
             return Ok(());
         }
-        if hold.is_none() {
+        let is_listed = |head: &HeadName| listed.binary_search(head).is_ok();
+        let lost: Vec<_> = self.lost().filter(is_listed).collect();
+        for &name in lost.iter().take(MAX_HEADS_READ) {
+            self.note(name, backups.read_head(name).await.map_err(|error| error.to_string())?.as_ref());
+        }
+        let last_lost = self.lost().last();
+        let unusable = self.named.iter().filter(|(head, named)| named.is_none() || !is_listed(head));
+        report(backups, &Vec::from_iter(unusable.map(|(head, _)| *head)));
+        if hold.is_none() && last_lost.is_none() {
             let reached = self.judges_pointers(backups).await.map_err(|error| error.to_string())?;
             let Some(kept) = reached else { return Ok(()) };
             backups.tiering.on_backup(Reach { present: before.bucket().clone(), kept });
         }
-        // The copies of a head that is lost are all that is left of it, so those from before a hold outlast the hold.
-        let last_held = hold.and_then(|hold| kept.iter().rfind(|head| head.cut_ms <= hold.since_ms));
+        // The copies of a head that was lost before a hold are all that is left of it.
+        let last_held = hold.and_then(|hold| kept.iter().rfind(|head| head.cut_ms <= hold.since_ms).copied());
         let mut garbage = garbage(objects, &self.named);
-        garbage.retain(|it| last_held.is_none_or(|head| it.sweep > head.number));
+        garbage.retain(|it| last_held.iter().chain(&last_lost).all(|head| it.sweep > head.number));
         delete(backups, garbage.into_iter().map(|object| backups.tiering.store.name(Folder::Copies, object)).collect())
             .await
+    }
+
+    /// The kept heads whose content is not known.
+    fn lost(&self) -> impl Iterator<Item = HeadName> {
+        self.named.iter().filter(|(_, named)| named.is_none()).map(|(head, _)| *head)
     }
 
     /// Ends the pointers of restored topics that are not tiered, once their replicas have had time to start. Returns whether
@@ -132,7 +149,7 @@ impl Keeper {
         Ok(true)
     }
 
-    /// The pointers of the [`judges`]. `None` if one of them turns out to be lost: the next call chooses another.
+    /// The pointers of the [`judges`]. `None` if one of them turns out to be lost.
     async fn judges_pointers(&mut self, backups: &Backups) -> Result<Option<Vec<BucketImage>>, BucketError> {
         let judges = judges(&self.named);
         self.pointers.retain(|head, _| judges.contains(head));
@@ -166,6 +183,25 @@ fn judges(kept: &BTreeMap<HeadName, Option<Named>>) -> Vec<HeadName> {
         last_had_news = has_news;
     }
     judges
+}
+
+/// Tells `weir health` of the kept backups whose heads are missing or damaged.
+pub(super) fn report(backups: &Backups, unusable: &[HeadName]) {
+    const TROUBLE: &str = "backup heads";
+    let Some(first) = unusable.first() else { return backups.node.troubles.clear(TROUBLE) };
+    let trouble = Trouble {
+        severity: Severity::Note,
+        what: format!(
+            "The heads of {} backup(s) are missing or damaged, such as {}",
+            unusable.len(),
+            first.path(backups.cluster_id())
+        ),
+        effect: "No restore can use them. The objects that they may need stay until they would have expired."
+            .to_owned(),
+        next: "bring them back from a version or a copy of the bucket, and find out what deletes objects there"
+            .to_owned(),
+    };
+    backups.node.troubles.raise(TROUBLE, trouble);
 }
 
 async fn delete(backups: &Backups, names: Vec<String>) -> Result<(), String> {

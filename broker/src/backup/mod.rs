@@ -196,7 +196,7 @@ impl Backups {
     /// The driver also names the topics without a copy, because its setting counts.
     fn troubles(&self) -> Vec<Trouble> {
         let image = self.node.image();
-        let is_copying = self.is_driver() && self.tiering.store.is_own();
+        let is_copying = self.is_driver() && (self.tiering.store.is_own() || self.tiering.store.is_superseded());
         let without_copy = is_copying.then(|| Coverage::of(&self.node, &image).topics_without_copy(&self.node));
         self.trouble().into_iter().chain(without_copy.and_then(|topics| coverage::note(&topics))).collect()
     }

@@ -108,8 +108,9 @@ pub(super) struct End {
 pub(super) enum Kind {
     /// The records after its pointer.
     Tiered,
-    /// All records. Most such logs are compacted.
-    Compacted,
+    /// All records.
+    #[serde(rename = "Compacted")]
+    Whole,
     /// None.
     Unsaved,
 }

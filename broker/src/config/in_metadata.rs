@@ -16,8 +16,8 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
     let layers = layers(id, settings, image);
     let mut config = TopicConfig::new(layers, set);
     config.log.internal = is_internal(topic);
-    if let Some(origin) = image.topic_id(topic).and_then(|topic_id| image.bucket().origin(topic_id)) {
-        config.log.first_own_epoch = origin.first_own_epoch;
+    if let Some(topic_id) = image.topic_id(topic) {
+        config.log.first_own_epoch = image.first_own_epoch(topic_id);
     }
     if let Some(origin) = image.topic_link(topic) {
         let is_sealed = origin.stage == LinkStage::Sealing;
@@ -27,7 +27,6 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
             // Its start follows the source's. With other segments, its own retention could run ahead of that.
             (config.log.retention_ms, config.log.retention_bytes) = (-1, -1);
         }
-        config.log.first_own_epoch = origin.first_own_epoch;
     }
     config.min_insync_replicas = adapted_min_insync_replicas(config.min_insync_replicas, (layers, set), image, topic);
     if let Some(shortest_ms) = shortened_retention_ms(id, layers, set, &config.log) {

@@ -34,9 +34,14 @@ impl RestoreOptions {
         if takes_over && settings.flag(key!("restore.read.only")) {
             return Err(wrong("restore.take.over", "true", "A restore with restore.read.only takes no bucket over"));
         }
-        let unreadable = |text| wrong("restore.at", text, "It must be a time as `weir backup list` prints it");
-        let at_ms =
-            given("restore.at").map(|text| timestamp::parse(text).ok_or_else(|| unreadable(text))).transpose()?;
+        let time_ms = |text| {
+            let example =
+                "It must be a time such as 2026-01-02T03:04:05Z; an age would mean another time at each start";
+            let time_ms = timestamp::parse(text).ok_or_else(|| wrong("restore.at", text, example))?;
+            timestamp::check_past(time_ms)
+                .map_err(|reason| wrong("restore.at", text, &format!("No backup has that time, as {reason}")))
+        };
+        let at_ms = given("restore.at").map(time_ms).transpose()?;
         if !settings.flag(key!("restore")) {
             // The node would form an empty cluster instead.
             let without_effect = |text| Err(wrong("restore.at", text, "Add restore=true, or remove this key"));

@@ -137,9 +137,17 @@ impl Partition {
             ProduceOrigin::Client => AppendOrigin::Client,
             ProduceOrigin::Coordinator => AppendOrigin::Coordinator,
         };
-        let mut info = self.append_as_leader(&held, acks_all, |log| {
+        let appended = self.append_as_leader(&held, acks_all, |log| {
             Ok(log.append_screened(records, leader_epoch, origin, admission, screen, now_ms)?)
-        })?;
+        });
+        let mut info = match appended {
+            Err(error) if error.code == ErrorCode::KafkaStorageError => {
+                drop(held);
+                self.leave_if_folder_is_gone();
+                return Err(error);
+            }
+            appended => appended?,
+        };
         if BatchHeader::parse(records).is_ok_and(|header| header.is_transactional()) {
             self.local.transaction_news().notify_one();
         }

@@ -121,6 +121,11 @@ impl Partition {
         matches!(divergence(last_epoch, end, own), Ok(Some(_)))
     }
 
+    /// Whether compaction may have removed records because of those from `at` on.
+    pub(crate) fn has_compacted_from(&self, at: Offset) -> bool {
+        self.opened_log().is_some_and(|log| at < log.compacted_to())
+    }
+
     /// Drops the records from `at` on.
     pub(crate) fn cut_copy(&self, leader_epoch: LeaderEpoch, at: Offset) -> Result<(), PartitionError> {
         self.change_copy(leader_epoch, |log| self.local.logs.truncate(log, at).map(drop).map_err(storage_error))

@@ -171,6 +171,11 @@ impl Partition {
         time_of(&header_at(&log, offset.max(log.log_start_offset()))?)
     }
 
+    /// The CRC of the batch on disk at `offset`, or of the next one. May wait for the disk.
+    pub(crate) fn batch_crc(&self, offset: Offset) -> Option<u32> {
+        Some(header_at(&*self.opened_log()?, offset)?.crc)
+    }
+
     /// The end offset of the epoch `asked` on the leader's disk. `believed` is the leader epoch that the client names.
     pub fn end_of_epoch_on_disk(
         &self,

@@ -3,6 +3,7 @@
 //! The log on disk is the end of the whole log. [`crate::partition::decide::tier`] decides how both fit together; the room
 //! `tiering` does everything that needs the store.
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -85,6 +86,13 @@ impl Partition {
     #[inline]
     pub fn log_start(&self, local_start: Offset) -> Offset {
         self.tiered_pointer().map_or(local_start, |pointer| pointer.start.offset)
+    }
+
+    /// The offsets between the bucket and the disk. They show that the metadata have gone back in time: the log start stays,
+    /// and the partition deletes and uploads nothing. Waits for no disk.
+    pub(crate) fn gap(&self) -> Option<Range<Offset>> {
+        let local_start = self.opened_log().filter(|_| !self.awaits_bucket())?.log_start_offset();
+        tier::gap(&self.tiered_pointer()?, local_start)
     }
 
     /// Raises the start of `log` to the one that the controller has committed.

@@ -123,12 +123,11 @@ impl Expiry<'_> {
             || self.is_surplus(self.left_bytes, self.pointer.end.newest_ms, self.pointer.end.offset)
     }
 
-    /// Whether all parts have expired, and with them the records between the pointer's end and `local_start`. The age of
-    /// those is unknown, and is taken for that of the newest part.
-    pub fn takes_all_before(mut self, local_start: Offset) -> bool {
+    /// Whether all parts have expired, and with them the records between the pointer's end and `local_start`. Those are no
+    /// newer than the record after them, which has the time `next_ms`.
+    pub fn takes_gap(mut self, local_start: Offset, next_ms: i64) -> bool {
         self.pointer.end.offset = local_start;
-        // A pointer without parts has no time, and would outrun every hold.
-        self.pointer.end.newest_ms = self.pointer.end.newest_ms.max(0);
+        self.pointer.end.newest_ms = self.pointer.end.newest_ms.max(next_ms);
         self.takes_all()
     }
 
@@ -282,9 +281,9 @@ mod tests {
     fn only_a_retention_in_force_explains_a_gap() {
         let pointer = uploaded(0, &[100, 200]).0;
         let explains = |ms, bytes, holds: &[RetentionHold]| {
-            Expiry::new(pointer, ms, bytes, 500, 1_000).with_holds(holds).takes_all_before(Offset(30))
+            Expiry::new(pointer, ms, bytes, 500, 1_000).with_holds(holds).takes_gap(Offset(30), 400)
         };
-        let rules = [(-1, -1), (900, -1), (500, -1), (-1, 501), (-1, 500)];
+        let rules = [(-1, -1), (700, -1), (500, -1), (-1, 501), (-1, 500)];
         assert_eq!(rules.map(|(ms, bytes)| explains(ms, bytes, &[])), [false, false, true, false, true]);
         let within_the_gap = [RetentionHold { from: Offset(25), extra_ms: i64::MAX, is_firm: true }];
         assert!(!explains(500, 500, &within_the_gap));

@@ -1,15 +1,11 @@
-//! What this broker has found out about records that may be missing. The room `backup::lost` acts on it.
-//!
-//! A *gap* is the offsets after a pointer's end and before the first record on disk. Retention makes one when it deletes
-//! records before their upload, and the leader then raises the log start. Any other gap shows that the metadata have gone
-//! back in time: the log start stays, and the partition deletes nothing.
+//! Signs that records may be missing from the bucket, which `backup::lost` examines: damage that a reader has met, and a
+//! first pointer that the metadata may have lost. Also holds the segments that local retention must keep for a repair.
 
 use std::ops::Range;
 
 use ahash::AHashMap;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Folder, Manifest};
 use weir_coordinator::clock::now_ms;
@@ -18,7 +14,6 @@ use weir_protocol::ids::Offset;
 
 use super::loader::Asker;
 use super::{Lost, Tiering};
-use crate::partition::decide::tier;
 use crate::partition::{Partition, PartitionKey};
 
 /// The most suspect ranges of one partition that wait for their examination. Further ones are found again.
@@ -27,14 +22,10 @@ const MAX_SUSPECTS: usize = 64;
 #[derive(Default)]
 pub(crate) struct Findings {
     state: Mutex<State>,
-    /// Notified when retention has made a gap.
-    pub(super) expired: Notify,
 }
 
 #[derive(Default)]
 struct State {
-    /// The last offsets of each partition that retention has deleted here before their upload.
-    expired: AHashMap<PartitionKey, Range<Offset>>,
     /// The first offset on disk when the bucket was searched for the records before it, in vain.
     searched: AHashMap<PartitionKey, Offset>,
     /// The offsets at which a reader has met damage.
@@ -74,21 +65,8 @@ impl Findings {
         self.state.lock().kept.get(&key)?.iter().find(|it| it.end > local_start).map(|it| it.start)
     }
 
-    /// Notes that retention has deleted records that were not uploaded.
-    pub(super) fn note_expired(&self, key: PartitionKey, offsets: Range<Offset>) {
-        let mut state = self.state.lock();
-        let start = state.expired.get(&key).filter(|last| last.end >= offsets.start).map(|last| last.start);
-        state.expired.insert(key, start.unwrap_or(offsets.start).min(offsets.start)..offsets.end);
-        self.expired.notify_one();
-    }
-
-    /// Whether this broker's retention has deleted all of a gap.
-    pub(super) fn has_expired(&self, key: PartitionKey, gap: &Range<Offset>) -> bool {
-        self.state.lock().expired.get(&key).is_some_and(|it| it.start <= gap.start && gap.end <= it.end)
-    }
-
-    /// Whether the bucket was found to have nothing of the gap that ends at `local_start`.
-    pub(super) fn was_searched(&self, key: PartitionKey, local_start: Offset) -> bool {
+    /// Whether the bucket was found to have no record before `local_start`.
+    fn was_searched(&self, key: PartitionKey, local_start: Offset) -> bool {
         self.state.lock().searched.get(&key) == Some(&local_start)
     }
 
@@ -99,7 +77,6 @@ impl Findings {
     /// Forgets the partitions that have left this broker, and the manifests of those that it no longer leads.
     pub(super) fn retain(&self, is_here: impl Fn(&PartitionKey) -> bool, is_led: impl Fn(&PartitionKey) -> bool) {
         let mut state = self.state.lock();
-        state.expired.retain(|key, _| is_here(key));
         state.searched.retain(|key, _| is_here(key));
         state.kept.retain(|key, _| is_here(key));
         state.manifests.retain(|key, _| is_led(key));
@@ -107,13 +84,6 @@ impl Findings {
 }
 
 impl Tiering {
-    /// The gap of a partition, unless this broker's retention has made it. Waits for no disk.
-    pub(crate) fn gap(&self, partition: &Partition) -> Option<Range<Offset>> {
-        let local_start = partition.opened_log().filter(|_| !partition.awaits_bucket())?.log_start_offset();
-        let gap = tier::gap(&partition.tiered_pointer()?, local_start)?;
-        (!self.findings.has_expired(partition.key(), &gap)).then_some(gap)
-    }
-
     /// Whether the metadata may have lost the first pointer of a partition. The bucket must then be searched before an upload
     /// makes the first offset on disk the log start.
     pub(crate) fn may_have_lost_pointer(&self, partition: &Partition) -> bool {
@@ -131,7 +101,6 @@ impl Tiering {
     /// Notes that the bucket has none of the missing records before `local_start`.
     pub(crate) fn note_searched(&self, partition: &Partition, local_start: Offset) {
         self.findings.state.lock().searched.insert(partition.key(), local_start);
-        self.findings.expired.notify_one();
     }
 
     /// The manifest at `at`, if it is the last that this broker has uploaded for the partition.

@@ -11,8 +11,8 @@
 //! 2. `packing` reads the batches, checks their CRCs, and packs the parts of all partitions into a few objects.
 //! 3. The objects are written, then the new manifests, and then the controller moves the pointers. It refuses a leader
 //!    whose epoch is over, so whatever fails before that step leaves only objects that nothing names.
-//! 4. `retention` lets every replica delete the segments below the pointer's end. The leader also raises the pointer's
-//!    start.
+//! 4. `retention` lets every replica delete the segments below the pointer's end. The leader also has the start of the
+//!    whole log raised.
 //! 5. `sweep` deletes the objects that no pointer has reached for an interval, and that no kept backup needs.
 //! 6. `rewrite` copies what is left of objects that are mostly dead, and merges small parts.
 //!
@@ -33,7 +33,7 @@
 //! | `search`, `epochs` | look-ups by time, and by leader epoch |
 //! | `starts` | replicas that start after the records in the bucket |
 //! | `download` | replicas of a restored cluster that are not tiered |
-//! | `findings` | gaps between bucket and disk, and the damage that readers have met |
+//! | `findings` | the damage that readers have met, and pointers that the metadata may have lost |
 //! | `figures` | counters and gauges |
 
 mod cache;
@@ -133,7 +133,7 @@ pub(crate) type Lost = AHashMap<PartitionKey, Vec<Range<Offset>>>;
 pub(crate) struct Reach {
     /// The cluster's own, which a complete backup has followed.
     pub(crate) present: BucketImage,
-    /// Those of some kept backups. No other one reaches a settled object that these do not.
+    /// The pointers of some kept backups. No other one reaches a settled object that these do not.
     pub(crate) kept: Vec<BucketImage>,
 }
 
@@ -250,8 +250,8 @@ impl Tiering {
         offset: Offset,
         epoch: LeaderEpoch,
     ) -> Result<(), PartitionError> {
-        let start = PointerStart { offset, epoch, bytes: 0, oldest_ms: PointerStart::UNKNOWN_MS };
-        let moved = self.move_pointers(vec![pointer_move(partition, leader_epoch, PointerChange::Trim(start))]).await;
+        let trim = PointerChange::Trim(start_at(offset, epoch));
+        let moved = self.move_pointers(vec![pointer_move(partition, leader_epoch, trim)]).await;
         match moved.into_iter().next() {
             Some(Ok(())) => Ok(()),
             // Tiering was switched off meanwhile.
@@ -313,6 +313,11 @@ impl MetadataPublisher for OnPointers {
             self.0.notify_one();
         }
     }
+}
+
+/// A start whose size and time the next walk over the manifest fills in.
+fn start_at(offset: Offset, epoch: LeaderEpoch) -> PointerStart {
+    PointerStart { offset, epoch, bytes: 0, oldest_ms: PointerStart::UNKNOWN_MS }
 }
 
 fn pointer_move(partition: &Partition, leader_epoch: LeaderEpoch, change: PointerChange) -> PointerMove {

@@ -119,7 +119,7 @@ impl ManifestsInUse {
 impl Tiering {
     /// Reads what is in memory, and has the rest loaded. Fetches that wait on the partition are woken when it has come.
     pub(crate) fn read(&self, partition: &Partition, wanted: Wanted) -> BucketRead {
-        if let Some(gap) = self.gap(partition).filter(|gap| gap.contains(&wanted.from)) {
+        if let Some(gap) = partition.gap().filter(|gap| gap.contains(&wanted.from)) {
             let reason = format!("the offsets {} to {} are neither in the bucket nor on disk", gap.start, gap.end + -1);
             return BucketRead::Failed(BucketError::Invalid(reason));
         }

@@ -115,6 +115,15 @@ impl Store {
         outcome
     }
 
+    /// Stores the ring keys again that have left the bucket. Asks nothing without a master key.
+    pub(crate) async fn replace_lost_keys(&self) -> Result<(), BucketError> {
+        if self.encrypts() {
+            self.noted(&self.figures.lists, self.bucket.replace_lost_keys().await, |()| 0)
+        } else {
+            Ok(())
+        }
+    }
+
     pub(super) fn set_opens_all_keys(&self, opens_all: bool) {
         self.opens_all_keys.store(opens_all, Ordering::Release);
     }

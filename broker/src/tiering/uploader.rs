@@ -312,7 +312,7 @@ async fn begin(tiering: &Tiering, target: Target) -> Result<Option<Packed>, Buck
     let pointer = target.partition.pointer();
     let from = Draft::first_offset(pointer.as_ref(), local_start);
     if pointer.is_some_and(|pointer| pointer.end.offset < from) {
-        // Either retention raises the start past the gap, or a repair fills it.
+        // A repair fills the gap, or an operator skips it.
         return Ok(None);
     }
     let continued = Draft::continued(pointer.as_ref(), from);

@@ -1,24 +1,25 @@
 //! A partition's one log: the records in the bucket, and after them those on disk.
 //!
 //! The log on disk forgets its start, its leader epochs and its aborted transactions as segments leave it, and may be empty
-//! while the partition is not. So Fetch, ListOffsets, OffsetForLeaderEpoch, queues, search and links ask this type and never
-//! that log. `tests/floor_plan.rs` holds them to it. For a partition that is not tiered, each answer is the disk's.
+//! while the partition is not. So Fetch, ListOffsets, OffsetForLeaderEpoch, queues, search, links and retention ask this type
+//! and never that log. `tests/floor_plan.rs` holds them to it. For a partition that is not tiered, each answer is the disk's.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use weir_controller::record::PointerStart;
 use weir_protocol::bucket::BucketUsage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{EpochEnd, TimestampAndOffset};
 
-use super::Tiering;
-use super::decide::Draft;
+use super::decide::{Draft, Expiry};
 use super::epochs::EpochSearch;
 use super::reader::{BucketRead, Wanted};
 use super::retention::usage;
 use super::search::Sought;
 use super::store::is_lost;
+use super::{Tiering, start_at};
 use crate::partition::{Partition, PartitionError, Read, ReadFailure, Reader};
 
 /// The log of a partition, over disk and bucket.
@@ -269,6 +270,40 @@ impl<'a> WholeLog<'a> {
     /// The sizes of the uploaded and the pending records. May wait for the disk.
     pub(crate) fn usage(self) -> Result<BucketUsage, PartitionError> {
         Ok(usage(self.partition, &*self.partition.log()?)?)
+    }
+
+    /// The retention of the whole log, for its parts in the bucket. May wait for the disk.
+    pub(super) fn expiry(self, now_ms: i64) -> Option<Expiry<'static>> {
+        let log = self.partition.opened_log()?;
+        let pointer = self.partition.tiered_pointer()?;
+        let config = log.config();
+        let (ms, bytes) = if config.cleanup.delete { (config.retention_ms, config.retention_bytes) } else { (-1, -1) };
+        let pending_bytes = if bytes < 0 { 0 } else { log.bytes_from(pointer.end.offset).ok()? };
+        Some(Expiry::new(pointer, ms, bytes, pending_bytes, now_ms))
+    }
+
+    /// The start that the controller should store, if that lies on the disk. Needs no store, and may wait for the disk.
+    pub(super) fn start_on_disk(self, now_ms: i64) -> Option<PointerStart> {
+        let log = self.partition.opened_log()?;
+        let pointer = self.partition.tiered_pointer();
+        let local_start = log.log_start_offset();
+        let offset = if self.partition.gap().is_some() {
+            // The retention of an earlier release deleted records before it had the start raised.
+            let next_ms = self.partition.record_time_ms(local_start).unwrap_or(now_ms);
+            self.expiry(now_ms)?
+                .with_holds(&log.retention_holds())
+                .takes_gap(local_start, next_ms)
+                .then_some(local_start)?
+        } else if let Some(end) = log.expired_end(pointer.map_or(i64::MIN, |it| it.end.newest_ms), now_ms).ok()? {
+            end
+        } else {
+            // Without a pointer, a step back in time would have the bucket searched for the records before the disk's.
+            let is_held = self.tiering?.node.image().deletion_hold(now_ms).is_some();
+            let awaits_no_upload = is_held || local_start == log.log_end_offset();
+            (pointer.is_none() && local_start > Offset(0) && awaits_no_upload).then_some(local_start)?
+        };
+        let epoch = log.epoch_for_offset(offset).ok()?.unwrap_or(LeaderEpoch::NONE);
+        pointer.is_none_or(|it| it.start.offset < offset).then(|| start_at(offset, epoch))
     }
 
     fn position(self, offset: Offset) -> Result<Position, PartitionError> {

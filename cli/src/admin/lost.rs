@@ -30,6 +30,7 @@ pub(crate) async fn run(client: &Client, broker: BrokerId, task: Task) -> Result
     let doing = match task {
         Task::Verify { .. } => "verify the backup",
         Task::Repair { .. } => "check the topic",
+        Task::Supply { .. } => "search its disk",
         Task::Skip { .. } => "skip the offsets",
     };
     let mut told = Instant::now();

@@ -1,5 +1,6 @@
 //! User input: the options and values that several commands share, and the answers to prompts.
 
+pub(crate) mod backup_time;
 pub(crate) mod confirm;
 pub(crate) mod delivery_options;
 pub(crate) mod help;

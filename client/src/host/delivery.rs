@@ -36,6 +36,9 @@ pub trait DeliveryHost: Send + Sync + 'static {
     /// The number of times that the cluster was restored from a backup.
     fn restores(&self) -> u64;
 
+    /// Whether `weir topic restore` has made `topic` from `former`, so that both have the same records up to some offsets.
+    fn is_restored_from(&self, topic: TopicId, former: TopicId) -> bool;
+
     /// The folder for tables and files without a bucket: an absolute path that may not exist yet. `None` in a cluster of
     /// several brokers, which share no disk.
     fn default_folder(&self) -> Option<PathBuf>;

@@ -115,6 +115,9 @@ fn change(
             records.extend(hold.map(|hold| hold_deletions::begin(image, hold)));
             if has_history {
                 backups.reclaimed += after.ordinal().saturating_sub(state.ordinal().max(1));
+                if after.sweep > state.sweep {
+                    backups.note_branch(state.sweep, after.sweep);
+                }
                 backups.seen = newest;
                 backups.announced.clear();
             }

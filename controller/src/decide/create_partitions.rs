@@ -80,7 +80,8 @@ pub(super) fn decide(
             new_partitions(image, topic, placer, room)
         };
         // Lower epochs would mark the records as copied.
-        let leader_epoch = image.topic_link(&topic.name).map_or(LeaderEpoch(0), |origin| origin.first_own_epoch);
+        let leader_epoch =
+            image.topic_id(&topic.name).map_or(LeaderEpoch(0), |id| image.first_own_epoch(id).max(LeaderEpoch(0)));
         let record = |partition| MetadataRecord::Partition(PartitionRecord { leader_epoch, ..partition });
         let outcome = outcome.map(|partitions| records.extend(partitions.into_iter().map(record)));
         topics.push(CreatePartitionsResult { name: topic.name.clone(), outcome });

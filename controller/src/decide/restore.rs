@@ -214,7 +214,8 @@ fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context:
         .push(ProducerIdsRecord { broker: BrokerId::NONE, broker_epoch: BrokerEpoch::NONE, next_producer_id }.into());
     if is_read_only || backup.has_backup_history() {
         let restored_from = Some(RestoredFrom { generation: backup.bucket().state().generation, cut_ms });
-        records.push(BackupsRecord { is_read_only, restored_from, ..Default::default() }.into());
+        let shared_sweeps = backup.bucket().backups().shared_sweeps.clone();
+        records.push(BackupsRecord { is_read_only, restored_from, shared_sweeps, ..Default::default() }.into());
     }
     let (sweep, restore) = (backup.bucket().state().sweep, RestoreStage::Chosen { cut_ms });
     records.push(BucketStateRecord { sweep, restore, ..image.bucket().state() }.into());

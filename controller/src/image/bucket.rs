@@ -3,7 +3,7 @@
 //! A topic's pointers end with the topic, and with its tiering: the sweep then finds that nothing names its objects.
 
 use imbl::OrdMap;
-use weir_protocol::ids::{PartitionIndex, TopicId};
+use weir_protocol::ids::{LeaderEpoch, PartitionIndex, TopicId};
 
 use super::origins::Origins;
 use super::{MetadataImage, ReplayError};
@@ -101,6 +101,13 @@ impl MetadataImage {
     /// Whether a topic keeps its records in the bucket.
     pub fn is_tiered(&self, topic: &str) -> bool {
         self.topic_configs(topic).and_then(|set| set.get(REMOTE_STORAGE_ENABLE)).is_some_and(|value| is_true(value))
+    }
+
+    /// The leader epoch below which a topic's records are another topic's: a link has copied them, or a restore has inherited
+    /// them. Their producers count for nothing here. -1 for any other topic.
+    pub fn first_own_epoch(&self, topic_id: TopicId) -> LeaderEpoch {
+        let linked = self.links().of_topic(topic_id).map(|link| link.first_own_epoch);
+        linked.or_else(|| Some(self.bucket.origin(topic_id)?.first_own_epoch)).unwrap_or(LeaderEpoch::NONE)
     }
 
     /// The partitions that have a pointer although they are not tiered. Their replicas start from it after a restore.

@@ -3,6 +3,8 @@
 //! A backup is announced here before its head is written. So metadata that have gone back in time, and those of a copy of
 //! the cluster, do not know the newest head in the bucket.
 
+use std::ops::Range;
+
 use serde::{Deserialize, Serialize};
 use weir_protocol::codec::{ReadError, Reader, Writer};
 
@@ -77,9 +79,22 @@ pub struct BackupsRecord {
     pub is_read_only: bool,
     /// The backup from which the cluster was restored.
     pub restored_from: Option<RestoredFrom>,
+    /// For each of the last restores and reclaims, the sweep numbers of the objects that another history of this cluster may
+    /// have written. The oldest are first.
+    pub shared_sweeps: Vec<Range<u32>>,
 }
 
+/// The most ranges in [`BackupsRecord::shared_sweeps`].
+const MAX_SHARED_SWEEPS: usize = 64;
+
 impl BackupsRecord {
+    /// Notes that the cluster's history has branched off at the sweep number `from`, and goes on at `to`.
+    pub fn note_branch(&mut self, from: u32, to: u32) {
+        // An upload may commit objects of the number before the present one.
+        self.shared_sweeps.push(from.saturating_sub(1)..to);
+        self.shared_sweeps.drain(..self.shared_sweeps.len().saturating_sub(MAX_SHARED_SWEEPS));
+    }
+
     /// Whether no backup was announced or seen, as in a cluster that has just reached the feature level.
     pub fn knows_none(&self) -> bool {
         self.seen.is_none() && self.announced.is_empty()
@@ -112,6 +127,10 @@ impl RecordBody for BackupsRecord {
             out.i64(generation.cast_signed());
             out.i64(cut_ms);
         }
+        out.array(&self.shared_sweeps, |out, sweeps| {
+            out.i32(sweeps.start.cast_signed());
+            out.i32(sweeps.end.cast_signed());
+        });
         out.no_tags();
     }
 
@@ -129,6 +148,8 @@ impl RecordBody for BackupsRecord {
             } else {
                 None
             },
+            shared_sweeps: input
+                .array("shared_sweeps", |input| Ok(input.i32()?.cast_unsigned()..input.i32()?.cast_unsigned()))?,
         };
         input.skip_tags()?;
         Ok(record)

@@ -67,11 +67,14 @@ fn the_backups_that_a_cluster_knows() {
         reclaimed: 9,
         is_read_only: true,
         restored_from: Some(RestoredFrom { generation: 8, cut_ms: 7 }),
+        shared_sweeps: vec![1..2, 3..4],
     };
     let id = "0000000000000003000000040000000000000005";
     is(
-        &format!("01a89c010001{id}02{id}02{id}00000000000000060000000901010000000000000008000000000000000700"),
+        &format!(
+            "01a89c010001{id}02{id}02{id}000000000000000600000009010100000000000000080000000000000007030000000100000002000000030000000400"
+        ),
         record.into(),
     );
-    is("01a89c010000010100000000000000", BackupsRecord::default().into());
+    is("01a89c01000001010000000000000100", BackupsRecord::default().into());
 }

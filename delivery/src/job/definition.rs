@@ -27,6 +27,9 @@ pub(crate) struct Definition {
     pub(crate) owner: Owner,
     pub(crate) topic: String,
     pub(crate) topic_id: TopicId,
+    /// The topic of the round before, if this one was restored from it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) former_topic_id: Option<TopicId>,
     pub(crate) dead_letters: String,
     /// Rises with each new start. Positions of an earlier round do not count.
     pub(crate) round: u32,
@@ -58,6 +61,7 @@ impl Definition {
             owner,
             topic,
             topic_id: TopicId::nil(),
+            former_topic_id: None,
             dead_letters: String::new(),
             round: 0,
             round_ms: created_ms,

@@ -95,7 +95,12 @@ impl Session {
             self.fix_start(&mut new, settings.from).await?;
         }
         self.complete(&mut new, &options, &settings).await?;
-        let (must_not_repeat, mut note) = (set.has("from") && writes_once(&old) && old.topic_id == new.topic_id, None);
+        let is_restored = old.topic_id != new.topic_id && host.is_restored_from(new.topic_id, old.topic_id);
+        if old.topic_id != new.topic_id {
+            new.former_topic_id = is_restored.then_some(old.topic_id);
+        }
+        let must_not_repeat = is_restored || (set.has("from") && writes_once(&old) && old.topic_id == new.topic_id);
+        let mut note = None;
         if must_not_repeat {
             let delivered = targets::delivered(&self.node, &old, &settings).await?;
             note = restart::fit(&self.patient_client(), &old, delivered, &mut new).await.map_err(invalid)?;

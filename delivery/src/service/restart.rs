@@ -1,4 +1,5 @@
-//! The new start of a table or of files in the same topic. It never lies before a record that they have.
+//! The new start of a table or of files in the same topic, and of any target in a topic that was restored from the former one.
+//! It never lies before a record that the target has.
 //!
 //! A partition that was cut has other records at the same offsets. It may go back to the cut, as a consumer does (KIP-320).
 
@@ -21,14 +22,15 @@ pub(super) async fn fit(
     mut delivered: Positions,
     new: &mut Definition,
 ) -> Result<Option<String>, String> {
-    if !old.is_paused && old.stop.is_none() {
+    let has_stopped = old.stop.is_some() || old.topic_id != new.topic_id;
+    if !old.is_paused && !has_stopped {
         let name = &old.name;
         return Err(format!("a running delivery could pass the new start: run `weir delivery pause {name}` first"));
     }
     let remaining = remaining(client, new, &delivered).await;
     let remaining = remaining.map_err(|cause| format!("the topic's logs cannot be checked ({cause}): try again"))?;
     let overlap = remaining.iter().find(|(partition, end)| new.start_of(**partition).offset < end.offset);
-    if let Some((&partition, end)) = overlap.filter(|_| old.stop.is_none()) {
+    if let Some((&partition, end)) = overlap.filter(|_| !has_stopped) {
         let offsets = format!("offsets {} to {}", new.start_of(partition).offset, end.offset - 1);
         return Err(format!(
             "--from goes back over {offsets} of partition {partition}, and could write them twice: create another delivery"

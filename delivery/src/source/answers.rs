@@ -111,7 +111,8 @@ impl Source {
             return Ok(());
         }
         let next = format!(
-            "delete the delivery, or deliver a new topic of that name with {}",
+            "delete the delivery, or deliver a new topic of that name with {}; after `weir topic restore`, that repeats no \
+             record",
             self.restart_command("beginning")
         );
         Err(Halt::stop(format!("topic {} {fate}", self.job.definition.topic), next))

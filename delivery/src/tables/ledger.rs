@@ -97,7 +97,7 @@ impl Ledger {
         if !self.is_restarted_by(definition) {
             next.positions
                 .extend(self.positions.iter().filter(|(at, it)| it.offset >= definition.start_of(**at).offset));
-        } else if self.topic_id == definition.topic_id {
+        } else if self.topic_id == definition.topic_id || Some(self.topic_id) == definition.former_topic_id {
             next.positions = definition.start_after(&self.positions);
         }
         *self = next;

@@ -25,6 +25,9 @@ use crate::producer_state::{
 };
 use crate::segment::cut_data_file;
 
+/// Interval at which appends make sure that their file has not been removed. It costs one `fstat`.
+const FILE_CHECK_INTERVAL_MS: u64 = 1_000;
+
 /// Largest decompressed size of the one record of a control batch. No known coordinator compresses it.
 const MAX_CONTROL_RECORD_BYTES: usize = 64 << 10;
 
@@ -231,6 +234,9 @@ impl Log {
             return Ok(Written::Duplicate(earlier));
         }
         let _change = self.context.changing();
+        if now_ms.abs_diff(state.file_checked_ms) >= FILE_CHECK_INTERVAL_MS {
+            check_file(state, now_ms)?;
+        }
         self.roll_if_due(state, records.len() as u32, extent, config, now_ms)?;
         if let Some(keyring) = self.context.keyring()
             && !state.active.has_fresh_key
@@ -538,4 +544,12 @@ pub(super) fn end_transaction(
         attempt: None,
         is_foreign: is_copied(header, first_own_epoch) || marker.coordinator_epoch == LAST_COORDINATOR_EPOCH,
     }))
+}
+
+/// Fails if another program has removed the open file of the active segment.
+#[cold]
+fn check_file(state: &mut State, now_ms: i64) -> Result<(), AppendError> {
+    state.file_checked_ms = now_ms;
+    state.folder_gone = state.active.segment.is_removed();
+    if state.folder_gone { Err(AppendError::FolderGone) } else { Ok(()) }
 }

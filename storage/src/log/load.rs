@@ -134,6 +134,7 @@ impl Log {
             generation: 0,
             closed: false,
             folder_gone: false,
+            file_checked_ms: 0,
             abandoned: false,
             torn: None,
         };
@@ -205,6 +206,7 @@ impl Loader<'_> {
             generation: 0,
             closed: false,
             folder_gone: false,
+            file_checked_ms: 0,
             abandoned: false,
             torn: None,
         };

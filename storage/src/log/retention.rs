@@ -44,13 +44,15 @@ impl Log {
         let mut deleted =
             self.delete_front(&config, now_ms, |front, log_start, _| Ok(front.end_offset <= log_start))?;
         if config.local_retention.is_none() {
-            deleted += self.delete_beyond_retention(&config, now_ms, i64::MIN)?;
+            deleted += self.delete_front(&config, now_ms, |front, _, log_bytes| {
+                Ok(self.has_expired(front, log_bytes, &config, now_ms, i64::MIN))
+            })?;
         }
         Ok(deleted)
     }
 
-    /// Deletes the segments of a tiered log that are `uploaded` and beyond its local retention, and those that are beyond
-    /// its whole retention, uploaded or not. A disk that is nearly full keeps no uploaded segment. Returns their number.
+    /// Deletes the segments of a tiered log that are `uploaded` and beyond its local retention, and those below its log start.
+    /// A disk that is nearly full keeps no uploaded segment. Returns their number.
     pub fn delete_tiered_segments(&self, uploaded: &Uploaded, now_ms: i64) -> Result<usize, StorageError> {
         let config = self.config();
         let Some(local) = config.local_retention else { return Ok(0) };
@@ -70,12 +72,12 @@ impl Log {
         };
         let file_delete_delay_ms = if is_tight { 0 } else { config.file_delete_delay_ms };
         let deleting = LogConfig { file_delete_delay_ms, ..LogConfig::clone(&config) };
-        let deleted = self.delete_front(&deleting, now_ms, |front, _, log_bytes| {
-            Ok(front.end_offset <= end && (is_tight || is_surplus(front, log_bytes)))
+        let deleted = self.delete_front(&deleting, now_ms, |front, log_start, log_bytes| {
+            Ok(front.end_offset <= log_start || (front.end_offset <= end && (is_tight || is_surplus(front, log_bytes))))
         })?;
         // Uploads never reach the end of an active segment that grows steadily. Once sealed, it goes after the next one.
         let state = self.lock_answering()?;
-        let active = (state.sealed.is_empty() && state.active.size > 0).then(|| Front::first(&state));
+        let active = (state.sealed.is_empty() && state.active.size > 0).then(|| Front::segment(&state, 0));
         drop(state);
         let is_due = |active: Front| {
             let makes_room = is_tight && active.size >= LEAST_ROLLED_BYTES;
@@ -84,7 +86,6 @@ impl Log {
         if active.is_some_and(is_due) {
             self.roll(now_ms)?;
         }
-        let deleted = deleted + self.delete_beyond_retention(&config, now_ms, uploaded.newest_ms)?;
         let size_bytes = self.size_bytes();
         let pending_bytes = if end > self.log_start_offset() { self.bytes_from(end).ok() } else { None };
         self.uploaded_bytes.store(pending_bytes.map_or(0, |bytes| size_bytes.saturating_sub(bytes)), Ordering::Relaxed);
@@ -116,30 +117,42 @@ impl Log {
         holds
     }
 
-    /// Applies `retention.bytes` and `retention.ms`. No segment expires by its age before the records in front of the
-    /// local log do, of which the newest has the time `earlier_ms`.
-    fn delete_beyond_retention(&self, config: &LogConfig, now_ms: i64, earlier_ms: i64) -> Result<usize, StorageError> {
-        if !config.cleanup.delete {
-            return Ok(0);
+    /// The end of the first segments of a tiered log that are beyond its whole retention, uploaded or not. It deletes nothing:
+    /// only the controller moves the start of such a log. The newest record before the disk's has the time `earlier_ms`.
+    pub fn expired_end(&self, earlier_ms: i64, now_ms: i64) -> Result<Option<Offset>, StorageError> {
+        let config = self.config();
+        let mut end = None;
+        let mut passed_bytes = 0;
+        for index in 0.. {
+            let state = self.lock_answering()?;
+            let log_bytes = state.size_bytes().saturating_sub(passed_bytes);
+            let front = Front::at(&state, index).filter(|it| end.is_none_or(|end| it.segment.base_offset() == end));
+            drop(state);
+            let Some(front) = front.filter(|it| self.has_expired(it, log_bytes, &config, now_ms, earlier_ms)) else {
+                break;
+            };
+            end = Some(front.end_offset);
+            passed_bytes += u64::from(front.size);
         }
-        let by_size = self.delete_front(config, now_ms, |front, _, log_bytes| {
-            let is_held = || {
-                spared_ms(&self.holds_on_disk(), front.end_offset)
-                    .is_some_and(|ms| now_ms < spared_until_ms(&front.segment, &front.dir, ms))
-            };
-            Ok(front.is_beyond(config.retention_bytes, log_bytes) && !is_held())
-        })?;
+        Ok(end)
+    }
+
+    /// Whether the first segment of a log of `log_bytes` is beyond `retention.bytes` or `retention.ms`. It does not expire by
+    /// its age before the records in front of it do, of which the newest has the time `earlier_ms`.
+    fn has_expired(&self, front: &Front, log_bytes: u64, config: &LogConfig, now_ms: i64, earlier_ms: i64) -> bool {
+        let is_spared = || {
+            spared_ms(&self.holds_on_disk(), front.end_offset)
+                .is_some_and(|ms| now_ms < spared_until_ms(&front.segment, &front.dir, ms))
+        };
         let oldest_ms = now_ms.saturating_sub(config.retention_ms);
-        let by_age = self.delete_front(config, now_ms, |front, _, _| {
-            let is_older_than =
-                |time_ms| earlier_ms < time_ms && self.is_older_than(time_ms, &front.segment, &front.dir);
-            let is_held = || match extra_ms(&self.holds_on_disk(), front.end_offset) {
-                0 => false,
-                extra_ms => !is_older_than(oldest_ms.saturating_sub(extra_ms)),
-            };
-            Ok(config.retention_ms >= 0 && is_older_than(oldest_ms) && !is_held())
-        })?;
-        Ok(by_size + by_age)
+        let is_older_than = |time_ms| earlier_ms < time_ms && self.is_older_than(time_ms, &front.segment, &front.dir);
+        let is_held = || match extra_ms(&self.holds_on_disk(), front.end_offset) {
+            0 => false,
+            extra_ms => !is_older_than(oldest_ms.saturating_sub(extra_ms)),
+        };
+        let by_size = || front.is_beyond(config.retention_bytes, log_bytes) && !is_spared();
+        let by_age = || config.retention_ms >= 0 && is_older_than(oldest_ms) && !is_held();
+        config.cleanup.delete && (by_size() || by_age())
     }
 
     /// Deletes the first segment as long as `expired` returns true for it. Returns the number of deleted segments.
@@ -156,7 +169,7 @@ impl Log {
                 if state.closed {
                     return Ok(deleted);
                 }
-                (Front::of(&state), state.log_start, state.size_bytes())
+                (Front::at(&state, 0), state.log_start, state.size_bytes())
             };
             let Some(front) = front else { return Ok(deleted) };
             if !expired(&front, log_start, log_bytes)? {
@@ -175,7 +188,7 @@ impl Log {
         let Some(_segments) = self.segments.try_lock() else { return Ok(false) };
         let mut state = self.lock_answering()?;
         let _change = self.context.changing();
-        if state.closed || !Front::of(&state).is_some_and(|now| now.is_same(front)) {
+        if state.closed || !Front::at(&state, 0).is_some_and(|now| now.is_same(front)) {
             return Ok(false);
         }
         if state.sealed.is_empty() {
@@ -236,15 +249,16 @@ struct Front {
 }
 
 impl Front {
-    /// The first segment, unless it is an empty active one or ends above the high watermark.
-    fn of(state: &State) -> Option<Self> {
-        let is_empty = state.sealed.is_empty() && state.active.size == 0;
-        (!is_empty && state.end_offset_at(0) <= state.high_watermark).then(|| Self::first(state))
+    /// The segment that is first once `index` others are gone, unless it is an empty active one or ends above the high
+    /// watermark.
+    fn at(state: &State, index: usize) -> Option<Self> {
+        let exists = index < state.sealed.len() + usize::from(state.active.size > 0);
+        (exists && state.end_offset_at(index) <= state.high_watermark).then(|| Self::segment(state, index))
     }
 
-    fn first(state: &State) -> Self {
-        let segment = if state.sealed.is_empty() { state.active.seal() } else { state.sealed[0].clone() };
-        let (end_offset, dir) = (state.end_offset_at(0), std::sync::Arc::clone(&state.dir));
+    fn segment(state: &State, index: usize) -> Self {
+        let segment = if index < state.sealed.len() { state.sealed[index].clone() } else { state.active.seal() };
+        let (end_offset, dir) = (state.end_offset_at(index), std::sync::Arc::clone(&state.dir));
         Self { size: segment.size, segment, end_offset, dir, generation: state.generation }
     }
 

@@ -37,6 +37,8 @@ pub(super) struct State {
     pub(super) abandoned: bool,
     /// Another program has removed the folder. Open files would still take records, and lose them at the next stop.
     pub(super) folder_gone: bool,
+    /// The time at which an append last made sure that its file is not removed.
+    pub(super) file_checked_ms: i64,
     /// Set if a truncation or a replacement of segments stopped half-way for lack of disk space, file handles or
     /// memory. The log is then read again before its next use.
     pub(super) torn: Option<Torn>,

@@ -211,6 +211,11 @@ fn fail_unreachable(shared: &Shared) {
     }
 }
 
+/// Whether a log directory has the folder of any partition.
+pub fn has_partitions(dir: &Path) -> bool {
+    folders(dir).is_ok_and(|folders| folders.iter().any(|(_, folder)| matches!(folder, Folder::Partition(_))))
+}
+
 pub(super) fn folders(dir: &Path) -> io::Result<Vec<(String, Folder)>> {
     let mut folders = Vec::new();
     for entry in fs::read_dir(dir)? {

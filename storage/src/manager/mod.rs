@@ -65,6 +65,7 @@ pub use disk_space::usable_bytes;
 pub use error::{CreateError, DeleteError, MoveError, OpenError};
 pub use forecast::{FORECAST_HORIZON, TimeLeft};
 pub use futures::Moving;
+pub use load::has_partitions;
 pub use load::{Assignment, LoadSummary};
 pub use metadata_log_record::MetadataLogRecord;
 pub use metrics::{Counter, LogManagerMetrics};

@@ -154,6 +154,11 @@ impl Segment {
         self.handles.close();
     }
 
+    /// Whether its data file is open, and has no name any more.
+    pub(crate) fn is_removed(&self) -> bool {
+        self.handles.data().is_some_and(|file| file.is_removed().unwrap_or(false))
+    }
+
     /// Whether `dir` has the data file that appends would go to, with at least `size` bytes.
     pub(crate) fn lies_in(&self, dir: &Path, size: u32) -> io::Result<bool> {
         let found = std::fs::metadata(self.path(dir, SegmentFile::Log))?;

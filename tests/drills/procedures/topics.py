@@ -70,6 +70,7 @@ def missing_object(scene, mistake):
         return
     remedies.recover(scene, remedies.skip_lost, named=inside)
     # Backups may still have had copies of them.
+    scene.ledger.skipped |= inside - scene.ledger.readable
     scene.ledger.give_up(inside - scene.ledger.readable)
     if mistake == "twice":
         scene.attempt(scene.live, "topic", "skip-lost", "archive", "--yes")

@@ -41,12 +41,8 @@ pub(super) struct Job {
     outcome: watch::Receiver<Option<Outcome>>,
 }
 
-fn refused(code: ErrorCode, message: impl ToString) -> Refused {
-    Refused { code, message: message.to_string() }
-}
-
 fn storage_error(error: impl ToString) -> Refused {
-    refused(ErrorCode::KafkaStorageError, error)
+    Refused::new(ErrorCode::KafkaStorageError, error)
 }
 
 impl Losses {
@@ -67,13 +63,13 @@ impl Losses {
         jobs.retain(|_, job| job.asked_at.elapsed() < CLIENT_PATIENCE);
         if let Some(job) = jobs.get_mut(&id) {
             if job.task != task {
-                return Err(refused(ErrorCode::InvalidRequest, "another task has the number of this job"));
+                return Err(Refused::new(ErrorCode::InvalidRequest, "another task has the number of this job"));
             }
             job.asked_at = Instant::now();
             return Ok(job.clone());
         }
         if jobs.len() >= MAX_JOBS {
-            return Err(refused(
+            return Err(Refused::new(
                 ErrorCode::ThrottlingQuotaExceeded,
                 "the broker runs too many checks; try again later",
             ));
@@ -105,19 +101,28 @@ impl Losses {
         match task {
             Task::Verify { at_ms } => self.verify(at_ms, read_bytes).await,
             Task::Repair { topic } => self.repair_topic(&topic, None, read_bytes).await,
+            Task::Supply { topic, offsets } => self.supply(&topic, &offsets, read_bytes).await,
             Task::Skip { topic, offsets } => self.repair_topic(&topic, Some(&offsets), read_bytes).await,
         }
     }
 
     async fn verify(&self, at_ms: Option<i64>, read_bytes: &AtomicU64) -> Outcome {
         let objects = self.objects().reading_whole().counting(read_bytes);
+        // The keys in memory would hide their loss.
+        if self.tiering.store.is_own() {
+            self.tiering.store.replace_lost_keys().await.map_err(storage_error)?;
+        }
+        let made_ms = self.node.newest_backup().filter(|_| at_ms.is_none());
         let heads = objects.heads().await.map_err(storage_error)?;
+        if let Some(made_ms) = made_ms.filter(|made_ms| heads.iter().all(|head| head.cut_ms < *made_ms)) {
+            return Err(storage_error(format!("the newest backup, of {}, is missing from the bucket", time(made_ms))));
+        }
         let Some(name) = heads.iter().rfind(|head| at_ms.is_none_or(|at_ms| head.cut_ms <= at_ms)).copied() else {
             let message = match heads.first() {
                 Some(oldest) => format!("no backup is that old: the oldest is of {}", time(oldest.cut_ms)),
                 None => "the bucket has no backup yet".to_owned(),
             };
-            return Err(refused(ErrorCode::InvalidRequest, message));
+            return Err(Refused::new(ErrorCode::InvalidRequest, message));
         };
         let answer = verify(&objects, name).await.map_err(storage_error)?;
         let is_damaged = !answer.lost.is_empty() || !answer.recovered.is_empty();
@@ -130,6 +135,28 @@ impl Losses {
         for damaged in answer.lost.iter().chain(&answer.recovered) {
             if let Some(topic_id) = image.topic_id(&damaged.topic) {
                 self.tiering.findings.suspect((topic_id, PartitionIndex(damaged.partition)), range_of(damaged));
+            }
+        }
+        Ok(answer)
+    }
+
+    /// Repairs the `lost` offsets from this broker's replicas that are in sync.
+    async fn supply(&self, topic: &str, lost: &[Offsets], read_bytes: &AtomicU64) -> Outcome {
+        let objects = self.objects().counting(read_bytes);
+        let mut followed = self.partitions.all();
+        followed.retain(|it| *it.topic().name == *topic && it.tiered_pointer().is_some() && !self.leads(it));
+        let mut sources = self.sources(&objects, &followed);
+        let mut answer = Answer::default();
+        for partition in &followed {
+            let index = partition.index();
+            let suspects: Vec<_> = lost.iter().filter(|it| it.partition == index.get()).map(range_of).collect();
+            let is_in_sync = partition.registration().isr.contains(&self.node.id());
+            let on_disk = partition.opened_log().map(|log| log.log_start_offset()..log.high_watermark());
+            let Some((on_disk, end)) = on_disk.zip(suspects.iter().map(|it| it.end).max()) else { continue };
+            if is_in_sync && on_disk.start < end && end <= on_disk.end {
+                let order = Order { suspects: &suspects, searches: true, given_up: &[], gap_end: Some(end) };
+                let repaired = self.repair(&mut sources, partition, order).await.map_err(storage_error)?;
+                answer.recovered.extend(named(topic, index, Offset(0), &repaired.recovered));
             }
         }
         Ok(answer)
@@ -168,7 +195,7 @@ impl Losses {
                 None if given_up.is_none() => suspects.extend(all.clone()),
                 None => {}
             }
-            let order = Order { suspects: &suspects, searches: true, given_up: &own };
+            let order = Order { suspects: &suspects, searches: true, given_up: &own, gap_end: None };
             let repaired = self.repair(&mut sources, partition, order).await.map_err(storage_error)?;
             let start = partition.pointer().map_or(Offset(0), |pointer| pointer.start.offset);
             answer.partitions.push(index.get());

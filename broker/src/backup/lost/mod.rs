@@ -14,7 +14,8 @@
 //! |---|---|
 //! | `objects` | reads and writes, in a broker or during a restore |
 //! | `loss` | a loss, and its words |
-//! | `sources` | the places in the bucket that may hold lost records |
+//! | `sources`, `lineage` | the places in the bucket that may hold lost records, and which of them are this cluster's |
+//! | `producers` | the producers at the end of a rebuilt manifest |
 //! | `tail` | the aborted transactions among a backup's copies |
 //! | `repair` | the three steps for a tiered partition that this broker leads |
 //! | `restored` | the same for a restored partition that waits for its copies |
@@ -23,9 +24,11 @@
 //! | `jobs`, `verify` | the work of the commands |
 
 mod jobs;
+pub(super) mod lineage;
 pub(super) mod loss;
 pub(super) mod objects;
 pub(super) mod output;
+pub(super) mod producers;
 mod repair;
 mod report;
 pub(super) mod restored;

@@ -5,7 +5,7 @@ use weir_bucket::BucketError;
 use weir_bucket::layout::{DataObject, Entry, Folder, Manifest, Part};
 use weir_controller::record::{BucketPointer, PointerEnd, PointerStart};
 use weir_protocol::bucket::{Extent, ObjectId};
-use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
 
 use super::objects::Objects;
 use crate::partition::PartitionKey;
@@ -19,6 +19,8 @@ pub(crate) struct Output<'a> {
     /// `None` if nothing is written.
     objects: Option<&'a Objects<'a>>,
     sweep: u32,
+    /// The topic that the tables of contents name, if it is not that of the manifests.
+    owner: Option<TopicId>,
     ids: fastrand::Rng,
     object: DataObject,
 }
@@ -27,7 +29,7 @@ impl<'a> Output<'a> {
     pub(crate) fn new(objects: &'a Objects<'a>, sweep: u32, seed: u64) -> Self {
         let mut ids = fastrand::Rng::with_seed(seed);
         let object = DataObject::new(ObjectId { sweep, random: ids.u64(..) });
-        Self { objects: Some(objects), sweep, ids, object }
+        Self { objects: Some(objects), sweep, owner: None, ids, object }
     }
 
     /// The same, but it drops everything.
@@ -35,16 +37,21 @@ impl<'a> Output<'a> {
         Self { objects: None, ..self }
     }
 
+    /// The same, but its parts and pages are this topic's.
+    pub(crate) fn for_topic(self, owner: TopicId) -> Self {
+        Self { owner: Some(owner), ..self }
+    }
+
     /// Stores a part, and returns its entry.
     pub(crate) async fn add(&mut self, key: PartitionKey, part: Part) -> Result<Entry, BucketError> {
-        let entry = self.object.add_part(key.0, key.1, part);
+        let entry = self.object.add_part(self.owner.unwrap_or(key.0), key.1, part);
         self.flush_if_full().await?;
         Ok(entry)
     }
 
     /// Stores a part that continues a manifest.
     pub(crate) async fn append(&mut self, manifest: &mut Manifest, part: Part) -> Result<(), BucketError> {
-        self.object.append(manifest, part);
+        self.as_owner(manifest, |object, manifest| object.append(manifest, part));
         self.flush_if_full().await
     }
 
@@ -59,8 +66,15 @@ impl<'a> Output<'a> {
     /// Makes the manifest of a tiered log small, if a repair has made it long.
     pub(crate) fn add_pages(&mut self, manifest: &mut Manifest) {
         if manifest.entries.len() > MAX_UNPAGED_ENTRIES {
-            self.object.add_pages(manifest);
+            self.as_owner(manifest, DataObject::add_pages);
         }
+    }
+
+    fn as_owner(&mut self, manifest: &mut Manifest, add: impl FnOnce(&mut DataObject, &mut Manifest)) {
+        let topic_id = manifest.topic_id;
+        manifest.topic_id = self.owner.unwrap_or(topic_id);
+        add(&mut self.object, manifest);
+        manifest.topic_id = topic_id;
     }
 
     /// Writes the last parts and then the manifests, and returns the place of each manifest.

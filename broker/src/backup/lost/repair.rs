@@ -1,4 +1,5 @@
-//! The repair of a tiered partition by its leader: one survey, one search, and a new manifest if either has changed anything.
+//! The repair of a tiered partition: one survey, one search, and a new manifest if either has changed anything. The leader does
+//! that by itself, and a follower for `weir topic skip-lost`.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,11 +10,13 @@ use weir_controller::record::BucketPointer;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
+use super::lineage::Lineage;
 use super::loss::{Cause, Loss, Piece, in_words, losses, named, without};
 use super::objects::{Access, Objects, unless_lost};
 use super::output::{Output, covering, pointer_to};
+use super::producers::producers_at_end;
 use super::salvage::Salvage;
-use super::sources::{Lineage, Sources};
+use super::sources::Sources;
 use super::survey::{Survey, Surveyed, manifest_of};
 use super::{Losses, RepairError};
 use crate::partition::Partition;
@@ -31,6 +34,8 @@ pub(super) struct Order<'a> {
     pub(super) searches: bool,
     /// The offsets that an operator has given up.
     pub(super) given_up: &'a [Range<Offset>],
+    /// For a follower, the end of the leader's gap.
+    pub(super) gap_end: Option<Offset>,
 }
 
 /// The outcome of an order.
@@ -53,9 +58,7 @@ impl Losses {
     }
 
     pub(super) fn sources<'a>(&self, objects: &'a Objects<'a>, partitions: &[Arc<Partition>]) -> Sources<'a> {
-        let image = self.node.image();
-        let generation = image.bucket().state().generation;
-        let lineage = Lineage::Running { generation, restored_from: image.bucket().backups().restored_from };
+        let lineage = Lineage::of(&self.node.image());
         Sources::new(objects, lineage, partitions.iter().map(|partition| partition.key()).collect())
     }
 
@@ -113,10 +116,10 @@ impl Losses {
         let pointer = before.unwrap_or_else(|| covering(Offset(0), Offset(0), None));
         let Surveyed { mut pieces, mut is_changed, producers, .. } =
             self.survey(objects, partition, &pointer, order).await?;
-        let has_gap = before
-            .map_or_else(|| self.tiering.may_have_lost_pointer(partition), |_| self.tiering.gap(partition).is_some());
-        if has_gap && pointer.end.offset < local_start {
-            let offsets = pointer.end.offset..local_start;
+        let has_gap =
+            before.map_or_else(|| self.tiering.may_have_lost_pointer(partition), |_| partition.gap().is_some());
+        if let Some(end) = order.gap_end.or(has_gap.then_some(local_start)).filter(|end| pointer.end.offset < *end) {
+            let offsets = pointer.end.offset..end;
             let epoch = pointer.end.epoch;
             pieces.push(Piece::Lost(Loss { offsets, cause: Cause::Gap, entry: None, epoch, newest_ms: now_ms() }));
         }
@@ -180,9 +183,12 @@ impl Losses {
             };
             let mut manifest = Manifest::new(key.0, key.1);
             manifest.entries.extend(pieces.iter().map(Piece::to_entry));
-            if !has_moved {
-                manifest.producers = producers;
-            }
+            manifest.producers = if has_moved || producers.is_empty() {
+                output.flush().await?;
+                producers_at_end(objects, &pieces, image.first_own_epoch(key.0)).await?
+            } else {
+                producers
+            };
             output.add_pages(&mut manifest);
             let at = output.finish(vec![manifest.encode()]).await?[0];
             self.tiering.replace_pointer(key, before, pointer_to(&pointer, &manifest, at, end_epoch)).await?;

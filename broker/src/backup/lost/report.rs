@@ -12,8 +12,11 @@ use crate::partition::Partition;
 const MAX_NAMED: usize = 20;
 
 impl Losses {
-    /// Replaces the known losses of a partition.
+    /// Replaces the known losses of a partition that this broker leads.
     pub(super) fn note(&self, partition: &Partition, losses: Vec<Loss>) {
+        if !self.leads(partition) {
+            return;
+        }
         let key = partition.key();
         let name = |losses: &[Loss]| named(&partition.topic().name, partition.index(), Offset(0), losses);
         let mut known = self.known.lock();
@@ -35,7 +38,7 @@ impl Losses {
         let mut losses = self.known.lock().get(&partition.key()).cloned().unwrap_or_default();
         // A gap needs no store to be seen.
         losses.retain(|loss| loss.offsets.end <= pointer.end.offset);
-        if let Some(offsets) = self.tiering.gap(partition) {
+        if let Some(offsets) = partition.gap() {
             losses.push(Loss { offsets, cause: Cause::Gap, entry: None, epoch: LeaderEpoch::NONE, newest_ms: 0 });
         }
         named(&partition.topic().name, partition.index(), pointer.start.offset, &losses)

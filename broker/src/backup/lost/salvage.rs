@@ -1,7 +1,7 @@
 //! Finds lost records elsewhere, and puts them in the place of their loss.
 //!
-//! The bucket may also hold other records with the same offsets: those of a cluster that went on after the backup from which
-//! this one was restored, or of a leader before an unclean election. Their leader epochs tell them apart.
+//! The bucket may also hold other records with the same offsets. `lineage` keeps those of other histories out, and leader
+//! epochs tell those of a leader before an unclean election apart.
 
 use std::collections::BinaryHeap;
 use std::ops::Range;
@@ -168,7 +168,7 @@ impl Salvage<'_, '_> {
             // A committed part has a twin only before it was merged, and the backups name that one.
             Source::Contents if matches!(loss.cause, Cause::Batches(_)) && loss.entry.is_some() => {}
             Source::Contents => {
-                let parts = self.sources.parts(self.key, within, since_sweep).await?;
+                let parts = self.sources.parts(self.key, within, since_sweep, loss.cause == Cause::Gap).await?;
                 offers.extend(parts.into_iter().map(|entry| Offer { entry, copy: None }));
             }
         }

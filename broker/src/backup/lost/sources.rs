@@ -7,10 +7,10 @@ use ahash::{AHashMap, AHashSet};
 use futures_util::stream::{self, StreamExt};
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Contained, Entry, Folder, HEADER_BYTES, contents_range, decode_contents};
-use weir_controller::record::RestoredFrom;
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::ids::Offset;
 
+use super::lineage::{Lineage, Origin};
 use super::objects::{Objects, unless_lost};
 use crate::backup::head::{HeadName, Saved};
 use crate::partition::PartitionKey;
@@ -28,15 +28,6 @@ const MAX_UNBOUNDED_OBJECTS: usize = 10_000;
 
 /// The number of parts that end after a loss and are read all the same, because they may begin within it.
 const LATER_PARTS: usize = 4;
-
-/// The backups whose records are those of the cluster in question.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Lineage {
-    /// This one, and the earlier ones of its generation.
-    UpTo(HeadName),
-    /// Those of a running cluster, and those before the backup from which it was restored.
-    Running { generation: u64, restored_from: Option<RestoredFrom> },
-}
 
 /// A part in a table of contents.
 #[derive(Clone, Copy)]
@@ -60,17 +51,6 @@ pub(crate) struct Sources<'a> {
     parts: AHashMap<PartitionKey, Vec<Listed>>,
 }
 
-impl Lineage {
-    fn has(self, head: &HeadName) -> bool {
-        match self {
-            Self::UpTo(last) => head.generation == last.generation && *head <= last,
-            Self::Running { generation, restored_from } => {
-                head.generation == generation || restored_from.is_some_and(|from| from.includes((*head).into()))
-            }
-        }
-    }
-}
-
 impl<'a> Sources<'a> {
     pub(crate) fn new(objects: &'a Objects<'a>, lineage: Lineage, wanted: AHashSet<PartitionKey>) -> Self {
         Self { objects, lineage, wanted, heads: None, saved: Vec::new(), unread: None, parts: AHashMap::new() }
@@ -80,7 +60,7 @@ impl<'a> Sources<'a> {
     pub(crate) async fn backups(&mut self) -> Result<usize, BucketError> {
         if self.heads.is_none() {
             let all = self.objects.heads().await?;
-            let related: Vec<_> = all.into_iter().rev().filter(|it| self.lineage.has(it)).collect();
+            let related: Vec<_> = all.into_iter().rev().filter(|it| self.lineage.has(*it)).collect();
             let generations = related.chunk_by(|one, other| one.generation == other.generation);
             self.heads = Some(generations.flat_map(|heads| heads.iter().take(MAX_HEADS)).copied().collect());
         }
@@ -104,17 +84,39 @@ impl<'a> Sources<'a> {
         Ok(self.saved[number].get(&key).cloned())
     }
 
-    /// The parts with records among `offsets` that any data object holds, committed or not. The records before these offsets
-    /// are in an object with the sweep number `since_sweep`.
+    /// The end of a partition's uploads in the backup from which the cluster was restored, or in the last readable one before.
+    async fn restored_end(&mut self, key: PartitionKey) -> Result<Offset, BucketError> {
+        for number in 0..self.backups().await? {
+            if self.heads.as_ref().is_some_and(|heads| self.lineage.is_before_restore(heads[number]))
+                && let Some(saved) = self.saved(number, key).await?
+            {
+                return Ok(saved.pointer.map_or(Offset::NONE, |pointer| pointer.end.offset));
+            }
+        }
+        Ok(Offset::NONE)
+    }
+
+    /// The parts with records among `offsets` that any data object of this history holds, committed or not. The records before
+    /// these offsets are in an object with the sweep number `since_sweep`.
     pub(crate) async fn parts(
         &mut self,
         key: PartitionKey,
         offsets: Range<Offset>,
         since_sweep: u32,
+        is_gap: bool,
     ) -> Result<Vec<Entry>, BucketError> {
         self.read_contents(since_sweep).await?;
         let mut listed: Vec<Listed> = self.parts.get(&key).cloned().unwrap_or_default();
-        listed.retain(|it| it.part.end > offsets.start);
+        let restored_end = self.restored_end(key).await?;
+        listed.retain(|it| {
+            let is_own = match self.lineage.origin(it.object.sweep) {
+                Origin::Own => true,
+                Origin::AtBranch => is_gap || it.part.end <= restored_end,
+                Origin::AfterBranch => is_gap,
+                Origin::Foreign => false,
+            };
+            is_own && it.part.end > offsets.start
+        });
         listed.sort_unstable_by_key(|it| (it.part.end, it.object, it.part.position));
         listed.truncate(listed.partition_point(|it| it.part.end <= offsets.end) + LATER_PARTS);
         let reads: Vec<_> = listed.into_iter().map(|listed| recover(self.objects, listed)).collect();

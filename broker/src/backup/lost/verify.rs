@@ -7,12 +7,13 @@ use weir_controller::image::MetadataImage;
 use weir_insight::lost::Answer;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
+use super::lineage::Lineage;
 use super::loss::{Piece, losses, named, without};
 use super::objects::Objects;
 use super::output::Output;
 use super::restored::{copy_entry, salvage_copies, survey_copies};
 use super::salvage::{Salvage, least_epoch};
-use super::sources::{Lineage, Sources};
+use super::sources::Sources;
 use super::survey::{Survey, manifest_of};
 use crate::backup::head::{HeadName, Saved};
 use crate::backup::restore::pointers::gap_of;
@@ -34,7 +35,8 @@ pub(super) async fn verify(objects: &Objects<'_>, name: HeadName) -> Result<Answ
         }
     }
 
-    let mut sources = Sources::new(objects, Lineage::UpTo(name), damaged.iter().map(|(it, _)| it.key()).collect());
+    let mut sources =
+        Sources::new(objects, Lineage::up_to(name, image), damaged.iter().map(|(it, _)| it.key()).collect());
     let mut output = Output::new(objects, 0, 0).dry();
     let mut answer = Answer { backup_ms: Some(name.cut_ms), ..Answer::default() };
     for (saved, pieces) in damaged {

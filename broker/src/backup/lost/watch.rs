@@ -238,7 +238,7 @@ impl Watch {
                 None => {
                     self.due.contains_key(&key)
                         || losses.known.lock().contains_key(&key)
-                        || losses.tiering.gap(partition).is_some()
+                        || partition.gap().is_some()
                         || losses.tiering.may_have_lost_pointer(partition)
                 }
             }
@@ -261,8 +261,9 @@ impl Watch {
             let Retry { mut search_at, mut delay, .. } =
                 retry.unwrap_or(Retry { read_at: now, search_at: now, delay: self.interval, was_barred: false });
             let searches = now >= search_at && may_repair;
-            let outcome =
-                losses.repair(&mut sources, partition, Order { suspects: &suspects, searches, given_up: &[] }).await;
+            let outcome = losses
+                .repair(&mut sources, partition, Order { suspects: &suspects, searches, ..Order::default() })
+                .await;
             match outcome {
                 Ok(repaired) if repaired.lost.is_empty() && !losses.tiering.may_have_lost_pointer(partition) => {
                     continue;

@@ -14,21 +14,23 @@ pub(in crate::backup) fn of(verdict: Verdict, found: Found, cluster_id: &str) ->
         Verdict::Occupied => (
             format!("The bucket holds the data of an earlier cluster with the id {cluster_id}"),
             "Its disks fill up.",
-            "to bring that cluster back, start all nodes on empty disks with --restore; to keep this one, give it another \
-             prefix in bucket.url",
+            "to keep this cluster, give it another prefix in bucket.url. To bring the earlier one back instead, start all nodes \
+             with --restore on new, empty directories: that cluster has none of this one's records",
         ),
         Verdict::TakenOver => (
             "Another cluster has taken the bucket over, by a restore or a reclaim".to_owned(),
-            "Its disks fill up, and its old records may go from the bucket.",
-            "move the clients to that cluster, and stop this one. If the takeover was a mistake, stop that cluster and run \
-             `weir backup reclaim` here",
+            "Its disks fill up, and its old records may go from the bucket. Its writes since the other cluster's backup, and \
+             its topics without a copy, exist only here.",
+            "if the takeover was a mistake, stop that cluster and run `weir backup reclaim` here. Otherwise move the clients \
+             there, and copy out the records that only this cluster has before you delete it",
         ),
         Verdict::Diverged => (
             format!("The bucket has a backup of {newest} that this cluster does not know"),
             "Either its metadata have gone back in time, as after a disk snapshot or recover-quorum, and it may lack records \
              and topics that the backup has; or a copy of it runs on the same bucket.",
-            "if this is a copy, stop it. To get all that the backup has, stop this cluster and start on empty disks with \
-             --restore. To go on with this one instead, run `weir backup reclaim`, which names what that gives up",
+            "if this is a copy, stop it. Otherwise `weir backup reclaim` keeps all that this cluster has, and names what only \
+             the backup has, which can then be copied in. A start with --restore on new, empty directories gives only the \
+             backup: it lacks the topics without a copy and all later writes, so keep the old directories",
         ),
         Verdict::Own | Verdict::Unmarked | Verdict::Empty | Verdict::Behind => (
             format!("At this broker the bucket lacks the objects of this cluster (its newest backup there: {newest})"),

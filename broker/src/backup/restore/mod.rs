@@ -3,7 +3,8 @@
 //! 1. Each node takes the cluster's id from the bucket, and checks that it can read the newest backup (`source`).
 //! 2. The quorum forms as that of a new cluster. The node of the active controller takes the further steps, and all others
 //!    wait. The stage is in the metadata, so any node can continue after an interruption.
-//! 3. It makes sure that no cluster still makes backups there. It takes a new generation, which stops a former cluster, and only then chooses the backup.
+//! 3. It makes sure that no cluster still makes backups there. It takes a new generation, which stops a former cluster, and
+//!    only then chooses the backup.
 //! 4. It turns the backup's copies into pointers (`pointers`), and restores settings, users and ACLs.
 //! 5. The brokers register and enter service, with their listeners still closed. It then places the topics on them.
 //!
@@ -75,6 +76,16 @@ enum RestoreError {
     )]
     OtherDisks { url: String, id: String, dirs: String },
     #[error(
+        "cannot restore: {0} holds records of the former cluster, which would mix with those of the backup. Keep that directory, \
+         and give this node a new, empty one. If the cluster runs and this node only lacks its metadata, start without --restore"
+    )]
+    FormerRecords(PathBuf),
+    #[error(
+        "cannot restore to {at}: another node has chosen the later backup of {cut}. Stop all nodes, and start each on empty \
+         directories with the same --restore-at and with --take-over"
+    )]
+    OtherTime { at: String, cut: String },
+    #[error(
         "cannot restore: the cluster on these disks has topics already; stop all nodes and give them empty directories, or \
          start this one without --restore"
     )]
@@ -91,8 +102,16 @@ enum RestoreError {
     BackupGone(String),
     #[error("cannot restore: the backup has {name} at level {level}, from a newer release; upgrade this node")]
     NewerFeature { name: Arc<str>, level: i16 },
-    #[error("cannot restore: no backup is as old as {at}; the oldest is that of {oldest}")]
+    #[error(
+        "cannot restore: no backup is as old as {at}; the oldest is that of {oldest}. Without --restore-at or restore.at, the newest is taken"
+    )]
     TooEarly { at: String, oldest: String },
+    #[error(
+        "cannot restore: the cluster was restored to the backup of {cut} before, and has made backups up to {newest} since. If \
+         --restore-at or restore.at is left from then, remove it to get the newest backup. To go back again and give up the \
+         later writes, add --take-over"
+    )]
+    RestoredBefore { cut: String, newest: String },
     #[error(
         "cannot restore: a running cluster is still making backups in {url}, the last at {cut}, and a restore would end them. \
          Check bucket.url. To try a restore beside that cluster, add --read-only. To replace it, stop it first, or add --take-over"
@@ -150,6 +169,9 @@ impl<'a> Restore<'a> {
             return Err(RestoreError::NeverRestored(controller.cluster_id().clone()).into());
         }
         if state.restore == RestoreStage::None && (config.restore.is_none() || state.generation != 0) {
+            if let Some(at_ms) = config.restore.and_then(|options| options.at_ms) {
+                tell_ignored(&controller.image(), at_ms);
+            }
             return Ok(None);
         }
         let steps = Steps {
@@ -189,6 +211,12 @@ impl Steps<'_> {
         loop {
             let image = self.controller.image();
             let state = image.bucket().state();
+            if let RestoreStage::Chosen { cut_ms } = state.restore
+                && let Some(at_ms) =
+                    self.config.restore.and_then(|options| options.at_ms).filter(|at_ms| *at_ms < cut_ms)
+            {
+                return Err(RestoreError::OtherTime { at: time(at_ms), cut: time(cut_ms) });
+            }
             if state.generation != 0 && is_reached(state.restore) {
                 return Ok(());
             }
@@ -207,7 +235,7 @@ impl Steps<'_> {
                 tracing::info!(
                     brokers,
                     wanted,
-                    "the restore waits for other nodes; each must be started with --restore"
+                    "the restore waits for other nodes; each must be started with --restore, on empty directories"
                 );
             }
             sleep(LOOK_INTERVAL).await;
@@ -228,6 +256,7 @@ impl Steps<'_> {
             (RestoreStage::None, _) => {
                 self.source.check_readable().await?;
                 if !is_read_only && !self.config.restore.is_some_and(|options| options.takes_over) {
+                    self.source.check_not_repeated().await?;
                     self.source.check_stopped().await?;
                 }
                 let generation = generation::after(self.source.newest_generation().await?);
@@ -289,6 +318,16 @@ impl Steps<'_> {
 
 fn in_service(image: &MetadataImage) -> usize {
     image.brokers().filter(|broker| broker.is_active()).count()
+}
+
+/// Logs that the cluster was restored without regard to this node's `restore.at`.
+fn tell_ignored(image: &MetadataImage, at_ms: i64) {
+    let Some(from) = image.bucket().backups().restored_from.filter(|from| from.cut_ms != at_ms) else { return };
+    tracing::warn!(
+        "--restore-at has no effect: this cluster is restored already, from the backup of {}. To restore to another time, start \
+         all nodes on new, empty directories",
+        time(from.cut_ms)
+    );
 }
 
 /// Logs what has come back, and what has not.

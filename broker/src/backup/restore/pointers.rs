@@ -21,17 +21,20 @@ use weir_bucket::{Bucket, BucketError};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BucketPointer, BucketPointerRecord, BucketStateRecord};
 use weir_coordinator::TRANSACTION_STATE;
-use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
 use weir_storage::log::producers_after;
 use weir_storage::producer_state::decode_snapshot;
 
+use crate::backup::coverage::withholds_tail;
 use crate::backup::head::{Head, HeadName, Saved};
+use crate::backup::lost::lineage::{Lineage, RESTORE_SWEEP_MARGIN};
 use crate::backup::lost::loss::{Cause, Loss, Piece, in_words, losses, named, without};
 use crate::backup::lost::objects::{Access, Objects, unless_lost};
 use crate::backup::lost::output::{Output, covering, pointer_to};
+use crate::backup::lost::producers::producers_at_end;
 use crate::backup::lost::restored::{abort_marker, copy_entry, salvage_copies, survey_copies};
 use crate::backup::lost::salvage::{Salvage, batches_within, least_epoch};
-use crate::backup::lost::sources::{Lineage, Sources};
+use crate::backup::lost::sources::Sources;
 use crate::backup::lost::survey::{Survey, Surveyed, manifest_of};
 use crate::backup::lost::tail;
 use crate::partition::PartitionKey;
@@ -44,9 +47,6 @@ const PROBED_ENTRIES: usize = 16;
 
 /// The last part of a log is read if it is no larger than this.
 const MAX_READ_PART_BYTES: u32 = 1 << 20;
-
-/// A restore skips this many sweep numbers, so that its first sweep finds what the former cluster wrote after the backup.
-const SWEEP_MARGIN: u32 = 1_000;
 
 /// A partition whose end is unknown starts at a multiple of this, above every offset that a group may have.
 const UNKNOWN_END: i64 = 1 << 40;
@@ -63,7 +63,11 @@ pub(super) async fn with_pointers(
 ) -> Result<MetadataImage, BucketError> {
     let mut image = head.image;
     let former = image.bucket().state();
-    let own = BucketStateRecord { sweep: former.sweep.saturating_add(SWEEP_MARGIN), ..former };
+    // Each restore of the same backup gets numbers of its own.
+    let skipped = RESTORE_SWEEP_MARGIN.saturating_mul(state.ordinal().saturating_sub(former.ordinal()).max(1));
+    let own = BucketStateRecord { sweep: former.sweep.saturating_add(skipped), ..former };
+    let mut backups = image.bucket().backups().clone();
+    backups.note_branch(former.sweep, own.sweep);
     let objects = Objects::new(Access::Bucket(bucket), cluster_id);
 
     let mut pointers = AHashMap::new();
@@ -74,7 +78,7 @@ pub(super) async fn with_pointers(
     let is_tiered = |saved: &&Saved| image.topic(saved.topic_id).is_some_and(|topic| image.is_tiered(&topic.name));
     let (tiered, others): (Vec<_>, Vec<_>) = head.partitions.iter().partition(is_tiered);
     let output = Output::new(&objects, own.sweep, state.generation ^ name.cut_ms.cast_unsigned());
-    let mut writer = Writer::new(&objects, output, name, &head.partitions, Some(&image));
+    let mut writer = Writer::new(&objects, output, Lineage::up_to(name, &image), name, &head.partitions, Some(&image));
     pointers.extend(writer.tiered(&tiered).await?);
     pointers.extend(writer.downloaded(&others).await?);
     drop(writer);
@@ -82,37 +86,39 @@ pub(super) async fn with_pointers(
     let pointers = pointers.into_iter().filter(|(_, pointer)| pointer.end.offset > Offset(0));
     let records =
         pointers.map(|((topic_id, partition), it)| BucketPointerRecord { topic_id, partition, pointer: Some(it) });
-    for record in records.map(Into::into).chain([own.into()]) {
+    for record in records.map(Into::into).chain([own.into(), backups.into()]) {
         image.apply(&record).map_err(|error| objects.damaged_head(name, error))?;
     }
     Ok(image)
 }
 
-/// The pointers of one topic's partitions in a backup, for a running cluster with this `state`. Open transactions are
-/// aborted, also in the copy of a link.
-pub(in crate::backup) async fn of_topic(
-    bucket: &Bucket,
-    cluster_id: &str,
-    name: HeadName,
-    state: BucketStateRecord,
-    partitions: &[Saved],
-    is_tiered: bool,
-) -> Pointers {
-    let objects = Objects::new(Access::Bucket(bucket), cluster_id);
-    let output = Output::new(&objects, state.sweep, crate::tiering::new_object_id(state.sweep).random);
-    let mut writer = Writer::new(&objects, output, name, partitions, None);
-    let partitions: Vec<_> = partitions.iter().collect();
-    if is_tiered { writer.tiered(&partitions).await } else { writer.downloaded(&partitions).await }
+/// One topic of a backup, for a running cluster.
+pub(in crate::backup) struct OfTopic<'a> {
+    pub(in crate::backup) name: HeadName,
+    /// The metadata of the backup.
+    pub(in crate::backup) image: &'a MetadataImage,
+    pub(in crate::backup) partitions: &'a [Saved],
+    pub(in crate::backup) is_tiered: bool,
+    /// The id of the topic that gets the records. New parts name it, so that no repair of another topic takes them.
+    pub(in crate::backup) owner: TopicId,
+}
+
+impl OfTopic<'_> {
+    /// The pointers of its partitions, with objects of the number `sweep`. Open transactions are aborted, also in the copy of
+    /// a link.
+    pub(in crate::backup) async fn pointers(&self, bucket: &Bucket, cluster_id: &str, sweep: u32) -> Pointers {
+        let objects = Objects::new(Access::Bucket(bucket), cluster_id);
+        let output = Output::new(&objects, sweep, crate::tiering::new_object_id(sweep).random).for_topic(self.owner);
+        let lineage = Lineage::up_to(self.name, self.image);
+        let mut writer = Writer::new(&objects, output, lineage, self.name, self.partitions, None);
+        let partitions: Vec<_> = self.partitions.iter().collect();
+        if self.is_tiered { writer.tiered(&partitions).await } else { writer.downloaded(&partitions).await }
+    }
 }
 
 /// The offsets between the pointer and the copies of a tiered partition, unless its topic keeps them out of the bucket.
 pub(in crate::backup) fn gap_of(image: &MetadataImage, saved: &Saved, cut_ms: i64) -> Option<Loss> {
-    let configs = image.topic_configs(&image.topic(saved.topic_id)?.name);
-    let is = |key: &str, value: &str| {
-        configs.and_then(|set| set.get(key)).is_some_and(|it| it.trim().eq_ignore_ascii_case(value))
-    };
-    let is_kept_out = is("remote.log.copy.disable", "true") || is("backup.enable", "false");
-    gap(saved, cut_ms).filter(|_| !is_kept_out)
+    gap(saved, cut_ms).filter(|_| image.topic(saved.topic_id).is_some_and(|it| !withholds_tail(image, &it.name)))
 }
 
 fn gap(saved: &Saved, cut_ms: i64) -> Option<Loss> {
@@ -157,11 +163,12 @@ impl<'a> Writer<'a> {
     fn new(
         objects: &'a Objects<'a>,
         output: Output<'a>,
+        lineage: Lineage,
         name: HeadName,
         partitions: &[Saved],
         image: Option<&'a MetadataImage>,
     ) -> Self {
-        let sources = Sources::new(objects, Lineage::UpTo(name), partitions.iter().map(Saved::key).collect());
+        let sources = Sources::new(objects, lineage, partitions.iter().map(Saved::key).collect());
         Self { objects, sources, output, name, image }
     }
 
@@ -282,11 +289,10 @@ impl<'a> Writer<'a> {
             log.manifest.entries.push(self.output.add(key, hole).await?.flagged());
         }
         let is_whole = sound_end == pieces.len() && log.end() == saved.pointer.map(|pointer| pointer.end.offset);
-        if is_end_lost && !is_whole {
-            // The markers of the transactions that these producers have open may be among the lost records.
-            log.manifest.producers = Bytes::new();
+        if is_end_lost && (!is_whole || log.manifest.producers.is_empty()) {
+            self.output.flush().await?;
+            log.manifest.producers = producers_at_end(self.objects, &pieces, self.first_own_epoch(key.0)).await?;
             if let Some(Piece::Sound(last)) = pieces.last() {
-                self.output.flush().await?;
                 log.epoch = log.epoch.max(unless_lost(self.objects.last_epoch(*last).await)?.unwrap_or(log.epoch));
             }
         }
@@ -310,8 +316,7 @@ impl<'a> Writer<'a> {
         let before = &log.manifest.producers;
         let before =
             if before.is_empty() { Vec::new() } else { decode_snapshot(before).map_err(|it| self.damaged(it))? };
-        let origin = self.image.and_then(|image| image.links().of_topic(log.manifest.topic_id));
-        let first_own_epoch = origin.map_or(LeaderEpoch::NONE, |origin| origin.first_own_epoch);
+        let first_own_epoch = self.first_own_epoch(log.manifest.topic_id);
         log.manifest.producers =
             producers_after(before, &batches, first_own_epoch, |_| true).map_err(|error| self.damaged(error))?;
         let aborted = tail::overlapping(&aborted, offsets.start, offsets.end);
@@ -376,6 +381,10 @@ impl<'a> Writer<'a> {
         for offsets in named(&topic, saved.partition, start, lost) {
             tracing::error!("RECORDS ARE MISSING FROM THE BACKUP: {}; see `weir health`", in_words(&offsets));
         }
+    }
+
+    fn first_own_epoch(&self, topic_id: TopicId) -> LeaderEpoch {
+        self.image.map_or(LeaderEpoch::NONE, |image| image.first_own_epoch(topic_id))
     }
 
     fn damaged(&self, reason: impl ToString) -> BucketError {

@@ -7,9 +7,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use weir_bucket::{Bucket, BucketError};
 use weir_controller::image::MetadataImage;
+use weir_controller::quorum::CLUSTER_METADATA_FOLDER;
 use weir_controller::record::BucketStateRecord;
 use weir_coordinator::clock::now_ms;
 use weir_storage::identity::{Owner, inspect};
+use weir_storage::manager::has_partitions;
 
 use super::pointers::with_pointers;
 use super::{RestoreError, runtime};
@@ -57,6 +59,14 @@ pub(crate) fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError
         let is_other = clusters.is_ok_and(|clusters| !clusters.iter().any(|it| it.id == id));
         if is_other || config.cluster_id.as_ref().is_some_and(|wanted| *wanted != id) {
             return Err(RestoreError::OtherDisks { url, id, dirs: config.data_dirs() }.into());
+        }
+        if config.metadata_log_dir.join(CLUSTER_METADATA_FOLDER).exists() {
+            tracing::info!(
+                "this node has metadata of the cluster already, and goes on with them. A new restore needs empty directories on \
+                 every node; `weir recover-quorum` instead keeps the records that the remaining nodes have"
+            );
+        } else if let Some(dir) = config.directories().into_iter().find(|dir| has_partitions(dir)) {
+            return Err(RestoreError::FormerRecords(dir).into());
         }
         return Ok(());
     }
@@ -162,6 +172,20 @@ impl Source {
         Ok(())
     }
 
+    /// Fails if `restore.at` chooses the very backup from which the newest one descends: the setting is left from that restore.
+    pub(super) async fn check_not_repeated(&self) -> Result<(), RestoreError> {
+        let chosen = self.candidates().await?.first().copied();
+        let Some((chosen, newest)) = chosen.zip(self.heads().await?.pop()).filter(|(one, other)| one != other) else {
+            return Ok(());
+        };
+        let restored_from = self.read(newest).await.ok().and_then(|head| head.image.bucket().backups().restored_from);
+        // Thinning may have taken the restored backup since.
+        if restored_from.is_some_and(|from| from.includes(chosen.into()) && Some(from.cut_ms) <= self.at_ms) {
+            return Err(RestoreError::RestoredBefore { cut: time(chosen.cut_ms), newest: time(newest.cut_ms) });
+        }
+        Ok(())
+    }
+
     /// The heads that a restore tries, the best first.
     async fn candidates(&self) -> Result<Vec<HeadName>, RestoreError> {
         let mut heads = self.heads().await?;
@@ -190,6 +214,13 @@ impl Source {
     /// The newest backup that is whole, up to `restore.at`.
     pub(super) async fn newest_backup(&self, state: BucketStateRecord) -> Result<Backup, RestoreError> {
         let mut failure = None;
+        let later = self.heads().await?.into_iter().filter(|head| self.at_ms.is_some_and(|at_ms| head.cut_ms > at_ms));
+        if let Some(newest_ms) = later.map(|head| head.cut_ms).max() {
+            tracing::warn!(
+                "restore.at passes over later backups, up to that of {}: their writes are lost once they expire",
+                time(newest_ms)
+            );
+        }
         for name in self.candidates().await? {
             match self.prepare(name, state).await {
                 Err(error) if is_damage(&error) => {

@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BackupId, TopicOrigin};
-use weir_insight::topic_restore::RestoreTopic;
+use weir_insight::topic_restore::{Offsets, RestoreTopic};
 use weir_protocol::ids::{Offset, PartitionIndex, TopicId};
 
 use super::error::{Obstacle, RestoreError};
+use crate::backup::coverage::withholds_tail;
 use crate::backup::head::{Head, Saved};
 
 type Starts = BTreeMap<PartitionIndex, Offset>;
@@ -25,6 +26,8 @@ pub(super) struct Held {
     pub(super) ancestors: Vec<TopicId>,
     /// The offsets whose records the backup has. An empty range lies at the end of its partition.
     pub(super) offsets: BTreeMap<PartitionIndex, Range<Offset>>,
+    /// The offsets at the ends of its partitions that the topic has kept out of the bucket.
+    pub(super) withheld: Vec<Offsets>,
     /// Whether every partition is known to have had no record yet.
     is_unwritten: bool,
 }
@@ -33,10 +36,14 @@ impl Held {
     pub(super) fn of(head: &Head, name: &str) -> Option<Self> {
         let topic = head.image.topic_by_name(name)?;
         let saved = head.partitions.iter().filter(|saved| saved.topic_id == topic.id);
-        let offsets: BTreeMap<_, _> = saved.map(|saved| (saved.partition, offsets_of(saved))).collect();
+        let offsets: BTreeMap<_, _> = saved.clone().map(|saved| (saved.partition, offsets_of(saved))).collect();
+        let withheld = saved
+            .filter(|_| head.image.is_tiered(name) && withholds_tail(&head.image, name))
+            .filter_map(withheld)
+            .collect();
         let is_unwritten = offsets.len() == topic.partition_count() && offsets.values().all(|it| it.end == Offset(0));
         let ancestors = head.image.bucket().origin(topic.id).map(|it| it.ancestors.clone()).unwrap_or_default();
-        Some(Self { topic_id: topic.id, ancestors, offsets, is_unwritten })
+        Some(Self { topic_id: topic.id, ancestors, offsets, withheld, is_unwritten })
     }
 
     pub(super) fn has_records(&self) -> bool {
@@ -71,6 +78,15 @@ fn offsets_of(saved: &Saved) -> Range<Offset> {
         Some(pointer) if pointer.end.offset >= saved.start => pointer.start.offset..saved.end,
         _ => saved.start..saved.end,
     }
+}
+
+fn withheld(saved: &Saved) -> Option<Offsets> {
+    let start = saved.pointer.map_or(Offset(0), |pointer| pointer.end.offset);
+    (saved.copies.is_empty() && start < saved.end).then(|| Offsets {
+        partition: saved.partition.get(),
+        start: start.get(),
+        end: saved.end.get(),
+    })
 }
 
 /// A topic of the running cluster.
@@ -203,7 +219,10 @@ impl<'a> Search<'a> {
         let Some(present) = &mut self.present else {
             return match self.uncopied {
                 // An older topic of this name is not the one that the user misses.
-                Some((topic_id, _)) if topic_id != held.topic_id => self.end().map(Some),
+                Some((topic_id, cut_ms)) if topic_id != held.topic_id && held.has_records() => {
+                    Err(RestoreError::OnlyEarlierTopic { cut_ms, earlier_ms: backup.cut_ms })
+                }
+                Some((topic_id, _)) if topic_id != held.topic_id => Ok(None),
                 _ if is_usable => Ok(Some(Verdict::Create(backup))),
                 _ => {
                     self.uncopied.get_or_insert((held.topic_id, backup.cut_ms));
@@ -246,7 +265,7 @@ impl<'a> Search<'a> {
         } else if !is_same {
             Err(self.name_in_use())
         } else if present.is_tiered {
-            Err(RestoreError::NothingGone)
+            Err(RestoreError::NothingGoneThen(backup.cut_ms))
         } else {
             Err(Obstacle::NotTiered.into())
         }
@@ -276,7 +295,13 @@ mod tests {
     fn held(id: u128, offsets: Range<i64>) -> Option<Held> {
         let is_unwritten = offsets.end == 0;
         let offsets = BTreeMap::from([(FIRST, Offset(offsets.start)..Offset(offsets.end))]);
-        Some(Held { topic_id: TopicId::from_u128(id), ancestors: Vec::new(), offsets, is_unwritten })
+        Some(Held {
+            topic_id: TopicId::from_u128(id),
+            ancestors: Vec::new(),
+            offsets,
+            withheld: Vec::new(),
+            is_unwritten,
+        })
     }
 
     fn present(id: u128, start: i64) -> Present {
@@ -327,7 +352,9 @@ mod tests {
     #[test]
     fn a_topic_without_a_copy_is_replaced_neither_by_its_empty_beginning_nor_by_an_older_one() {
         let backups = [held(1, 0..5), held(2, 0..0), held(2, 7..7)];
-        assert!(matches!(choose(None, None, None, &backups), Err(RestoreError::NoCopy(3_000))));
+        let named = choose(None, None, None, &backups);
+        assert!(matches!(named, Err(RestoreError::OnlyEarlierTopic { cut_ms: 3_000, earlier_ms: 1_000 })));
+        assert!(matches!(choose(None, None, None, &backups[1..]), Err(RestoreError::NoCopy(2_000))));
     }
 
     #[test]

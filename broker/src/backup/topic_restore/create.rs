@@ -29,6 +29,7 @@ use super::expiry::Planned;
 use super::objects::PARALLEL_MANIFESTS;
 use super::{Chosen, MAX_ATTEMPTS, Restorer, lost_in, restored};
 use crate::backup::head::Saved;
+use crate::backup::inherited;
 use crate::config::TopicConfig;
 use crate::config::in_metadata::layers;
 use crate::tiering::is_lost;
@@ -36,12 +37,17 @@ use crate::tiering::is_lost;
 impl Restorer {
     pub(super) async fn create(&self, asked: &RestoreTopic, chosen: &Chosen) -> Result<Restored, RestoreError> {
         let mut request = request(asked, chosen).ok_or(RestoreError::BackupGone(chosen.backup.cut_ms))?;
+        let former_defaults = self.former_defaults(chosen, &request.topic);
+        request
+            .topic
+            .configs
+            .extend(former_defaults.iter().map(|(name, value)| (Arc::from(&**name), Some(Arc::from(&**value)))));
         let configs = self.decide(request.clone().into()).await?.configs;
         let config = TopicConfig::new(layers(self.node.id(), &self.node.settings, &self.node.image()), &configs).log;
         request.validate_only = false;
         for _ in 0..MAX_ATTEMPTS {
             let state = self.node.image().bucket().state();
-            let mut logs = self.logs(chosen, state).await?;
+            let mut logs = self.logs(chosen, request.topic_id, state).await?;
             let expiring_offsets = self.check_retention(&config, &logs, false).await?;
             self.hand_over(&mut logs, request.topic_id, state.sweep).await?;
             let written = logs.iter().filter(|log| log.pointer.end.offset > Offset(0));
@@ -54,14 +60,23 @@ impl Restorer {
                 Err(_) if self.node.image().topic(request.topic_id).is_some() => {}
                 outcome => drop(outcome?),
             }
-            return Ok(Restored { expiring_offsets, ..outcome(chosen, &logs) });
+            return Ok(Restored { expiring_offsets, former_defaults, ..outcome(chosen, &logs) });
         }
         Err(RestoreError::Overtaken)
     }
 
+    /// The defaults that the topic had inherited at the backup, as far as today's would delete more of it.
+    fn former_defaults(&self, chosen: &Chosen, topic: &NewTopic) -> Vec<(String, String)> {
+        let former = chosen.head.notes.as_ref().map_or(&[][..], |notes| &notes.settings);
+        let image = self.node.image();
+        let shortened = inherited::shortened_for_topics(former, layers(self.node.id(), &self.node.settings, &image));
+        let inherited = shortened.into_iter().filter(|(name, _)| topic.configs.iter().all(|(own, _)| **own != **name));
+        inherited.map(|(name, value)| (name.to_owned(), value)).collect()
+    }
+
     fn metered(&self, request: RestoreTopicRequest) -> ControllerRequest {
         let request = Box::new(request.into());
-        let (user, limits) = (self.payer.user.clone(), self.payer.limits);
+        let (user, limits) = (self.payer.user.name.as_str().into(), self.payer.limits);
         MeteredRequest { user, client_id: "".into(), is_strict: true, request, allowance: None, limits }.into()
     }
 
@@ -76,15 +91,20 @@ impl Restorer {
     }
 
     /// The partitions under their former id. One whose manifest or tail is lost starts empty at its former end.
-    async fn logs(&self, chosen: &Chosen, state: BucketStateRecord) -> Result<Vec<Planned>, BucketError> {
+    async fn logs(
+        &self,
+        chosen: &Chosen,
+        owner: TopicId,
+        state: BucketStateRecord,
+    ) -> Result<Vec<Planned>, BucketError> {
         let saved: Vec<_> = chosen.saved().cloned().collect();
-        match self.plan(chosen, &saved, state).await {
+        match self.plan(chosen, &saved, owner, state).await {
             Err(error) if is_lost(&error) => {}
             outcome => return outcome,
         }
         let mut logs = Vec::new();
         for saved in &saved {
-            match self.plan(chosen, std::slice::from_ref(saved), state).await {
+            match self.plan(chosen, std::slice::from_ref(saved), owner, state).await {
                 Err(error) if is_lost(&error) => {
                     tracing::warn!(partition = %saved.partition, %error, "a partition is restored without its records");
                     logs.push(empty_log(saved));
@@ -99,9 +119,10 @@ impl Restorer {
         &self,
         chosen: &Chosen,
         saved: &[Saved],
+        owner: TopicId,
         state: BucketStateRecord,
     ) -> Result<Vec<Planned>, BucketError> {
-        let pointers = self.pointers(chosen, saved, state).await?;
+        let pointers = self.pointers(chosen, saved, owner, state).await?;
         let reads: Vec<_> = pointers.iter().map(|(key, pointer)| self.manifest(*key, *pointer)).collect();
         let manifests: Vec<_> = stream::iter(reads).buffered(PARALLEL_MANIFESTS).collect().await;
         let mut logs = Vec::new();
@@ -186,6 +207,8 @@ fn outcome(chosen: &Chosen, logs: &[Planned]) -> Restored {
         }
         outcome.missing.extend(lost_in(manifest, start..pointer.end.offset.get()));
     }
+    outcome.missing.extend(chosen.held.withheld.iter().copied());
+    outcome.missing.sort_unstable_by_key(|offsets| (offsets.partition, offsets.start));
     outcome.offsets.sort_unstable_by_key(|offsets| offsets.partition);
     let open = chosen.saved().filter_map(|saved| saved.copies.last()).map(|last| last.open().count() as u64);
     Restored { aborted_transactions: open.sum(), ..outcome }

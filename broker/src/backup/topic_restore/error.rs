@@ -37,10 +37,28 @@ pub(super) enum RestoreError {
         time(*.0)
     )]
     NoCopy(i64),
+    #[error(
+        "the last topic of this name had no copy in the backup of {}. An earlier topic of this name has one: add --at {}",
+        time(*cut_ms),
+        time(*earlier_ms)
+    )]
+    OnlyEarlierTopic { cut_ms: i64, earlier_ms: i64 },
+    #[error(
+        "not authorised: the ACLs in the backup of {} did not let this user read the topic; a user with Alter on the cluster can \
+         restore it",
+        time(*.0)
+    )]
+    NotReadThen(i64),
     #[error("another topic has the name {0}; choose a free name with --as NEW")]
     NameInUse(String),
     #[error("it exists, and the backups have no record before its start; --as NEW makes a second topic from a backup")]
     NothingGone,
+    #[error(
+        "it exists, and the backup of {} has no record before its start. An earlier one may: without --at, the command takes the \
+         newest that has any",
+        time(*.0)
+    )]
+    NothingGoneThen(i64),
     #[error("{0}. --as NEW restores the backup's records as a second topic")]
     NotInPlace(#[from] Obstacle),
     #[error("--config is for a new topic, and this one exists; change it with `weir topic alter`, or add --as NEW")]
@@ -101,6 +119,7 @@ impl From<RestoreError> for Refused {
             RestoreError::Internal(_) => ErrorCode::InvalidTopicException,
             RestoreError::FeatureLevel => ErrorCode::UnsupportedVersion,
             RestoreError::NotInBackups(_) | RestoreError::NotInBackup { .. } => ErrorCode::UnknownTopicOrPartition,
+            RestoreError::NotReadThen(_) => ErrorCode::TopicAuthorizationFailed,
             RestoreError::NameInUse(_) => ErrorCode::TopicAlreadyExists,
             RestoreError::Retention { .. } => ErrorCode::PolicyViolation,
             RestoreError::Overtaken => ErrorCode::RequestTimedOut,

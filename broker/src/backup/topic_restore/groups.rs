@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
 use weir_bucket::BucketError;
 use weir_bucket::layout::Folder;
+use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_coordinator::group::{CoordinatorRecord, OffsetCommitValue};
 use weir_coordinator::{CONSUMER_OFFSETS, LogRecord};
 use weir_insight::topic_restore::{Committed, GroupOffsets};
@@ -35,7 +36,7 @@ struct Replay {
     name: String,
     topic_id: TopicId,
     committed: Commits,
-    /// Those of open transactions, by producer id.
+    /// The commits of open transactions, by producer id.
     pending: BTreeMap<i64, Commits>,
 }
 
@@ -99,7 +100,8 @@ impl Replay {
         else {
             return;
         };
-        if key.topic.as_str() != self.name {
+        // A delivery goes by its own positions.
+        if key.topic.as_str() != self.name || key.group.starts_with(DELIVERY_GROUP_PREFIX) {
             return;
         }
         let place = (key.group.to_string(), key.partition);

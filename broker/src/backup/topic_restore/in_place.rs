@@ -26,7 +26,7 @@ use super::expiry::Planned;
 use super::objects::{PARALLEL_MANIFESTS, Split};
 use super::seam::{Loaded, seam};
 use super::{Chosen, MAX_ATTEMPTS, Restorer, lost_in, restored};
-use crate::backup::head::Saved;
+use crate::backup::head::{Copied, Saved};
 use crate::config::in_metadata::topic_config;
 use crate::partition::PartitionKey;
 use crate::tiering::new_object_id;
@@ -106,7 +106,7 @@ impl Restorer {
                 present.insert(saved.partition, pointer);
             }
         }
-        let pointers = self.pointers(chosen, &needed, state).await?;
+        let pointers = self.pointers(chosen, &needed, chosen.held.topic_id, state).await?;
         let made = pointers.into_iter().map(|(key, former)| self.prefix(key, former, present[&key.1], state.sweep));
         let made: Vec<_> = made.collect();
         let made: Vec<_> = stream::iter(made).buffered(PARALLEL_SEAMS).collect().await;
@@ -230,11 +230,21 @@ fn needed_before(saved: &Saved, start: Offset) -> Result<Saved, Obstacle> {
     {
         return Ok(Saved { pointer: Some(pointer), ..Saved::empty(saved.key(), pointer.end.offset) });
     }
-    if saved.copies.last().is_some_and(|last| last.open().any(|open| open.first_offset < start)) {
+    let stable = saved.copies.last().into_iter().flat_map(Copied::open).map(|open| open.first_offset).min();
+    if stable.is_some_and(|stable| stable < start) {
         return Err(Obstacle::OpenTransaction(saved.partition));
     }
+    // No part is written with records whose outcome the backup lacks, because a repair could find it.
+    saved.end = stable.unwrap_or(saved.end);
+    let all = saved.copies.iter().flat_map(|copy| &copy.transactions);
+    let aborted: Vec<_> = all.filter(|transaction| transaction.marker != Offset::NONE).copied().collect();
+    saved.copies.retain(|copy| copy.start < saved.end);
     for copy in &mut saved.copies {
-        copy.transactions.retain(|transaction| transaction.marker != Offset::NONE);
+        copy.end = copy.end.min(saved.end);
+        copy.transactions.clear();
+    }
+    if let Some(last) = saved.copies.last_mut() {
+        last.transactions = aborted;
     }
     Ok(saved)
 }

@@ -41,6 +41,9 @@ use weir_protocol::error_code::ErrorCode;
 use super::Backups;
 use super::head::Head;
 use crate::cluster::administration::Administration;
+use crate::net::User;
+use crate::security::access::Access;
+use crate::security::{Operation, Resource};
 use crate::tiering::{Standing, Tiering, is_lost};
 use choice::{Held, Present, Search, Verdict};
 use error::RestoreError;
@@ -54,9 +57,11 @@ const HINT_PATIENCE: Duration = Duration::from_secs(1);
 /// The most attempts at a restore whose pointers or sweep number have moved meanwhile.
 const MAX_ATTEMPTS: usize = 4;
 
-/// The user whose quotas pay for a new topic.
+/// The user who asks, and whose quotas pay for a new topic.
 pub(crate) struct Payer {
-    pub(crate) user: Arc<str>,
+    pub(crate) user: User,
+    /// Whether the user has Alter on the cluster, and so could grant itself any right.
+    pub(crate) is_operator: bool,
     pub(crate) limits: Option<ClusterLimits>,
 }
 
@@ -135,6 +140,9 @@ impl Restorer {
         }
 
         let chosen = self.chosen(backup, &asked.name).await?;
+        if !self.may_read(&image, &chosen, &asked.name) {
+            return Err(RestoreError::NotReadThen(backup.cut_ms));
+        }
         let outcome = match verdict {
             Verdict::Create(_) => self.create(asked, &chosen).await?,
             _ => self.in_place(asked, &chosen).await?,
@@ -144,6 +152,16 @@ impl Restorer {
         let has_expired = self.backups().await.is_ok_and(|kept| !kept.contains(&backup));
         let older = timeout(HINT_PATIENCE, self.older_backup(backups, &asked.name, &chosen)).await;
         Ok(Restored { damaged_ms, has_expired, older_backup_ms: older.ok().flatten(), ..outcome })
+    }
+
+    /// ACLs go by name, and the name may have been another owner's. So a topic that is gone needs Read in its backup too.
+    fn may_read(&self, image: &MetadataImage, chosen: &Chosen, name: &str) -> bool {
+        let then = || Some(Arc::new(chosen.head.image.clone()));
+        self.payer.is_operator
+            || image.topic_id(name) == Some(chosen.held.topic_id)
+            || Access::of_user(&self.node.security, &self.payer.user, |it| {
+                it.allows(then, Operation::Read, Resource::Topic(name))
+            })
     }
 
     fn check_cluster(&self, image: &MetadataImage) -> Result<(), RestoreError> {
@@ -183,7 +201,7 @@ impl Restorer {
             let Some(head) = self.head(backup).await? else { continue };
             topics.retain(|name| {
                 let held = Held::of(&head, name).filter(|held| image.topic_id(name) == Some(held.topic_id));
-                !is_internal(name) && held.is_some_and(|held| held.has_records())
+                !is_internal(name) && held.is_some_and(|held| held.has_records() && held.withheld.is_empty())
             });
             return Ok(Some(Coverage { backup_ms: backup.cut_ms, topics }));
         }
@@ -206,7 +224,7 @@ impl Restorer {
     }
 }
 
-/// Those of `offsets` that the entries of a manifest flag as lost, by counting no bytes. `weir health` names the others once
+/// The ranges within `offsets` that the entries of a manifest flag as lost, by counting no bytes. `weir health` names the others once
 /// the leader has checked its objects.
 fn lost_in(manifest: &Manifest, offsets: Range<i64>) -> impl Iterator<Item = Offsets> {
     let partition = manifest.partition.get();
@@ -224,6 +242,7 @@ fn restored(change: Change, backup: BackupId) -> Restored {
         missing: Vec::new(),
         aborted_transactions: 0,
         expiring_offsets: 0,
+        former_defaults: Vec::new(),
         damaged_ms: Vec::new(),
         older_backup_ms: None,
         has_expired: false,

@@ -6,12 +6,12 @@ use weir_bucket::layout::{Entry, Folder, Manifest, PartIndex, decode_page};
 use weir_controller::record::{BackupId, BucketPointer, BucketStateRecord};
 use weir_protocol::bucket::Extent;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::Offset;
+use weir_protocol::ids::{Offset, TopicId};
 
 use super::error::RestoreError;
 use super::{Chosen, Restorer};
 use crate::backup::head::{Head, HeadName, Saved};
-use crate::backup::restore::pointers::of_topic;
+use crate::backup::restore::pointers::OfTopic;
 use crate::partition::PartitionKey;
 use crate::tiering::{on_disk, pack_manifests};
 
@@ -42,15 +42,17 @@ impl Restorer {
         Ok(head.map_err(|error| error.in_object(path))?)
     }
 
-    /// The pointers that a cluster's restore would give to these partitions. It writes their tails as parts.
+    /// The pointers that a cluster's restore would give to these partitions. It writes their tails as parts of the topic `owner`.
     pub(super) async fn pointers(
         &self,
         chosen: &Chosen,
         partitions: &[Saved],
+        owner: TopicId,
         state: BucketStateRecord,
     ) -> Result<Vec<(PartitionKey, BucketPointer)>, BucketError> {
-        let (bucket, cluster_id) = (self.tiering.store.bucket(), self.node.controller.cluster_id());
-        of_topic(bucket, cluster_id, chosen.backup.into(), state, partitions, chosen.is_tiered()).await
+        let image = &chosen.head.image;
+        let topic = OfTopic { name: chosen.backup.into(), image, partitions, is_tiered: chosen.is_tiered(), owner };
+        topic.pointers(self.tiering.store.bucket(), self.node.controller.cluster_id(), state.sweep).await
     }
 
     pub(super) async fn get(&self, folder: Folder, at: Extent) -> Result<Bytes, BucketError> {

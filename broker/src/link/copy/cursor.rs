@@ -34,6 +34,9 @@ use crate::tiering::{Tiering, WholeLog};
 const FIRST_BACKOFF: Duration = Duration::from_millis(20);
 const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
+/// A hold that is younger than this counts for another partition's step back too.
+const SAME_STEP_BACK_MS: i64 = 60_000;
+
 /// One partition of a fetcher.
 pub(super) struct Cursor {
     pub(super) copy: Arc<Copy>,
@@ -146,28 +149,34 @@ impl Cursor {
         Ok(at)
     }
 
-    /// Holds this cluster's deletions if the source has gone back in time since the last append: its settings have too, so
-    /// its retention may delete what only this copy still has.
-    pub(super) async fn hold_after_step_back(&self, position: CopyPosition, node: &Administration) {
-        let has_stepped_back = match self.copy.known_source_epoch() {
-            Some(known) => self.source_epoch < known || is_restored_between(known, self.source_epoch),
-            // A restore that is older than the link has cost the copy nothing.
+    /// Holds this cluster's deletions if the source has gone back in time: its settings have too, so its retention may delete
+    /// what only this copy still has. The copy does not go on without the hold.
+    pub(super) async fn hold_after_step_back(&self, position: CopyPosition, node: &Administration) -> Result<(), Halt> {
+        let hold = node.image().last_deletion_hold();
+        let is_due = match self.copy.seen_source_epoch() {
+            Some(seen) => {
+                let is_held = hold.is_some_and(|it| now_ms() < it.until_ms.min(it.since_ms + SAME_STEP_BACK_MS));
+                (self.source_epoch < seen || is_restored_between(seen, self.source_epoch)) && !is_held
+            }
             None => {
+                // A restore that is older than the link has cost the copy nothing.
                 let when_linked = LeaderEpoch(self.first_own_epoch().get() - EPOCH_MARGIN);
-                self.source_epoch < position.epoch
-                    || is_restored_between(position.epoch.max(when_linked), self.source_epoch)
+                let has_stepped_back = self.source_epoch < position.epoch
+                    || is_restored_between(position.epoch.max(when_linked), self.source_epoch);
+                // An earlier leader may have begun a hold for it, and an operator may have ended that.
+                has_stepped_back && hold.map(|it| it.since_ms) < self.copy.partition.last_write_ms()
             }
         };
-        if !has_stepped_back || position.is_empty() {
-            return;
-        }
-        // An operator may have ended that hold.
-        let held_ms = node.image().last_deletion_hold().map(|hold| hold.since_ms);
-        if held_ms < self.copy.partition.last_write_ms()
+        // A controller of an earlier release knows no holds.
+        if is_due
+            && !position.is_empty()
             && let Err(code) = node.hold_deletions(StepBack::RestoredSource).await
+            && node.image().has_backup_history()
         {
-            tracing::debug!(%code, "deletions cannot be held after a step back of a link's source");
+            return Err(Halt::Here(format!("its deletions cannot be put on hold: {code}")));
         }
+        self.copy.note_seen(self.source_epoch);
+        Ok(())
     }
 
     /// Begins to fetch, if the copy at `position` continues the source's log. Both differ from the offset `at` on.
@@ -184,7 +193,9 @@ impl Cursor {
             if !self.copy.accepts(halt) && !self.passes_by_itself(halt, position) {
                 return Err(halt.clone());
             }
-            let keeps_older = position.start < at && at < position.end && !has_lost_all(position, source);
+            let is_compacted = matches!(halt, Halt::Diverged { is_compacted: true, .. });
+            let keeps_older =
+                position.start < at && at < position.end && !has_lost_all(position, source) && !is_compacted;
             if final_end > if keeps_older { at } else { source.start } {
                 return Err(Halt::Here("the restore of this cluster ends with its next backups".to_owned()));
             }
@@ -214,7 +225,8 @@ impl Cursor {
         if is_restored || at < end {
             let at = if is_restored { position.start } else { at };
             let is_in_bucket = is_final(if at == position.start { source.start } else { at });
-            return Some(Halt::Diverged { at, end, is_in_bucket, is_restored, starts: Some(starts) });
+            let is_compacted = position.start < at && self.copy.partition.has_compacted_from(at);
+            return Some(Halt::Diverged { at, end, is_in_bucket, is_restored, is_compacted, starts: Some(starts) });
         }
         if end < source.start {
             return Some(Halt::Overtaken { end, start: source.start, copy_start: Some(position.start) });
@@ -294,7 +306,9 @@ impl Cursor {
         if taken.bytes > 0 || *offset >= self.source_end {
             copy.note_copied(position.end, self.source_end);
         }
-        self.pending_start = Some(Offset(answer.log_start_offset)).filter(|start| *start > position.start);
+        let source_start = Some(Offset(answer.log_start_offset));
+        self.pending_start = source_start.filter(|start| *start > position.start);
+        copy.note_earlier_start(source_start.filter(|start| (Offset(0)..position.start).contains(start)));
         self.backoff = FIRST_BACKOFF;
         taken.halt.map_or(Ok(taken.bytes), Err)
     }

@@ -256,7 +256,10 @@ impl Fetcher {
         let different: AHashMap<_, _> = places.into_iter().zip(different).collect();
         for (place, position, source) in logs {
             let cursor = &mut self.cursors[place];
-            cursor.hold_after_step_back(position, &self.copier.links.parts.node).await;
+            if let Err(halt) = cursor.hold_after_step_back(position, &self.copier.links.parts.node).await {
+                cursor.halt(halt);
+                continue;
+            }
             let has_other_last_batch = different.get(&place).is_some_and(Option::is_some);
             let resumed = match cursor.first_difference(&mut comparison, (position, source), has_other_last_batch).await
             {

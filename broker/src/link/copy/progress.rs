@@ -39,6 +39,9 @@ pub(in crate::link) enum Halt {
         /// Whether the source has lost all of them in a restore.
         #[serde(default)]
         is_restored: bool,
+        /// Whether compaction here may have removed earlier records because of them. The copy must then start over.
+        #[serde(default)]
+        is_compacted: bool,
         /// `None` from a leader of an earlier release.
         #[serde(default)]
         starts: Option<Starts>,
@@ -75,6 +78,7 @@ impl Halt {
     /// The offset from which a resync drops the copy's records up to its end; `None` if no resync ends this halt.
     fn drops_from(&self) -> Option<Offset> {
         match *self {
+            Self::Diverged { is_compacted: true, is_in_bucket: false, starts: Some(starts), .. } => Some(starts.copy),
             Self::Diverged { at, is_in_bucket: false, .. } => Some(at),
             Self::Overtaken { copy_start, .. } => Some(copy_start.unwrap_or(Offset(0))),
             Self::Incomplete { starts, is_in_bucket: false, .. } => Some(starts.copy),
@@ -136,6 +140,10 @@ struct Progress {
     accepted_from: Option<Offset>,
     /// The source's leader epoch when it last had the copy's records.
     source_epoch: Option<LeaderEpoch>,
+    /// Its leader epoch in the last comparison, whatever that found.
+    seen_epoch: Option<LeaderEpoch>,
+    /// The source's log start if it is below the copy's, with the time since which it is.
+    earlier_start: Option<(Offset, Instant)>,
 }
 
 /// The part of a copy's state that its leader reports.
@@ -147,6 +155,8 @@ pub(in crate::link) struct Standing {
     pub(in crate::link) halt: Option<Halt>,
     /// Whether the log is known to be a part of the source's.
     pub(in crate::link) is_verified: bool,
+    /// The source's log start, if it has been below the copy's for a while, as after `weir topic restore` there.
+    pub(in crate::link) earlier_start: Option<Offset>,
 }
 
 impl Copy {
@@ -165,6 +175,10 @@ impl Copy {
             source_end: progress.source_end,
             halt: halt.map(|(halt, _)| halt.clone()),
             is_verified: progress.is_verified,
+            earlier_start: progress
+                .earlier_start
+                .filter(|(_, since)| since.elapsed() >= USUAL_WAIT)
+                .map(|(start, _)| start),
         }
     }
 
@@ -185,6 +199,15 @@ impl Copy {
     /// The source's leader epoch when this leader last found the copy's records there.
     pub(super) fn known_source_epoch(&self) -> Option<LeaderEpoch> {
         self.progress.lock().source_epoch
+    }
+
+    /// The source's leader epoch when this leader last looked for a step back in time there.
+    pub(super) fn seen_source_epoch(&self) -> Option<LeaderEpoch> {
+        self.progress.lock().seen_epoch
+    }
+
+    pub(super) fn note_seen(&self, source_epoch: LeaderEpoch) {
+        self.progress.lock().seen_epoch = Some(source_epoch);
     }
 
     pub(super) fn is_verified(&self) -> bool {
@@ -265,6 +288,13 @@ impl Copy {
         } else {
             progress.fall_behind();
         }
+    }
+
+    /// Notes the source's log start if it is below the copy's.
+    pub(super) fn note_earlier_start(&self, start: Option<Offset>) {
+        let mut progress = self.progress.lock();
+        let since = progress.earlier_start.map(|(_, since)| since);
+        progress.earlier_start = start.map(|start| (start, since.unwrap_or_else(Instant::now)));
     }
 
     /// Whether a gap in the source's records can have held no tombstone or marker, which are kept for `kept_ms`. An

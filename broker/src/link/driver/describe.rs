@@ -26,6 +26,7 @@ const MARKERS_WRITTEN: Duration = Duration::from_secs(2);
 
 pub(super) fn link(image: &MetadataImage, name: &str, link: &Link, view: &View) -> LinkDescription {
     let (mut topics, mut problems) = (Vec::new(), Vec::new());
+    let mut lacking = Vec::new();
     let mut own = Vec::from_iter(image.topics_of(link));
     own.sort_by(|one, other| one.0.name.cmp(&other.0.name));
     for (topic, origin) in own {
@@ -43,6 +44,7 @@ pub(super) fn link(image: &MetadataImage, name: &str, link: &Link, view: &View) 
         topics.push(summed(&topic.name, topic.partition_count(), usual, partitions));
         if origin.stage == LinkStage::Copying {
             problems.extend(problems_of(name, topic, view).into_iter().map(|(_, remark)| remark));
+            lacking.extend(older_records(topic, view));
         }
     }
     problems.extend(view.written_after_promotion.iter().map(|(topic, lacking)| {
@@ -59,7 +61,20 @@ pub(super) fn link(image: &MetadataImage, name: &str, link: &Link, view: &View) 
         );
         Remark::new(format!("topic {topic}"), reason, next)
     }));
-    summary(name, link, view, topics, problems)
+    let mut described = summary(name, link, view, topics, problems);
+    described.left_behind.extend(limited(lacking.into_iter()));
+    described
+}
+
+/// The remarks on records that the source has before the starts of a topic's copies.
+fn older_records(topic: &Topic, view: &View) -> impl Iterator<Item = Remark> {
+    topic.partitions().filter_map(|(index, _)| {
+        let name = &topic.name;
+        let lacking = view.pair(name, (topic.id, index)).back_at_source()?;
+        let reason = format!("it lacks offsets {} to {}, which the source has", lacking.start, lacking.end + -1);
+        let next = format!("`weir topic delete {name}` deletes all its records here, and has the link copy it anew");
+        Some(Remark::new(format!("partition {name}-{index}"), reason, next))
+    })
 }
 
 /// The description of a link that would create `topics`.
@@ -231,7 +246,7 @@ fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String
         Halt::Recreated => {
             ("the source has deleted the topic, and created another of its name".to_owned(), format!("{keep}; {again}"))
         }
-        Halt::Diverged { at, end, is_in_bucket, is_restored, .. } => {
+        Halt::Diverged { at, end, is_in_bucket, is_restored, is_compacted, .. } => {
             let offsets = format!("the records at offsets {at} to {}", *end + -1);
             let reason = if *is_restored {
                 format!("the source was restored from a backup, and lacks {offsets}: this copy may be the only one")
@@ -245,6 +260,11 @@ fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String
             let save = format!("{keep}{back}");
             let next = if *is_in_bucket {
                 format!("{save}; or save the records that you need: they are in the bucket, so only {again}")
+            } else if *is_compacted {
+                format!(
+                    "{save}; or save the records that you need, then {drops}, and copies the partition anew, because compaction \
+                     has removed earlier values of their keys"
+                )
             } else {
                 format!("{save}; or save the records that you need, then {drops}, and goes on")
             };
@@ -311,6 +331,11 @@ pub(super) fn trouble(link: &LinkDescription, view: &View) -> Option<Trouble> {
         LinkState::Copying if is_lasting => (
             Severity::Note,
             format!("is {lag} offsets behind its source"),
+            "A loss of the source would lose those records.",
+        ),
+        LinkState::Copying if view.copies.values().any(|copy| copy.standing.earlier_start.is_some()) => (
+            Severity::Note,
+            "lacks older records that its source has".to_owned(),
             "A loss of the source would lose those records.",
         ),
         LinkState::Copying | LinkState::Promoted => return None,

@@ -179,7 +179,7 @@ fn outcome(
         for index in 0..count {
             let end = ends.get(index).copied().unwrap_or(Offset(0));
             let pair = view.pair(&topic.name, (topic.id, PartitionIndex(index as i32)));
-            promotion.remarks.extend(pair.lacking_before_start().map(|lacking| {
+            promotion.remarks.extend(pair.lacking_before_start().or_else(|| pair.back_at_source()).map(|lacking| {
                 let reason =
                     format!("it lacks offsets {} to {}, which the source has", lacking.start, lacking.end + -1);
                 let next = "keep the topic at the source, and read them there";

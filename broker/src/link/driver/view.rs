@@ -133,6 +133,11 @@ impl Pair<'_> {
         Some(source.start..copy.start?.min(source.end)).filter(|lacking| !lacking.is_empty())
     }
 
+    /// The records that the source has got back before the start of a copy that goes on.
+    pub(super) fn back_at_source(&self) -> Option<Range<Offset>> {
+        Some(self.copy?.standing.earlier_start?..self.copy?.start?).filter(|lacking| !lacking.is_empty())
+    }
+
     /// Whether the copy has reached the source's first record, or the place of it.
     pub(super) fn has_begun(&self) -> bool {
         self.source.zip(self.end()).is_some_and(|(source, end)| end >= source.start)

@@ -41,7 +41,7 @@ pub(in crate::tiering) struct Reached {
 pub(in crate::tiering) struct Survey {
     /// The largest part or page that is reached, or may be. `None` if the object is known to be unreached.
     pub(super) witness: Option<Witness>,
-    /// Those that were looked up and found.
+    /// The parts that were looked up and found.
     pub(in crate::tiering) reached: Vec<Reached>,
     pub(super) live_bytes: u32,
     pub(super) dead_bytes: u32,

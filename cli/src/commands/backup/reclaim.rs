@@ -17,6 +17,9 @@ use crate::output::{self, Format};
 
 const DOING: &str = "reclaim the bucket";
 
+/// The most partitions that the question names.
+const MAX_NAMED_PARTITIONS: usize = 100;
+
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir backup reclaim --dry-run", "weir backup reclaim"])]
 pub(super) struct Arguments {
@@ -84,8 +87,10 @@ fn consequences(Reclaimed { cause, foreign_cut_ms, ahead, retention_ms }: &Recla
          `weir topic restore NAME --at {time} --as NEW` copies them into this cluster."
     );
     if !ahead.is_empty() {
-        text.push_str("\nThat backup may have later records of these partitions:");
-        text.extend(ahead.iter().map(|(partition, end)| format!("\n  {partition} up to offset {}", end - 1)));
+        text.push_str("\nThat backup may have later or other records of these partitions:");
+        let (named, more) = ahead.split_at(ahead.len().min(MAX_NAMED_PARTITIONS));
+        text.extend(named.iter().map(|(partition, end)| format!("\n  {partition} up to offset {}", end - 1)));
+        text.extend((!more.is_empty()).then(|| format!("\n  and {} more, which --dry-run -o json lists", more.len())));
     }
     text
 }

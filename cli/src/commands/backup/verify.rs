@@ -2,7 +2,6 @@
 
 use clap::Args;
 use serde_json::json;
-use weir_admin::log_position::LogPosition;
 use weir_admin::text::timestamp;
 use weir_client::Client;
 use weir_insight::lost::{Answer, Task};
@@ -11,6 +10,7 @@ use weir_protocol::messages::DescribeClusterRequest;
 
 use crate::admin::lost;
 use crate::error::CommandError;
+use crate::input::backup_time;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 
@@ -21,15 +21,8 @@ use crate::output::{self, Format};
 #[command(after_help = examples!["weir backup verify"])]
 pub(super) struct Arguments {
     /// Take the newest backup of this time or before: a time such as 2026-01-02T03:04:05Z, or an age such as 2h.
-    #[arg(long, value_name = "TIME", value_parser = time_ms)]
+    #[arg(long, value_name = "TIME", value_parser = backup_time::parse)]
     at: Option<i64>,
-}
-
-fn time_ms(text: &str) -> Result<i64, &'static str> {
-    match text.parse() {
-        Ok(LogPosition::At(time_ms)) => Ok(time_ms),
-        _ => Err("write a time such as 2026-01-02T03:04:05Z, or an age such as 2h"),
-    }
 }
 
 pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) -> Result<(), CommandError> {

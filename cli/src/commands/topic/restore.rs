@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use weir_admin::brokers::Unanswered;
-use weir_admin::log_position::LogPosition;
 use weir_admin::text::timestamp;
 use weir_admin::topics::restore::{self, GroupOutcome};
 use weir_client::{Admin, Isolation, OffsetSpec};
@@ -16,6 +15,7 @@ use weir_protocol::ids::{PartitionIndex, TopicPartition};
 use crate::admin::topic_lookup::until_usable;
 use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
+use crate::input::backup_time;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
 use crate::output::{self, Format, numbers};
@@ -37,7 +37,7 @@ pub(super) struct Arguments {
     name: String,
     /// Take the newest backup of this time or before: a time such as 2026-01-02T03:04:05Z, or an age such as 2h. By
     /// default it is the newest backup that has what is gone.
-    #[arg(long, value_name = "TIME", value_parser = time_ms)]
+    #[arg(long, value_name = "TIME", value_parser = backup_time::parse)]
     at: Option<i64>,
     /// Restore it as a new topic of this name.
     #[arg(long = "as", value_name = "NEW")]
@@ -45,13 +45,6 @@ pub(super) struct Arguments {
     /// A config that replaces the backup's in a new topic, such as retention.ms=30d; may be given many times.
     #[arg(long = "config", short = 'c', value_name = "NAME=VALUE", add = candidates::topic_settings("="))]
     configs: Vec<NameValue>,
-}
-
-fn time_ms(text: &str) -> Result<i64, &'static str> {
-    match text.parse() {
-        Ok(LogPosition::At(time_ms)) => Ok(time_ms),
-        _ => Err("write a time such as 2026-01-02T03:04:05Z, or an age such as 2h"),
-    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -187,6 +180,9 @@ fn notes(restored: &Restored) -> Vec<String> {
     if restored.expiring_offsets > 0 {
         let count = restored.expiring_offsets;
         notes.push(format!("the oldest {count} offsets are beyond the topic's retention by now, and will be deleted"));
+    }
+    for (name, value) in &restored.former_defaults {
+        notes.push(format!("the topic has {name}={value}, which was the brokers' default at that backup"));
     }
     if let Some(older_ms) = restored.older_backup_ms {
         notes.push(format!("an older backup has other records under this name: --at {}", timestamp::format(older_ms)));

@@ -1,12 +1,12 @@
 //! `weir topic skip-lost`: repairs what can be repaired of a topic's records in the bucket, and gives up only the rest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use serde::Serialize;
-use weir_client::Admin;
+use weir_client::{Admin, PartitionMetadata};
 use weir_insight::lost::{Offsets, Task};
-use weir_protocol::ids::BrokerId;
+use weir_protocol::ids::{BrokerId, PartitionIndex};
 
 use crate::admin::{lost, topic_lookup};
 use crate::connection::candidates;
@@ -52,17 +52,22 @@ impl Failure for Unfinished {
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let topic = &arguments.name;
     let partitions = topic_lookup::find(admin, topic).await?.partitions;
-    let mut lost_at: BTreeMap<BrokerId, Vec<Offsets>> =
-        partitions.values().filter_map(|partition| Some((partition.leader?, Vec::new()))).collect();
+    let leaders: BTreeSet<_> = partitions.values().filter_map(|partition| partition.leader).collect();
     let mut unchecked: Vec<_> = partitions.keys().map(|index| index.get()).collect();
     let mut outcome = Outcome::default();
-    for (leader, offsets) in &mut lost_at {
-        let answer = lost::run(admin.client(), *leader, Task::Repair { topic: topic.clone() }).await?;
+    let mut lost_at = BTreeMap::new();
+    for leader in leaders {
+        let repair = async || lost::run(admin.client(), leader, Task::Repair { topic: topic.clone() }).await;
+        let mut answer = repair().await?;
+        outcome.recovered.append(&mut answer.recovered);
+        let supplied = ask_followers(admin, topic, &partitions, &answer.lost).await?;
+        if !supplied.is_empty() {
+            answer = repair().await?;
+            outcome.recovered.extend(supplied);
+        }
         unchecked.retain(|index| !answer.partitions.contains(index));
-        outcome.recovered.extend(answer.recovered);
-        *offsets = answer.lost;
+        lost_at.extend((!answer.lost.is_empty()).then_some((leader, answer.lost)));
     }
-    lost_at.retain(|_, offsets| !offsets.is_empty());
     let mut named: Vec<_> = lost_at.values().flatten().cloned().collect();
     named.sort_unstable();
     if !named.is_empty() {
@@ -92,4 +97,28 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     }
     let changed = (!lost.is_empty()).then_some(Unfinished::Changed);
     CommandError::all(unchecked.into_iter().map(Unfinished::Unchecked).chain(changed).map(Into::into).collect())
+}
+
+/// Has the followers upload what they have of the `lost` offsets, and returns that. Names those that cannot be asked.
+async fn ask_followers(
+    admin: &Admin,
+    topic: &str,
+    partitions: &BTreeMap<PartitionIndex, PartitionMetadata>,
+    lost: &[Offsets],
+) -> Result<Vec<Offsets>, CommandError> {
+    let mut in_sync = BTreeSet::<BrokerId>::new();
+    for (index, partition) in partitions.iter().filter(|(index, _)| lost.iter().any(|it| it.partition == index.get())) {
+        in_sync.extend(partition.isr.iter().filter(|id| Some(**id) != partition.leader));
+        for away in partition.replicas.iter().filter(|id| !partition.isr.contains(id)) {
+            output::remark(&format!(
+                "Broker {away} is not in sync with {topic}-{index}, so its disk was not searched. It may have these records."
+            ));
+        }
+    }
+    let mut supplied = Vec::new();
+    for follower in in_sync {
+        let task = Task::Supply { topic: topic.to_owned(), offsets: lost.to_vec() };
+        supplied.extend(lost::run(admin.client(), follower, task).await?.recovered);
+    }
+    Ok(supplied)
 }

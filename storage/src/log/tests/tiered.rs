@@ -25,10 +25,14 @@ fn uploaded_to(end: i64) -> Uploaded {
     Uploaded { end: Offset(end), end_epoch: EPOCH, newest_ms: i64::MIN }
 }
 
-/// The log start after retention.
+/// The log start after retention, and after the trim that a leader then asks for.
 fn start_after(log: &Log, uploaded: &Uploaded, now_ms: i64) -> i64 {
     log.delete_expired_segments(now_ms).unwrap();
     log.delete_tiered_segments(uploaded, now_ms).unwrap();
+    if let Some(end) = log.expired_end(uploaded.newest_ms, now_ms).unwrap() {
+        log.advance_log_start_offset(end).unwrap();
+        assert!(log.delete_tiered_segments(uploaded, now_ms).unwrap() > 0);
+    }
     log.log_start_offset().get()
 }
 
@@ -202,6 +206,16 @@ fn expired_records_leave_the_disk_without_an_upload_but_not_before_earlier_ones_
     let log = with_segments(tiered(0, 1_000), &[NOW - 5_000, NOW - 5_000, NOW]);
     assert_eq!(start_after(&log, &Uploaded { newest_ms: NOW - 1_000, ..uploaded_to(2) }, NOW), 2);
     assert_eq!(start_after(&log, &Uploaded { newest_ms: NOW - 1_001, ..uploaded_to(2) }, NOW), 4);
+}
+
+#[test]
+fn records_that_are_not_uploaded_stay_until_the_log_start_has_passed_them() {
+    let retention_bytes = 2 * batch_of(2, 1).len() as i64;
+    for config in [tiered(0, 1_000), LogConfig { retention_bytes, ..tiered(0, -1) }] {
+        let log = with_segments(config, &[NOW - 5_000, NOW - 5_000, NOW, NOW]);
+        assert_eq!(log.delete_tiered_segments(&Uploaded::NOTHING, NOW).unwrap(), 0);
+        assert_eq!(log.expired_end(i64::MIN, NOW).unwrap(), Some(Offset(4)));
+    }
 }
 
 #[test]

@@ -17,7 +17,7 @@ use weir_client::host::{
     Caller, DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DeliveryHost, DeliveryService, DeliverySettings, Hold, Owner,
 };
 use weir_client::http::Proxies;
-use weir_protocol::ids::BrokerId;
+use weir_protocol::ids::{BrokerId, TopicId};
 
 use super::ServiceHost;
 use super::visitor::{Validity, Visitor};
@@ -89,6 +89,10 @@ impl DeliveryHost for DeliveryNode {
 
     fn restores(&self) -> u64 {
         self.host.node.image().bucket().restores().into()
+    }
+
+    fn is_restored_from(&self, topic: TopicId, former: TopicId) -> bool {
+        self.host.node.image().bucket().origin(topic).is_some_and(|origin| origin.ancestors.contains(&former))
     }
 
     fn default_folder(&self) -> Option<PathBuf> {
