@@ -275,3 +275,45 @@ def test_verify_misses_the_newest_backup(site):
     site.bucket.objects("backups/heads")[-1].unlink()
     status, said = cluster.attempt("backup", "verify")
     assert status == 1 and f"{newest}, is missing" in said
+
+
+def test_trimmed_and_compacted_records_leave_the_copies_of_quiet_topics(site):
+    cluster = site.start(settings={RETENTION: 0, "bucket.upload.interval.ms": 300})
+    cluster.write(cluster.create("trimmed", {"backup.enable": "true"}), [b"secret"])
+    cluster.create("table", {**COMPACTED, "segment.ms": 100, "min.cleanable.dirty.ratio": 0.01})
+    cluster.write("table", [b"secret"], key=b"person")
+    for topic in ("trimmed", "table"):
+        for number, value in enumerate(values("other", 3, size=10_000)):
+            cluster.write(topic, [value], key=b"%d" % number)
+    site.bucket.until_backups()
+    cluster.weir("topic", "trim", "trimmed", "--before", 1, "--yes")
+    cluster.write("table", [None], key=b"person")
+    eventually(lambda: cluster.write("table", [b"roll"], key=b"roll") and b"secret" not in cluster.read("table"))
+    eventually(lambda: not site.bucket.holds(b"secret", "backups/copies"))
+
+
+def test_the_last_backup_before_a_trim_is_marked_although_the_leader_is_killed(site):
+    cluster = site.start(settings=SLOW)
+    cluster.write(cluster.create("ledger", TIERED), values("record", 10))
+    cluster.stop()
+    cluster.start().weir("topic", "trim", "ledger", "--before", 5, "--yes")
+    cluster.kill()
+    cluster.start().weir("backup", "create")
+    assert "trim" in [backup["kept_for"] for backup in cluster.json("backup", "list")["backups"]]
+
+
+def test_a_key_stays_deleted_in_the_backups_when_compaction_is_switched_off(site):
+    cluster = site.start(settings=SLOW)
+    settings = {"segment.ms": 100, "min.cleanable.dirty.ratio": 0.01, "min.compaction.lag.ms": 3_600_000, "backup.enable": "true"}
+    cluster.write(cluster.create("table", {**COMPACTED, **settings}), [bytes(50_000)], key=b"large")
+    for value in (b"secret", None):
+        cluster.write("table", [value], key=b"person")
+        cluster.weir("backup", "create")
+    cluster.weir("topic", "alter", "table", "--set", "min.compaction.lag.ms=0", "--set", "delete.retention.ms=0")
+    eventually(lambda: cluster.write("table", [b"roll"], key=b"roll") and not {b"secret", None} & {*cluster.read("table")})
+    cluster.weir("topic", "alter", "table", "--set", "cleanup.policy=delete")
+    cluster.write("table", [bytes(1_000)], key=b"later")
+    cluster.weir("backup", "create")
+    cluster.weir("topic", "restore", "table", "--at", "0s", "--as", "check")
+    latest = {message.key(): message.value() for message in cluster.scan("check")[0]}
+    assert latest.get(b"person") is None

@@ -239,6 +239,10 @@ def lose_all(bucket, folder):
         path.unlink()
 
 
+def sweep_numbers(bucket):
+    return [int(path.name.split("-")[0]) for path in bucket.objects("data")]
+
+
 def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
     cluster = site.start(nodes=3)
     cluster.create("orders", {**TIERED, "local.retention.ms": 3_600_000})
@@ -246,7 +250,7 @@ def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
     [follower] = cluster.partitions("orders")[0]["replicas"][:1]
     for replicas in ((follower,), (follower % 3 + 1, follower)):
         cluster.weir("partition", "move", f"orders-0={','.join(map(str, replicas))}")
-        eventually(lambda replicas=replicas: sorted(cluster.partitions("orders")[0]["in_sync"]) == sorted(replicas))
+        eventually(lambda replicas=replicas: sorted(cluster.partitions("orders")[0]["isr"]) == sorted(replicas))
     eventually(lambda: cluster.attempt("partition", "elect", "orders-0") and cluster.partitions("orders")[0]["leader"] != follower)
     site.bucket.until_backups()
     lose(site.bucket, b"first-0")
@@ -306,7 +310,9 @@ def test_a_rebuilt_manifest_has_no_abort_that_a_restore_has_written(site):
     producer.commit_transaction(60)
     eventually(lambda: site.bucket.holds(b"paid-2"))
     written = [b"paid-1", b"paid-2", *upload(cluster, "orders", "later")]
-    site.bucket.until_backups(12)
+    cluster.create("witness", TIERED)
+    settled = max(sweep_numbers(site.bucket)) + 2
+    eventually(lambda: upload(cluster, "witness", "tick", off_disk=False) and max(sweep_numbers(site.bucket)) >= settled)
     cluster.weir("topic", "restore", "orders", "--at", at, "--as", "copy")
     site.start("--restore", "--take-over", "--restore-at", at).kill()
     cluster.weir("backup", "reclaim", "--yes")

@@ -1,5 +1,8 @@
 """The bucket is asked before it is changed: clones, snapshots, takeovers, and buckets that are not shared."""
 
+import shutil
+
+import pytest
 from harness import eventually
 from rig import TIERED, values
 
@@ -152,3 +155,78 @@ def test_an_empty_bucket_gets_no_backup_of_a_cluster_that_has_some_until_it_is_r
     cluster.start().weir("backup", "reclaim", "--yes")
     cluster.weir("backup", "create")
     assert empty.objects("backups/heads") and cluster.until_health(True)
+
+
+def table_files(folder):
+    return {path: path.stat().st_mtime_ns for path in folder.rglob("*") if path.is_file()}
+
+
+@pytest.mark.parametrize("has_bucket", [True, False])
+def test_a_clone_and_a_drill_leave_the_table_of_the_original_alone(site, has_bucket):
+    folder = site.bucket.path / "tables" if has_bucket else site.folder / "lake"
+    settings = {} if has_bucket else {"bucket.url": None, "delivery.directories": folder}
+    live = site.start(settings=settings)
+    live.write(live.create("orders", TIERED if has_bucket else None), [b'{"id": 1}'])
+    place = [] if has_bucket else ["--to", folder / "orders"]
+    live.weir("delivery", "create", "orders", "--table", "--interval", "1s", "--keep-snapshots", "1s", *place)
+    eventually(lambda: list(folder.rglob("*.parquet")))
+    live.stop()
+    snapshot = live.nodes[1].snapshot()
+    live.start().weir("delivery", "pause", "orders")
+    if has_bucket:
+        site.bucket.until_backups()
+    before = table_files(folder)
+
+    clone = site.cluster(settings=settings)
+    clone.nodes[1].put_back(snapshot)
+    clone.start().write("orders", [b'{"id": 2}'])
+    clone.until_health(False, "another cluster with this id may deliver" if has_bucket else "from a copy of its disk, and")
+    if has_bucket:
+        drill = site.start("--restore", "--read-only")
+        assert drill.until_health(True)
+        for cluster, words in ((clone, "another cluster"), (drill, "read-only restore")):
+            for command in (["resume", "orders"], ["delete", "orders", "--purge", "--yes"]):
+                status, said = cluster.attempt("delivery", *command)
+                assert status == 1 and words in said
+        site.bucket.until_backups(6)
+    assert table_files(folder) == before
+    if not has_bucket:
+        live.kill()
+        clone.weir("delivery", "resume", "orders")
+        eventually(lambda: table_files(folder) != before)
+
+
+def test_a_broker_that_is_ahead_of_a_recovered_quorum_says_so_and_keeps_its_records(site):
+    cluster = site.cluster(nodes=4, settings={"bucket.url": None}).dedicate_controllers().start()
+    written = cluster.write(cluster.create("ledger"), values("record", 10))
+    survivor, broker = cluster.nodes[1], cluster.nodes[4]
+    survivor.stop()
+    for number in range(20):
+        cluster.create(f"later-{number}")
+    for node in (cluster.nodes[2], cluster.nodes[3]):
+        node.kill()
+        node.wipe()
+    options = [f"-o{key}={value}" for key, value in (survivor.settings | {"log.dirs": survivor.data}).items()]
+    cluster.weir("recover-quorum", *options, "--lost", "2,3")
+    survivor.start()
+    eventually(lambda: "that the active controller lacks" in broker.said())
+    broker.kill()
+    shutil.rmtree(broker.data / "__cluster_metadata-0")
+    assert cluster.start().read("ledger") == written
+
+
+def test_health_names_a_forgotten_bucket(site):
+    cluster = site.start(settings={"bucket.backup.all.topics": "true"})
+    cluster.weir("backup", "create")
+    for is_well, more in ((False, {}), (True, {"bucket.backup.all.topics": None})):
+        cluster.stop()
+        cluster.configure({"bucket.url": None, **more})
+        cluster.start().until_health(is_well, "has no bucket.url")
+
+
+def test_a_restore_flag_that_is_left_stops_no_start_without_the_bucket(site):
+    site.start().stop()
+    cluster = site.start("--restore")
+    cluster.stop()
+    cluster.configure({"bucket.url": site.new_bucket()})
+    cluster.start("--restore").until_health(False, "the bucket lacks the objects of this cluster")

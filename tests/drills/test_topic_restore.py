@@ -290,7 +290,7 @@ def test_a_restored_topic_keeps_the_defaults_that_it_had_inherited(site):
     cluster.weir("config", "set", "brokers", "log.cleanup.policy=compact", "log.retention.ms=3600000")
     notes = " ".join(restore(cluster, "events", "-c", "retention.ms=2h")["notes"])
     assert "cleanup.policy=delete" in notes and "retention.ms" not in notes
-    assert "cleanup.policy=delete" in cluster.weir("topic", "describe", "events").replace(" ", "")
+    assert "cleanup.policy delete topic" in cluster.attempt("topic", "describe", "events")[1]
 
 
 def test_a_delivery_of_a_restored_topic_repeats_no_record(site):

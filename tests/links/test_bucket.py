@@ -238,8 +238,9 @@ def test_every_replica_of_a_restored_copy_gets_its_records_again_before_it_is_pr
         eventually(lambda stored=stored: stored() == wire.log(weir, topic).batches)
 
 
-def test_a_source_that_uses_a_leader_epoch_again_after_a_disk_snapshot_is_found(new_cluster, here, tmp_path):
-    source = new_cluster()
+@pytest.mark.parametrize("has_followers", [False, True])
+def test_a_source_that_uses_a_leader_epoch_again_after_a_disk_snapshot_is_found(new_cluster, here, tmp_path, has_followers):
+    source, here = new_cluster(), new_cluster(nodes=3) if has_followers else here
     topic, node = source.topic(), source.nodes[1]
     values = write(source, topic) + write(source, topic)
     node.stop()
@@ -257,9 +258,11 @@ def test_a_source_that_uses_a_leader_epoch_again_after_a_disk_snapshot_is_found(
     for _ in range(4):
         values += write(source, topic)
     link.command("resume")
-    link.problem(topic, "drops offsets 6 to 14")
+    link.problem(topic, "offsets 6 to 14", "hides them from followers" if has_followers else "drops offsets 6 to 14")
     assert wire.log(here, topic) == before
-    link.resync()
+    assert len(link.resync()) == (not has_followers)
+    if has_followers:
+        here.weir("topic", "delete", topic, "--yes")
     link.has_copied(topic)
     assert read(here, topic) == values
 

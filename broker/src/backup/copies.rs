@@ -11,6 +11,7 @@ use ahash::AHashMap;
 use bytes::Bytes;
 use weir_bucket::layout::{CHUNK_BYTES, Folder};
 use weir_controller::record::BucketPointer;
+use weir_coordinator::clock::now_ms;
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use weir_protocol::records::{EndTransactionMarker, RecordIter, batches};
@@ -51,6 +52,8 @@ pub(super) struct Copier {
     cut_ms: i64,
     /// Whether this broker has a master key.
     encrypts: bool,
+    /// Copies with records that their log has dropped are made anew once in this time.
+    erasure_ms: i64,
     earlier: AHashMap<PartitionKey, Vec<Copied>>,
     /// The partitions that wait, with their copies once their turn has begun.
     jobs: VecDeque<(Noted, Option<Vec<Copied>>)>,
@@ -90,12 +93,13 @@ impl Copier {
         number: u32,
         cut_ms: i64,
         encrypts: bool,
+        erasure_ms: i64,
         mut earlier: AHashMap<PartitionKey, Vec<Copied>>,
     ) -> Self {
         // The plain copies of an idle log would stay in the bucket for good.
         earlier.retain(|_, copies| !encrypts || copies.iter().all(|copy| copy.is_encrypted));
         let (jobs, saved) = (VecDeque::new(), Vec::new());
-        Self { number, cut_ms, encrypts, earlier, jobs, saved, written_bytes: 0, failure: None }
+        Self { number, cut_ms, encrypts, erasure_ms, earlier, jobs, saved, written_bytes: 0, failure: None }
     }
 
     /// Copies partitions into objects of their own.
@@ -151,6 +155,9 @@ impl Copier {
         if last.is_some_and(|it| it.last_crc.is_some() && noted.partition.batch_crc(it.end + -1) != it.last_crc) {
             return Vec::new();
         }
+        if self.is_erasure_due(noted, &earlier) {
+            return Vec::new();
+        }
         let present = Present {
             start: noted.start,
             end: noted.end.offset,
@@ -159,6 +166,20 @@ impl Copier {
             bytes_from: &|offset| log.bytes_from(offset).unwrap_or(0),
         };
         present.reusable(earlier)
+    }
+
+    /// Whether the copies hold records that were trimmed or compacted away, and their partition's turn has come since the last
+    /// backup. The turns are spread over the period.
+    fn is_erasure_due(&self, noted: &Noted, copies: &[Copied]) -> bool {
+        let (Some(first), Some(last)) = (copies.first(), copies.last()) else { return false };
+        let (topic_id, index) = noted.end.key;
+        let phase_ms = fastrand::Rng::with_seed(topic_id.as_u64_pair().1 ^ index.get() as u64).i64(0..self.erasure_ms);
+        let turn = |time_ms: i64| time_ms.saturating_sub(phase_ms).div_euclid(self.erasure_ms);
+        let bytes_from = |offset| noted.log.bytes_from(offset).unwrap_or(0);
+        let copied_bytes: u64 = copies.iter().map(|copy| u64::from(copy.at.length)).sum();
+        turn(last.level_ms) != turn(self.cut_ms)
+            && (first.start < noted.start
+                || copied_bytes != bytes_from(noted.start).saturating_sub(bytes_from(last.end)))
     }
 
     /// The log has every tombstone and marker that a reader needs who was level with it at this time or later. Half of
@@ -178,7 +199,9 @@ impl Copier {
         let export = if start < end { log.export(start, end, CHUNK_BYTES).map_err(|it| it.to_string())? } else { None };
         // After the read: only this leadership keeps the log from being truncated.
         noted.partition.check_leadership(noted.end.leader_epoch).map_err(|_| "its leader has changed")?;
-        let may_lack = level_ms < self.keeps_since_ms(noted);
+        // Compaction may have dropped tombstones sooner under other settings. A copy that begins now needs none of those.
+        let settings_since_ms = now_ms().saturating_sub(log.cleaning_settings_age().as_millis() as i64);
+        let may_lack = level_ms < self.keeps_since_ms(noted).max(settings_since_ms.min(self.cut_ms));
         let Some(export) = export else {
             if start < end && may_lack {
                 copies.clear();
@@ -263,10 +286,12 @@ impl Present<'_> {
         if first.start > self.start || !is_same_log || is_wasteful() {
             return Vec::new();
         }
-        // The new copy takes in the last ones that are no larger, so a log that grows slowly has few.
+        // The new copy takes in the last ones that are no larger, so a log that grows slowly has few. They are read from the log
+        // again, which must still have all their records.
         let mut new_bytes = if last.end < self.end { (self.bytes_from)(last.end) } else { 0 };
         while let Some((last, before)) = copies.split_last()
             && u64::from(last.at.length) <= new_bytes.min(u64::from(CHUNK_BYTES).saturating_sub(new_bytes))
+            && (self.bytes_from)(last.start).checked_sub((self.bytes_from)(last.end)) == Some(last.at.length.into())
             && before.last().is_none_or(|before| before.level_ms >= self.keeps_since_ms)
         {
             new_bytes += u64::from(last.at.length);
@@ -362,6 +387,8 @@ mod tests {
         assert_eq!(reused(&copies, 0, 54, 100), [50]);
         assert_eq!(reused(&copies, 0, 54, 101), [50, 52]);
         assert_eq!(reused(&copies, 0, 53, 100), [50, 52, 53], "nothing is new");
+        let compacted_since = [copy(0, 50, 50_000, 100), copy(50, 51, 1_500, 200)];
+        assert_eq!(reused(&compacted_since, 0, 54, 100), [50, 51]);
     }
 
     #[test]
@@ -380,7 +407,7 @@ mod tests {
             let (offset, leader_epoch) = (Offset(cut), LeaderEpoch(0));
             let end = End { key: partition.key(), leader_epoch, offset, kind: Kind::Whole, trimmed_to: None };
             let (log, partition) = (log.clone(), partition.clone());
-            let mut copier = Copier::new(1, 0, false, AHashMap::new());
+            let mut copier = Copier::new(1, 0, false, 1, AHashMap::new());
             copier
                 .jobs
                 .push_back((Noted { end, stable: offset, start: Offset(0), pointer: None, log, partition }, None));

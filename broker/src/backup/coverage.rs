@@ -61,7 +61,11 @@ impl<'a> Coverage<'a> {
     pub(super) fn topics_without_copy(self, node: &Administration) -> Vec<String> {
         let lacks_copy = |topic: &str| match self.kind_at(node, topic) {
             Kind::Tiered => !self.copies_tail(topic),
-            Kind::Whole => false,
+            // A leader of an earlier release copies only compacted logs.
+            Kind::Whole => {
+                !self.image.has_backup_history()
+                    && !topic_config(node.id(), &node.settings, self.image, topic).log.cleanup.compact
+            }
             Kind::Unsaved => true,
         };
         let names = self.image.topics().map(|topic| &*topic.name).filter(|name| !is_internal(name) && lacks_copy(name));
@@ -94,5 +98,25 @@ pub(super) fn note(topics: &[String]) -> Option<Trouble> {
             .to_owned(),
         next: "to cover every topic that does not opt out, run `weir config set brokers bucket.backup.all.topics=true`"
             .to_owned(),
+    })
+}
+
+/// The trouble of a broker without a bucket, in a cluster that asks for backups or has made some.
+pub(crate) fn without_bucket(node: &Administration) -> Option<Trouble> {
+    let image = node.image();
+    // The settings of a link's copy are those of its source.
+    let mut own = image.topics().filter(|topic| image.topic_link(&topic.name).is_none());
+    let is_asked_for = Coverage::of(node, &image).all_topics
+        || own.any(|topic| flag(&image, &topic.name, "backup.enable") == Some(true));
+    let (severity, cause) = match (is_asked_for, image.bucket().state().generation) {
+        (true, _) => (Severity::Problem, "bucket.backup.all.topics or a topic's backup.enable asks for backups"),
+        (false, 0) => return None,
+        (false, _) => (Severity::Note, "the cluster has had a bucket"),
+    };
+    Some(Trouble {
+        severity,
+        what: format!("This broker has no bucket.url, although {cause}"),
+        effect: "The cluster makes no backup.".to_owned(),
+        next: "set bucket.url on every broker".to_owned(),
     })
 }

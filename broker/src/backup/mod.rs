@@ -80,6 +80,7 @@ use crate::tiering::{Standing, Tiering, is_lost};
 use coverage::Coverage;
 use head::{Head, HeadName};
 
+pub(crate) use coverage::without_bucket;
 pub(crate) use generation::is_taken_over;
 pub(crate) use restore::{Restore, choose_cluster, join_read_only};
 pub(crate) use steps::{Answer, Call, VERSION};

@@ -17,6 +17,10 @@ use crate::partition::{Isolation, Partition, Reader};
 use crate::tiering::decide::Draft;
 use crate::tiering::{Paused, on_disk};
 
+/// However short the backups' retention is, no log is copied anew for its dropped records more often than once in so many upload
+/// intervals.
+const MIN_ERASURE_INTERVALS: i64 = 10;
+
 /// A call, and the way back.
 pub(super) type Queued = (Call, oneshot::Sender<Answer>);
 
@@ -89,8 +93,9 @@ async fn take_step<'a>(backups: &'a Backups, slot: &mut Option<Attempt<'a>>, cal
             return Ok(Done::Released(Report { applied, shards, ends }));
         }
         (Step::Copy { number, cut_ms, earlier }, Some(Attempt { uploads, noted, .. })) => {
+            let erasure_ms = backups.retention_ms().max(MIN_ERASURE_INTERVALS * backups.interval.as_millis() as i64);
             let mut copier =
-                Copier::new(number, cut_ms, backups.tiering.store.encrypts(), AHashMap::from_iter(earlier));
+                Copier::new(number, cut_ms, backups.tiering.store.encrypts(), erasure_ms, AHashMap::from_iter(earlier));
             let (tails, others): (Vec<_>, Vec<_>) = noted.into_iter().partition(|it| it.end.kind == Kind::Tiered);
             // The next backup needs few of the tails, so they share no object with copies that last.
             copier = copier.copy(&backups.tiering.store, tails).await?;

@@ -215,7 +215,12 @@ fn files(inputs: &mut TaskInputs<'_>) -> Started {
 }
 
 fn bucket(inputs: &mut TaskInputs<'_>) -> Started {
-    let (Some(settings), broker) = (&inputs.config.bucket, inputs.broker) else { return Ok(None) };
+    let broker = inputs.broker;
+    let Some(settings) = &inputs.config.bucket else {
+        let node = Arc::downgrade(&broker.administration);
+        broker.administration.troubles.watch(move || crate::backup::without_bucket(&*node.upgrade()?));
+        return Ok(None);
+    };
     let thread = RuntimeThread::spawn("weir-bucket").map_err(StartError::Thread)?;
     let parts = TieringParts {
         node: broker.administration.clone(),

@@ -19,6 +19,19 @@ use crate::http::Proxies;
 /// The `client.id` under which a delivery acts for its owner, for quotas and the audit log.
 pub const DELIVERY_CLIENT_ID: &str = "weir-delivery";
 
+/// Whether a cluster is the only one of its id that writes outside of its disks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Identity {
+    /// Its bucket says so, or it has none.
+    Sole,
+    /// The broker has not found the cluster's backups in the bucket yet.
+    Unchecked,
+    /// The same after a step back in time, or the bucket has the backups of another cluster with this id.
+    Doubtful,
+    /// It is a read-only restore of another cluster.
+    ReadOnly,
+}
+
 /// A running broker. Each error is one line for the user, with the way out.
 pub trait DeliveryHost: Send + Sync + 'static {
     /// `node.id`.
@@ -35,6 +48,13 @@ pub trait DeliveryHost: Send + Sync + 'static {
 
     /// The number of times that the cluster was restored from a backup.
     fn restores(&self) -> u64;
+
+    /// The outcome of this broker's last look at the bucket.
+    fn identity(&self) -> Identity;
+
+    /// The time at which a cluster without a bucket has last started from a copy of a disk. Nothing tells it whether the original
+    /// still runs.
+    fn copied_at_ms(&self) -> Option<i64>;
 
     /// Whether `weir topic restore` has made `topic` from `former`, so that both have the same records up to some offsets.
     fn is_restored_from(&self, topic: TopicId, former: TopicId) -> bool;

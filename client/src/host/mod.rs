@@ -24,7 +24,7 @@ pub use caller::{Caller, Resource};
 pub use console::{ConsoleMode, ConsoleSetup, Proof, Resumed, Sessions, SignInError};
 pub use delivery::{
     DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DELIVERY_GROUP_PREFIX, DeliveryFigures, DeliveryHost, DeliveryService,
-    DeliverySettings, DeliveryState, Hold, Owner,
+    DeliverySettings, DeliveryState, Hold, Identity, Owner,
 };
 pub use web::{Entrance, Peer, Secured, Stream, WebListener};
 

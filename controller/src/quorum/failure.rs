@@ -41,6 +41,15 @@ pub enum ControllerFailure {
         /// Description of the unknown record or feature level.
         found: OfNewerBuild,
     },
+    /// The quorum has gone back in time, and this node has not.
+    #[error(
+        "this node has applied metadata up to offset {offset} that the active controller lacks, as after recover-quorum or a \
+         disk snapshot; it is fenced. Stop it, move only its folder __cluster_metadata-0 away, and start it again"
+    )]
+    Ahead {
+        /// The offset of the last entry that it has applied.
+        offset: u64,
+    },
     /// A defect: a task of the quorum ended that should run until the node stops.
     #[error("the quorum ended unexpectedly: {reason}")]
     Ended {

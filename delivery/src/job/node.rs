@@ -4,7 +4,7 @@ use std::panic::resume_unwind;
 use std::sync::{Arc, OnceLock};
 
 use tokio::runtime::Handle;
-use weir_bucket::{BucketConfig, Folder};
+use weir_bucket::{BucketConfig, Folder, S3Config};
 use weir_client::host::DeliveryHost;
 use weir_client::http::Proxies;
 
@@ -27,6 +27,15 @@ pub struct Node {
 }
 
 impl Node {
+    /// The node's bucket if that is in S3, also in a read-only restore.
+    pub(crate) fn s3_bucket(&self) -> Option<&S3Config> {
+        let mut bucket = self.bucket.as_ref()?;
+        if let BucketConfig::ReadOnly { bucket: original, .. } = bucket {
+            bucket = original;
+        }
+        if let BucketConfig::S3(config) = bucket { Some(config) } else { None }
+    }
+
     pub(crate) fn proxies(&self) -> Result<Proxies, Halt> {
         self.host.proxies().map_err(|cause| Halt::wait(cause, "correct that key, and restart the node"))
     }

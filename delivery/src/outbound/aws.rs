@@ -3,7 +3,7 @@
 //! A signed request shows the key's id and the session token. So the node's credentials sign only for hosts at which AWS
 //! itself ends TLS. Many other hosts below `amazonaws.com` belong to customers: instances, load balancers and gateways.
 
-use weir_bucket::{BucketConfig, Keys, S3Config, Signer};
+use weir_bucket::{Keys, S3Config, Signer};
 use weir_client::http::{Request, Url};
 
 use crate::halt::Halt;
@@ -60,7 +60,7 @@ pub(crate) fn aws_host(service: &str, region: &str) -> String {
 
 /// The node's bucket, if it is at AWS. The keys of another store mean nothing there.
 fn bucket(node: &Node) -> Option<&S3Config> {
-    let Some(BucketConfig::S3(config)) = &node.bucket else { return None };
+    let config = node.s3_bucket()?;
     below_amazonaws(&config.endpoint)?;
     Some(config)
 }

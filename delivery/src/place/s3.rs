@@ -27,10 +27,7 @@ pub(super) fn open(node: &Node, bucket: &str, prefix: &str, access: Access<'_>) 
 
 /// The node's bucket, if that is in S3.
 pub(super) fn own(node: &Node) -> Option<&S3Config> {
-    match node.bucket.as_ref()? {
-        BucketConfig::S3(config) => Some(config),
-        BucketConfig::Directory(_) | BucketConfig::ReadOnly { .. } => None,
-    }
+    node.s3_bucket()
 }
 
 /// The endpoint and the region: the delivery's, else those of the node's bucket, else Amazon's.

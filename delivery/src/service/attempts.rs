@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use weir_client::timestamp::now_ms;
 
 use super::board::Slot;
-use super::targets;
+use super::{identity, targets};
 use crate::api::Obstacle;
 use crate::halt::Halt;
 use crate::job::{Definition, Job, Node};
@@ -37,7 +37,7 @@ impl Attempts<'_> {
         let mut pause = MIN_PAUSE;
         while !self.partitions.is_empty() && !*self.is_ending.borrow() {
             let outcome = tokio::select! {
-                outcome = contain(self.attempt()) => outcome,
+                outcome = contain(identity::while_sole(self.node, self.attempt())) => outcome,
                 () = self.watch_recovery() => continue,
             };
             let Err(halt) = outcome else { continue };
@@ -93,7 +93,14 @@ async fn contain(run: impl Future<Output = Result<(), Halt>>) -> Result<(), Halt
 /// Stops the delivery on all nodes, unless a user has changed it meanwhile.
 pub(super) async fn store_stop(node: &Node, definition: &Definition, halt: Halt) {
     let stop = Some(Obstacle { halt: halt.clone(), partitions: Vec::new(), since_ms: now_ms() });
-    let (key, stopped) = (Definition::key_of(&definition.name), Definition { stop, ..definition.clone() });
+    if store_instead(node, definition, Definition { stop, ..definition.clone() }).await {
+        tracing::error!(delivery = definition.name, "a delivery stops: {halt}");
+    }
+}
+
+/// Replaces a definition, unless a user has changed it meanwhile. Returns whether it has.
+pub(super) async fn store_instead(node: &Node, definition: &Definition, stopped: Definition) -> bool {
+    let key = Definition::key_of(&definition.name);
     loop {
         let stored = node.state.update(|transaction| {
             // An earlier attempt may have stored the stop, and lost its answer.
@@ -104,13 +111,11 @@ pub(super) async fn store_stop(node: &Node, definition: &Definition, halt: Halt)
             Ok(applies)
         });
         match stored.await {
-            Ok(true) => break,
             // A node may see the purge of a table before it hears that the delivery was deleted.
-            Ok(false) => return,
+            Ok(applies) => return applies,
             Err(_) => sleep(MAX_PAUSE).await,
         }
     }
-    tracing::error!(delivery = definition.name, "a delivery stops: {halt}");
 }
 
 #[cfg(test)]

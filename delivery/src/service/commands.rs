@@ -16,6 +16,7 @@ use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 
 use super::board::{Board, Report};
+use super::identity;
 use super::{rules, survey};
 use crate::api::{Asked, Changed, Command, Description, Obstacle};
 use crate::halt::Halt;
@@ -70,6 +71,13 @@ impl Session {
     }
 
     pub(super) async fn answer(self, command: Command) -> Option<Bytes> {
+        let changes_target = matches!(
+            command,
+            Command::Create(_) | Command::Alter(_) | Command::Resume { .. } | Command::Delete { purge: true, .. }
+        );
+        if changes_target && let Err(halt) = identity::check(&self.node) {
+            return encode(Err::<(), _>(invalid(halt.to_string())));
+        }
         match command {
             Command::Create(create) => encode(self.create(&create).await),
             Command::Alter(alter) => encode(self.alter(&alter).await),
@@ -127,7 +135,7 @@ impl Session {
         if !is_paused {
             (new.stop, new.restores) = (None, self.node.host.restores());
         }
-        if new.restores != old.restores {
+        if !is_paused && identity::step_back(&self.node, &old).is_some() {
             new.date_round(weir_client::timestamp::now_ms());
         }
         let is_changed = new != old;

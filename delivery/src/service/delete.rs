@@ -8,7 +8,7 @@ use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 
 use super::commands::{Session, invalid, overtaken, refused};
-use super::{survey, topic};
+use super::{identity, survey, topic};
 use crate::api::Changed;
 use crate::job::Definition;
 use crate::settings::Kind;
@@ -40,8 +40,10 @@ impl Session {
         if definition.options.kind() == Ok(Kind::Files) {
             // Only the delivery's keys know the files that are committed and not yet in their place.
             self.set_paused(&definition.name, true).await?;
-            let published =
-                async { files::forget(&self.node, definition, &definition.settings(&*self.node.host)?).await };
+            let published = async {
+                identity::check(&self.node)?;
+                files::forget(&self.node, definition, &definition.settings(&*self.node.host)?).await
+            };
             notes.extend(published.await.err().map(|halt| format!("Its last files may be missing: {}.", halt.cause)));
             notes.push("Its files stay. A new delivery writes their records again, unless it has --from.".to_owned());
         }

@@ -7,6 +7,7 @@
 //! | `board` | this node's view of each delivery |
 //! | `member` | this node's place in a delivery's group |
 //! | `attempts` | runs a job again after a halt or a panic |
+//! | `identity` | keeps a clone and a read-only restore from the targets |
 //! | `runner` | one delivery on this node: its jobs, checkpoints and lag |
 //! | `supervisor` | a runner for each definition; the holds on retention |
 //! | `health` | troubles and metrics |
@@ -20,6 +21,7 @@ mod commands;
 mod define;
 mod delete;
 mod health;
+mod identity;
 mod member;
 mod restart;
 mod rules;

@@ -15,12 +15,13 @@ use futures_util::future::{FutureExt, maybe_done};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use weir_client::Client;
+use weir_client::host::Identity;
 use weir_client::timestamp::now_ms;
 
-use super::attempts::{Attempts, store_stop};
+use super::attempts::{Attempts, store_instead, store_stop};
 use super::board::{Slot, View};
 use super::member::Member;
-use super::topic;
+use super::{identity, topic};
 use crate::halt::Halt;
 use crate::job::{Definition, Node, Progress};
 
@@ -56,11 +57,11 @@ impl Runner {
             let definition = orders.borrow_and_update().clone();
             self.show(&definition, &BTreeSet::new());
             let next_order = orders.changed().map(drop);
-            let is_restored = definition.restores != self.node.host.restores();
-            if definition.is_paused || definition.stop.is_some() || is_restored {
+            let step_back = identity::step_back(&self.node, &definition);
+            if definition.is_paused || definition.stop.is_some() || step_back.is_some() {
                 tokio::select! {
                     () = next_order => {}
-                    () = self.rest(&definition, is_restored) => {}
+                    () = self.rest(&definition, step_back) => {}
                 }
             } else {
                 self.serve(&definition, next_order).await;
@@ -69,9 +70,12 @@ impl Runner {
     }
 
     /// Never resolves. One node goes on measuring the lag, so that an alert on it still works.
-    async fn rest(&self, definition: &Definition, is_restored: bool) {
-        if is_restored && definition.stop.is_none() {
-            let cause = "the cluster was restored from a backup, and the target may be ahead of it";
+    async fn rest(&self, definition: &Definition, step_back: Option<&str>) {
+        if self.node.host.identity() == Identity::ReadOnly {
+            if !definition.is_paused {
+                store_instead(&self.node, definition, Definition { is_paused: true, ..definition.clone() }).await;
+            }
+        } else if let Some(cause) = step_back.filter(|_| definition.stop.is_none()) {
             let name = &definition.name;
             let next = format!("make sure that no other cluster delivers there, and run `weir delivery resume {name}`");
             store_stop(&self.node, definition, Halt::stop(cause, next)).await;

@@ -55,7 +55,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
@@ -116,6 +116,8 @@ pub struct Log {
     cleaned: Mutex<CleanedMark>,
     /// Offset below which compaction has looked for later records. Any record below it may have replaced another.
     compared_to: AtomicI64,
+    /// See [`Log::cleaning_settings_age`].
+    cleaning_settings_since: Mutex<Instant>,
     /// Bytes of the batches that were in the bucket too at the last check of a tiered log's retention.
     uploaded_bytes: AtomicU64,
     checkpointed: Checkpointed,
@@ -167,6 +169,7 @@ impl Log {
             segments_kept: AtomicU32::new(0),
             cleaned: Mutex::default(),
             compared_to: AtomicI64::new(0),
+            cleaning_settings_since: Mutex::new(Instant::now()),
             uploaded_bytes: AtomicU64::new(0),
             checkpointed: Checkpointed::default(),
             producer_id_expiration_ms: AtomicI64::new(DEFAULT_PRODUCER_ID_EXPIRATION_MS),
@@ -203,7 +206,16 @@ impl Log {
 
     /// Changes the configuration. It applies from the next append, roll or retention on.
     pub fn set_config(&self, config: Arc<LogConfig>) {
-        *self.config.write() = config;
+        let mut own = self.config.write();
+        if (own.cleanup, own.delete_retention_ms) != (config.cleanup, config.delete_retention_ms) {
+            *self.cleaning_settings_since.lock() = Instant::now();
+        }
+        *own = config;
+    }
+
+    /// The time for which `cleanup.policy` and `delete.retention.ms` are known to have had their present values.
+    pub fn cleaning_settings_age(&self) -> Duration {
+        self.cleaning_settings_since.lock().elapsed()
     }
 
     /// Sets the time for which a silent producer is remembered (`producer.id.expiration.ms`).

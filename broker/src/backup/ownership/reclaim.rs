@@ -11,6 +11,7 @@ use weir_protocol::ids::Offset;
 
 use super::{Look, Verdict, troubles};
 use crate::backup::head::{Copied, Head, HeadName};
+use crate::backup::lost::lineage::RESTORE_SWEEP_MARGIN;
 use crate::backup::{Backups, generation};
 use crate::tiering::on_disk;
 
@@ -44,10 +45,11 @@ impl Backups {
         if !dry_run {
             let from = look.lineage.generation;
             let generation = generation::after(look.found.generation().max(Some(from)));
-            let own_sweep = self.node.image().bucket().state().sweep;
-            let sweep = head.filter(|_| foreign.is_some());
-            let sweep =
-                sweep.map_or(0, |it| it.image.bucket().state().sweep.max(own_sweep).saturating_add(SWEEP_MARGIN));
+            // A restore writes objects before its first head, so the numbers that it may have used are skipped too.
+            let restores = generation::ordinal(generation) - generation::ordinal(from);
+            let own =
+                self.node.image().bucket().state().sweep.saturating_add(RESTORE_SWEEP_MARGIN.saturating_mul(restores));
+            let sweep = head.map_or(0, |head| head.image.bucket().state().sweep).max(own).saturating_add(SWEEP_MARGIN);
             let hold = Some(self.node.new_deletion_hold(StepBack::Reclaim));
             self.ask_controller(BackupsRequest::Reclaim { from, generation, newest: look.found.head, sweep, hold })
                 .await?;

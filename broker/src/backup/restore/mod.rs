@@ -71,8 +71,8 @@ enum RestoreError {
     #[error("cannot restore: {url} has no backup of cluster.id={id}, only of {clusters}; name one of these")]
     OtherCluster { url: String, id: String, clusters: String },
     #[error(
-        "cannot restore: {dirs} holds data of cluster {id}, which is not the one to restore from {url}; give this node \
-         empty directories, or start it without --restore"
+        "cannot restore: {dirs} holds data of cluster {id}, which is not the one to restore from {url}; start it without \
+         --restore, or keep these directories and give it new, empty ones"
     )]
     OtherDisks { url: String, id: String, dirs: String },
     #[error(

@@ -55,8 +55,9 @@ pub(crate) fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError
     let (runtime, bucket) = (runtime()?, open(config)?);
     let (clusters, url) = (runtime.block_on(backed_up_clusters(&bucket)), bucket.url().to_owned());
     if let Some(id) = recorded {
-        // The flag may have stayed since the restore, so a store that is away does not stop this start.
-        let is_other = clusters.is_ok_and(|clusters| !clusters.iter().any(|it| it.id == id));
+        // The flag may have stayed since the restore, so a store that is away or a volume that is not mounted does not stop this
+        // start.
+        let is_other = clusters.is_ok_and(|clusters| !clusters.is_empty() && clusters.iter().all(|it| it.id != id));
         if is_other || config.cluster_id.as_ref().is_some_and(|wanted| *wanted != id) {
             return Err(RestoreError::OtherDisks { url, id, dirs: config.data_dirs() }.into());
         }

@@ -20,7 +20,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::messages::fetch_response::PartitionData;
 
 use super::decide::{CopyPosition, SourceLog, Verdict, compare, has_lost_all, is_restored_between, take};
-use super::difference::{Comparison, Failure};
+use super::difference::{Comparison, Difference, Failure};
 use super::fetcher::Route;
 use super::progress::Starts;
 use super::{Copy, Halt};
@@ -51,7 +51,7 @@ pub(super) struct Cursor {
     /// The source's high watermark in its last answer.
     source_end: Offset,
     /// The last comparison on this connection, with the first difference that it found. A stopped copy repeats it.
-    compared: Option<(Compared, Offset)>,
+    compared: Option<(Compared, Difference)>,
 }
 
 /// The facts of a comparison: the copy, the verdict of the epochs, and the source's log start.
@@ -125,28 +125,29 @@ impl Cursor {
         has_last && compare(position, source) == Verdict::Continues && self.known_difference(position, source).is_none()
     }
 
-    fn known_difference(&self, position: CopyPosition, source: SourceLog) -> Option<Offset> {
+    fn known_difference(&self, position: CopyPosition, source: SourceLog) -> Option<Difference> {
         let facts = (position, compare(position, source), source.start);
-        self.compared.filter(|(compared, _)| *compared == facts).map(|(_, at)| at)
+        self.compared.filter(|(compared, _)| *compared == facts).map(|(_, difference)| difference)
     }
 
-    /// The offset from which the source lacks the copy's records, or has others; the copy's end if there is none.
+    /// Compares the copy with the source, unless nothing has changed since the last time.
     pub(super) async fn first_difference(
         &mut self,
         comparison: &mut Comparison<'_>,
         (position, source): (CopyPosition, SourceLog),
         has_other_last_batch: bool,
-    ) -> Result<Offset, Failure> {
-        if let Some(at) = self.known_difference(position, source) {
-            return Ok(at);
+    ) -> Result<Difference, Failure> {
+        if let Some(known) = self.known_difference(position, source) {
+            return Ok(known);
         }
         let verdict = compare(position, source);
-        let mut at = position.end;
+        let mut difference = Difference { at: position.end, is_within_epoch: false };
         if has_other_last_batch || matches!(verdict, Verdict::Diverged(_)) && !position.is_empty() {
-            at = comparison.first_difference(self, position, source).await?.min(position.end + -1);
+            difference = comparison.first_difference(self, position, source).await?;
+            difference.at = difference.at.min(position.end + -1);
         }
-        self.compared = Some(((position, verdict, source.start), at));
-        Ok(at)
+        self.compared = Some(((position, verdict, source.start), difference));
+        Ok(difference)
     }
 
     /// Holds this cluster's deletions if the source has gone back in time: its settings have too, so its retention may delete
@@ -179,16 +180,17 @@ impl Cursor {
         Ok(())
     }
 
-    /// Begins to fetch, if the copy at `position` continues the source's log. Both differ from the offset `at` on.
+    /// Begins to fetch, if the copy at `position` continues the source's log.
     pub(super) fn resume(
         &mut self,
         (position, source): (CopyPosition, SourceLog),
-        at: Offset,
+        difference: Difference,
         tiering: Option<&Arc<Tiering>>,
     ) -> Result<(), Halt> {
+        let at = difference.at;
         let partition = &self.copy.partition;
         let final_end = WholeLog::new(partition, tiering).final_end();
-        let obstacle = self.obstacle(position, source, at, final_end);
+        let obstacle = self.obstacle(position, source, difference, final_end);
         if let Some(halt) = &obstacle {
             if !self.copy.accepts(halt) && !self.passes_by_itself(halt, position) {
                 return Err(halt.clone());
@@ -216,7 +218,14 @@ impl Cursor {
     }
 
     /// The reason why the copy cannot go on at its end. Its log is final below `final_end`.
-    fn obstacle(&self, position: CopyPosition, source: SourceLog, at: Offset, final_end: Offset) -> Option<Halt> {
+    fn obstacle(
+        &self,
+        position: CopyPosition,
+        source: SourceLog,
+        difference: Difference,
+        final_end: Offset,
+    ) -> Option<Halt> {
+        let Difference { at, is_within_epoch } = difference;
         let end = position.end;
         let starts = Starts { copy: position.start, source: source.start };
         let is_final = |offset| self.copy.partition.is_tiered() && offset < final_end;
@@ -224,9 +233,20 @@ impl Cursor {
         let is_restored = has_lost_all(position, source) && is_restored_between(last_seen, self.source_epoch);
         if is_restored || at < end {
             let at = if is_restored { position.start } else { at };
+            let partition = &self.copy.partition;
             let is_in_bucket = is_final(if at == position.start { source.start } else { at });
-            let is_compacted = position.start < at && self.copy.partition.has_compacted_from(at);
-            return Some(Halt::Diverged { at, end, is_in_bucket, is_restored, is_compacted, starts: Some(starts) });
+            // Followers tell the dropped records from those in their place only by a later leader epoch.
+            let repeats_epoch = is_within_epoch || self.source_epoch <= position.epoch;
+            let stays_on_followers = repeats_epoch && partition.registration().replicas.len() > 1;
+            return Some(Halt::Diverged {
+                at,
+                end,
+                is_final: is_in_bucket || stays_on_followers,
+                stays_on_followers,
+                is_restored,
+                is_compacted: position.start < at && partition.has_compacted_from(at),
+                starts: Some(starts),
+            });
         }
         if end < source.start {
             return Some(Halt::Overtaken { end, start: source.start, copy_start: Some(position.start) });

@@ -36,6 +36,16 @@ pub(super) enum Failure {
     Partition(Halt),
 }
 
+/// The first record in which a copy and its source differ.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Difference {
+    /// The offset from which the source lacks the records of the copy, or has others. It is the copy's start if both have no
+    /// record in common, and its end if they do not differ.
+    pub(super) at: Offset,
+    /// Whether both have the same leader epoch there, so that only the batches tell it.
+    pub(super) is_within_epoch: bool,
+}
+
 /// Compares copies with the logs at one broker of the source.
 pub(super) struct Comparison<'a> {
     pub(super) connection: &'a mut SerialConnection,
@@ -43,14 +53,12 @@ pub(super) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// The offset from which the source lacks the records of the copy, or has others. It is the copy's start if both have no
-    /// record in common, and its end if they do not differ.
     pub(super) async fn first_difference(
         &mut self,
         cursor: &Cursor,
         position: CopyPosition,
         mut source: SourceLog,
-    ) -> Result<Offset, Failure> {
+    ) -> Result<Difference, Failure> {
         let log = WholeLog::new(&cursor.copy.partition, self.tiering);
         let name = cursor.copy.partition.topic_partition();
         let floor = position.start.max(source.start);
@@ -62,7 +70,7 @@ impl Comparison<'_> {
             common =
                 CopyPosition { end: if own_end == Offset::NONE { end } else { end.min(own_end) }, epoch, ..common };
             if common.end <= floor {
-                return Ok(position.start);
+                return Ok(Difference { at: position.start, is_within_epoch: false });
             }
             source.epoch_end = None;
             if epoch != LeaderEpoch::NONE {
@@ -81,7 +89,8 @@ impl Comparison<'_> {
             }
             probe = unknown.start + (unknown.end - unknown.start) / 2;
         }
-        Ok(if unknown.end <= floor { position.start } else { unknown.end })
+        let at = if unknown.end <= floor { position.start } else { unknown.end };
+        Ok(Difference { at, is_within_epoch: unknown.end < common.end })
     }
 
     /// For each offset, the base offset of the copy's batch there, if the source has another batch.

@@ -263,7 +263,7 @@ impl Fetcher {
             let has_other_last_batch = different.get(&place).is_some_and(Option::is_some);
             let resumed = match cursor.first_difference(&mut comparison, (position, source), has_other_last_batch).await
             {
-                Ok(at) => cursor.resume((position, source), at, comparison.tiering),
+                Ok(difference) => cursor.resume((position, source), difference, comparison.tiering),
                 Err(Failure::Partition(halt)) => Err(halt),
                 Err(Failure::Connection(cause)) => return Err(cause),
             };

@@ -34,8 +34,12 @@ pub(in crate::link) enum Halt {
     Diverged {
         at: Offset,
         end: Offset,
-        /// Whether the bucket keeps the copy from going back.
-        is_in_bucket: bool,
+        /// Whether the copy cannot go back. The cause is the bucket, unless it is the next.
+        #[serde(rename = "is_in_bucket")]
+        is_final: bool,
+        /// Whether the source uses a leader epoch again, so that followers here would keep the records.
+        #[serde(default)]
+        stays_on_followers: bool,
         /// Whether the source has lost all of them in a restore.
         #[serde(default)]
         is_restored: bool,
@@ -78,8 +82,8 @@ impl Halt {
     /// The offset from which a resync drops the copy's records up to its end; `None` if no resync ends this halt.
     fn drops_from(&self) -> Option<Offset> {
         match *self {
-            Self::Diverged { is_compacted: true, is_in_bucket: false, starts: Some(starts), .. } => Some(starts.copy),
-            Self::Diverged { at, is_in_bucket: false, .. } => Some(at),
+            Self::Diverged { is_compacted: true, is_final: false, starts: Some(starts), .. } => Some(starts.copy),
+            Self::Diverged { at, is_final: false, .. } => Some(at),
             Self::Overtaken { copy_start, .. } => Some(copy_start.unwrap_or(Offset(0))),
             Self::Incomplete { starts, is_in_bucket: false, .. } => Some(starts.copy),
             Self::Compacted { .. } => Some(Offset(i64::MAX)),

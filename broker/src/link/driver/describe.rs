@@ -211,7 +211,7 @@ pub(super) fn problems_of(link: &str, topic: &Topic, view: &View) -> Vec<(bool, 
 /// Halts of one kind have the same remedy.
 fn kind(halt: &Halt) -> impl Eq + use<> {
     let details = match *halt {
-        Halt::Diverged { is_in_bucket, is_restored, .. } => (is_in_bucket, is_restored),
+        Halt::Diverged { is_final, is_restored, .. } => (is_final, is_restored),
         Halt::Incomplete { is_in_bucket, .. } => (is_in_bucket, false),
         _ => (false, false),
     };
@@ -246,7 +246,7 @@ fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String
         Halt::Recreated => {
             ("the source has deleted the topic, and created another of its name".to_owned(), format!("{keep}; {again}"))
         }
-        Halt::Diverged { at, end, is_in_bucket, is_restored, is_compacted, .. } => {
+        Halt::Diverged { at, end, is_final, stays_on_followers, is_restored, is_compacted, .. } => {
             let offsets = format!("the records at offsets {at} to {}", *end + -1);
             let reason = if *is_restored {
                 format!("the source was restored from a backup, and lacks {offsets}: this copy may be the only one")
@@ -258,7 +258,12 @@ fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String
             };
             let back = if *is_restored { ", and a link at the source with --reverse then copies it back" } else { "" };
             let save = format!("{keep}{back}");
-            let next = if *is_in_bucket {
+            let next = if *stays_on_followers {
+                format!(
+                    "{save}; or save the records that you need: the source uses their leader epoch again, which hides them from \
+                     followers here, so only {again}"
+                )
+            } else if *is_final {
                 format!("{save}; or save the records that you need: they are in the bucket, so only {again}")
             } else if *is_compacted {
                 format!(

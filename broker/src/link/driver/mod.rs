@@ -109,7 +109,7 @@ impl Driver {
         };
         let mut cuts = BTreeMap::new();
         for (key, report) in steps::reports(&self.links, &self.name).await {
-            if let Some(Halt::Diverged { at, is_in_bucket: false, starts, .. }) = report.standing.halt {
+            if let Some(Halt::Diverged { at, is_final: false, starts, .. }) = report.standing.halt {
                 let at = starts.map_or(at, |starts| at.max(starts.source));
                 cuts.extend(name_of(key).map(|partition| (partition, at)));
             }

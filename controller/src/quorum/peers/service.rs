@@ -15,7 +15,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
-use openraft::raft::AppendEntriesResponse;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
@@ -29,10 +29,12 @@ use crate::decide::SupportedFeatures;
 use crate::quorum::active::broker_watch::BrokerWatch;
 use crate::quorum::disk::snapshot_receiver::{Received, SnapshotReceiver};
 use crate::quorum::disk::space::DiskSpace;
+use crate::quorum::failure::ControllerFailure;
 use crate::quorum::membership::queue::MembershipQueue;
+use crate::quorum::publisher::Publication;
 use crate::quorum::raft::RaftNode;
 use crate::quorum::raft::status::known_leader;
-use crate::quorum::raft::types::RaftTypes;
+use crate::quorum::raft::types::{LogId, RaftTypes};
 
 /// Most calls that are answered at the same time. Further ones are refused as unavailable.
 const MAX_CALLS_IN_PROGRESS: usize = 4_096;
@@ -47,6 +49,7 @@ pub(crate) struct Inner {
     pub(crate) runtime: Handle,
     pub(crate) identity: Arc<PeerIdentity>,
     pub(crate) raft: RaftNode,
+    pub(crate) publication: Arc<Publication>,
     pub(crate) receiver: SnapshotReceiver,
     pub(crate) membership: MembershipQueue,
     /// Liveness of the brokers; `None` where this node may not lead.
@@ -110,6 +113,7 @@ impl Inner {
             PeerRpcKind::AppendEntries => {
                 let append = async |AppendEntries(request), header: RequestHeader| {
                     let arrived = Instant::now();
+                    self.check_history(&request)?;
                     let answer = unless_fatal(self.raft.append_entries(request).await)?;
                     if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
                         self.identity.hear_leader(arrived);
@@ -142,6 +146,25 @@ impl Inner {
             }
         };
         answer.unwrap_or_else(|refusal| self.refuse(&refusal))
+    }
+
+    /// Fails, for good, if the log of the present leader contradicts what this node has applied. Raft rules that out, so
+    /// openraft would go on with both histories.
+    fn check_history(&self, request: &AppendEntriesRequest<RaftTypes>) -> Result<(), PeerRefusal> {
+        let (applied, term) = {
+            let metrics = self.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            (metrics.last_applied, metrics.current_term)
+        };
+        let Some(applied) = applied.filter(|_| request.vote.leader_id.term >= term) else { return Ok(()) };
+        let mut theirs = request.prev_log_id.iter().chain(request.entries.iter().map(|entry| &entry.log_id));
+        if theirs.any(|id| contradicts(id, &applied)) {
+            self.publication.fail(ControllerFailure::Ahead { offset: applied.index() });
+        }
+        match self.publication.failure().filter(|failure| matches!(***failure, ControllerFailure::Ahead { .. })) {
+            Some(failure) => Err(PeerRefusal::Unavailable(failure.to_string())),
+            None => Ok(()),
+        }
     }
 
     async fn handle<R: Rpc>(
@@ -186,6 +209,12 @@ impl Inner {
             leader: known_leader(&self.raft),
         })
     }
+}
+
+/// Whether no log can have both entries. Terms never fall along a log.
+fn contradicts(one: &LogId, other: &LogId) -> bool {
+    let by_term = one.committed_leader_id().term.cmp(&other.committed_leader_id().term);
+    by_term.is_ne() && by_term != one.index().cmp(&other.index())
 }
 
 fn unless_stopped<T>(result: Result<T, Fatal<RaftTypes>>) -> Result<T, PeerRefusal> {

@@ -160,7 +160,7 @@ impl Admission {
         loop {
             {
                 let now = metrics.borrow_watched();
-                if now.running_state.is_err() {
+                if now.running_state.is_err() || self.publication.failure().is_some() {
                     return Err(match ended(&self.raft, &self.publication) {
                         SubmitError::Failed(failure) => StartError::Failed(failure),
                         other => StartError::Quorum { reason: other.to_string() },

@@ -243,6 +243,7 @@ async fn serve_with_peers(
         runtime: Handle::current(),
         identity: Arc::clone(&client.identity),
         raft: raft.clone(),
+        publication: Arc::clone(&active.publication),
         receiver,
         membership: queue.clone(),
         watch: active.watch.clone(),

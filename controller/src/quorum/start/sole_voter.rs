@@ -24,6 +24,10 @@ use crate::quorum::raft::types::{Entry, EntryPayload, LeaderId, Membership, Raft
 /// Bytes of the log that are read at once.
 const READ_BYTES: usize = 4 << 20;
 
+/// The lost voters may have held elections without this node. No entry of theirs, which a broker may still have, must pass for
+/// one of the new term.
+const TERM_MARGIN: u64 = 1_000;
+
 /// Reason why the node was not made the only voter.
 #[derive(Debug, thiserror::Error)]
 pub enum SoleVoterError {
@@ -65,7 +69,7 @@ impl Controller {
         }
         let mut vote = vote.lock();
         let voted = vote.vote().map_or(0, |vote| vote.leader_id.term);
-        let term = voted.max(last.committed_leader_id().term) + 1;
+        let term = voted.max(last.committed_leader_id().term) + TERM_MARGIN;
         // The entry is written as if this node had been elected in a new term. The vote comes first: no log may be
         // newer than its node's vote.
         vote.save(Vote { leader_id: LeaderId::new(term, own), committed: false }, false)?;

@@ -9,14 +9,17 @@ mod owner;
 mod state_topic;
 
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use futures_util::future::BoxFuture;
 use weir_client::ClientConfig;
 use weir_client::host::{
-    Caller, DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DeliveryHost, DeliveryService, DeliverySettings, Hold, Owner,
+    Caller, DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DeliveryHost, DeliveryService, DeliverySettings, Hold, Identity,
+    Owner,
 };
 use weir_client::http::Proxies;
+use weir_controller::image::StepBack;
+use weir_coordinator::clock::now_ms;
 use weir_protocol::ids::{BrokerId, TopicId};
 
 use super::ServiceHost;
@@ -29,6 +32,7 @@ use crate::config::{BrokerConfig, ConfigError, http_client};
 use crate::deliveries::Deliveries;
 use crate::net::{ConnectionContext, User};
 use crate::peers::other_metadata_than;
+use crate::tiering::{Standing, Tiering};
 use owner::Delegate;
 
 /// The folder of a single node's tables and files. No partition's folder has such a name.
@@ -55,6 +59,7 @@ pub(in crate::server) struct DeliveryNode {
     secrets: Arc<StoredSecrets>,
     proxies: OnceLock<Result<Proxies, String>>,
     holds: Arc<RetentionHolds>,
+    tiering: Weak<Tiering>,
 }
 
 impl DeliveryNode {
@@ -65,6 +70,7 @@ impl DeliveryNode {
             secrets: broker.secrets.clone(),
             proxies: OnceLock::new(),
             holds: broker.retention_holds.clone(),
+            tiering: broker.tiering.get().map_or_else(Weak::new, Arc::downgrade),
         }
     }
 }
@@ -89,6 +95,23 @@ impl DeliveryHost for DeliveryNode {
 
     fn restores(&self) -> u64 {
         self.host.node.image().bucket().restores().into()
+    }
+
+    fn identity(&self) -> Identity {
+        let image = self.host.node.image();
+        let has_stepped_back = || image.deletion_hold(now_ms()).is_some_and(|hold| hold.cause.leaves_disks_ahead());
+        match self.tiering.upgrade().map(|tiering| tiering.store.standing()) {
+            _ if image.bucket().backups().is_read_only => Identity::ReadOnly,
+            Some(Standing::Foreign) => Identity::Doubtful,
+            Some(Standing::Unconfirmed) if has_stepped_back() => Identity::Doubtful,
+            Some(Standing::Unconfirmed) => Identity::Unchecked,
+            _ => Identity::Sole,
+        }
+    }
+
+    fn copied_at_ms(&self) -> Option<i64> {
+        let hold = self.host.node.image().last_deletion_hold().filter(|_| self.tiering.upgrade().is_none())?;
+        (hold.cause == StepBack::CopiedDisk).then_some(hold.since_ms)
     }
 
     fn is_restored_from(&self, topic: TopicId, former: TopicId) -> bool {
