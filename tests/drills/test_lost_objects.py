@@ -363,3 +363,23 @@ def test_records_that_left_with_tiering_stay_away_after_a_restart_during_a_hold(
     cluster.start()
     written = upload(cluster, "people", "later", off_disk=False)
     assert cluster.read("people") == written
+
+
+def test_the_copies_of_an_earlier_backup_bring_no_deleted_key_back(site):
+    former = site.start(settings={"bucket.upload.interval.ms": 600_000})
+    settings = {"segment.ms": 100, "min.cleanable.dirty.ratio": 0.01, "min.compaction.lag.ms": 3_600_000}
+    former.write(former.create("table", {**COMPACTED, **settings}), [b"secret"], key=b"person")
+    former.produce("table", [{"key": value[:8], "value": value} for value in values("kept", 50, size=100_000)])
+    former.weir("backup", "create")
+    former.write("table", [None], key=b"person")
+    former.weir("topic", "alter", "table", "--set", "min.compaction.lag.ms=0", "--set", "delete.retention.ms=0")
+    eventually(lambda: former.write("table", [b"roll"], key=b"roll") and not {b"secret", None} & {*former.read("table")})
+    former.weir("backup", "create")
+    former.kill()
+    newest = holding(site.bucket, b"kept-1.", "backups/copies")[-1]
+    newest.write_bytes(newest.read_bytes().replace(b"kept-1.", b"kept-X."))
+
+    cluster = site.start("--restore", "--take-over")
+    cluster.until_health(False, "of table-0")
+    cluster.weir("topic", "skip-lost", "table", "--yes")
+    assert b"secret" not in cluster.read("table")

@@ -313,3 +313,13 @@ def test_a_delivery_of_a_restored_topic_repeats_no_record(site):
     eventually(lambda: "--from beginning" in cluster.health())
     cluster.weir("delivery", "alter", "orders", "--from", "beginning")
     assert eventually(lambda: b"order-later" in (found := delivered()) and found) == written
+
+
+def test_a_plain_topic_at_its_retention_by_size_is_restored(cluster, bucket):
+    topic = cluster.create(unique("orders"), {"backup.enable": "true", "retention.bytes": 1_000_000})
+    written = cluster.write(topic, values("order", 100, size=100_000))
+    cluster.weir("backup", "create")
+    delete(cluster, topic)
+    assert "-c retention.bytes" in refusal(cluster, topic, "-c", "segment.bytes=1048576")
+    assert restore(cluster, topic)["notes"] == ["records that were written after that backup are not in this topic"]
+    assert cluster.read(topic) == written

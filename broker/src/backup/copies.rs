@@ -307,7 +307,7 @@ pub(super) struct Scanned {
     last_crc: Option<u32>,
     pub(super) transactions: Vec<Uncommitted>,
     /// Whether compaction has removed a record.
-    has_gap: bool,
+    pub(super) has_gap: bool,
 }
 
 /// Reads the headers of the batches from `start` on, before which the transactions `open` had no marker.

@@ -53,9 +53,13 @@ pub(crate) fn note(image: &MetadataImage) -> Option<Trouble> {
     Some(Trouble {
         severity: Severity::Note,
         what: format!("Deletions are on hold until {}, because {cause}", timestamp::format(hold.until_ms)),
-        effect: "Retention deletes no record unless a disk is nearly full, no object leaves the bucket, and no added broker's \
-                 disk is released."
-            .to_owned(),
-        next: "check the topics' retention and records; `weir cluster resume-deletions` ends the hold earlier".to_owned(),
+        effect:
+            "Retention deletes no record unless a disk is nearly full, no group's offset expires, no object leaves the \
+                 bucket, and no added broker's disk is released."
+                .to_owned(),
+        next:
+            "check the topics' retention and records, and offsets.retention.minutes in the nodes' files; `weir cluster \
+               resume-deletions` ends the hold earlier"
+                .to_owned(),
     })
 }

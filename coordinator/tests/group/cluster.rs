@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use uuid::Uuid;
-use weir_controller::image::{MetadataDelta, MetadataImage};
-use weir_controller::record::{MetadataRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
+use weir_controller::image::{ConfigResource, DELETION_HOLD, DeletionHold, MetadataDelta, MetadataImage, StepBack};
+use weir_controller::record::{ConfigRecord, MetadataRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
 use weir_coordinator::group::{ClusterView, GroupTiming, GroupType, StreamsSettings};
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 
@@ -56,6 +56,12 @@ impl Cluster {
         self.change((count as i32..partitions).map(|index| {
             MetadataRecord::from(PartitionRecord::new(topic_id, PartitionIndex(index), vec![BrokerId(1)]))
         }));
+    }
+
+    pub(crate) fn hold_deletions(&self, until_ms: i64) {
+        let ConfigResource { resource_type, name: resource_name } = ConfigResource::default_broker();
+        let value = Some(DeletionHold { cause: StepBack::Restore, since_ms: 0, until_ms }.to_string().into());
+        self.change([ConfigRecord { resource_type, resource_name, name: DELETION_HOLD.into(), value }.into()]);
     }
 
     pub(crate) fn delete(&self, topic: &str) {

@@ -31,6 +31,17 @@ fn offsets_of_a_consumer_without_a_group_expire_after_their_commit() {
 }
 
 #[test]
+fn no_offset_expires_while_deletions_are_on_hold() {
+    let mut bench = Bench::new();
+    bench.commit_simple("g", "old", 0, 1);
+    bench.cluster.hold_deletions(bench.now.wall_ms + 2 * RETENTION_MS);
+    bench.advance(2 * RETENTION_MS - CHECK_MS);
+    assert!(has_offset(&bench, "old"));
+    bench.advance(2 * CHECK_MS);
+    assert!(!has_offset(&bench, "old"));
+}
+
+#[test]
 fn offsets_of_a_group_expire_after_it_became_empty() {
     let mut bench = Bench::new();
     let ids = bench.stable_group("g", 1);

@@ -10,18 +10,19 @@ use weir_bucket::layout::{Entry, Folder, Manifest, Part};
 use weir_coordinator::clock::now_ms;
 use weir_protocol::bucket::Extent;
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_protocol::records::EndTransactionMarker;
 use weir_protocol::records::patch::{set_base_offset, set_partition_leader_epoch};
+use weir_protocol::records::{EndTransactionMarker, batches};
 
 use super::loss::{Cause, Loss, Piece, losses, without};
 use super::objects::{Objects, unless_lost};
 use super::output::covering;
 use super::repair::{Order, Repaired};
+use super::salvage::batches_within;
 use super::sources::Sources;
 use super::survey::manifest_of;
 use super::{Losses, RepairError};
 use crate::backup::copies::scan;
-use crate::backup::head::Uncommitted;
+use crate::backup::head::{Copied, Uncommitted};
 use crate::partition::{Partition, PartitionKey};
 
 /// The entry by which a replica finds a copy. It needs only the offsets and the place.
@@ -54,32 +55,73 @@ pub(crate) async fn salvage_copies(
     let mut number = 0;
     while pieces.iter().any(|piece| piece.loss().is_some()) && number < sources.backups().await? {
         let earlier = sources.saved(number, key).await?.map(|saved| saved.copies).unwrap_or_default();
-        let mut filled = Vec::with_capacity(pieces.len());
-        for piece in pieces {
-            let Piece::Lost(loss) = piece else {
-                filled.push(piece);
-                continue;
-            };
-            let Range { start: mut from, end } = loss.offsets;
-            let lost_at = |offsets: Range<Offset>| {
-                let entry = loss.entry.map(|entry| copy_entry(offsets.clone(), entry.at));
-                Piece::Lost(Loss { entry, ..loss.narrowed(offsets) })
-            };
-            for copy in &earlier {
-                let offsets = copy.start.max(from)..copy.end.min(end);
-                if offsets.is_empty() || unless_lost(sources.objects.get(Folder::Copies, copy.at).await)?.is_err() {
-                    continue;
-                }
-                filled.extend((from < offsets.start).then(|| lost_at(from..offsets.start)));
-                from = offsets.end;
-                filled.push(Piece::Sound(copy_entry(offsets, copy.at)));
-            }
-            filled.extend((from < end).then(|| lost_at(from..end)));
+        take_twins(sources.objects, &mut pieces, &earlier).await?;
+        if let Some(continued) = continued_by(sources.objects, &pieces, &earlier).await? {
+            pieces = continued;
         }
-        pieces = filled;
         number += 1;
     }
     Ok(pieces)
+}
+
+/// Takes the `earlier` copies that have the very batches of a lost one, as before a repack.
+async fn take_twins(objects: &Objects<'_>, pieces: &mut [Piece], earlier: &[Copied]) -> Result<(), BucketError> {
+    for piece in pieces {
+        let Some(lost) = piece.loss().and_then(|loss| loss.entry) else { continue };
+        let twin = earlier.iter().find(|it| (it.start, it.end, it.at.length) == (lost.start, lost.end, lost.at.length));
+        if let Some(twin) = twin
+            && unless_lost(objects.get(Folder::Copies, twin.at).await)?.is_ok()
+        {
+            *piece = Piece::Sound(copy_entry(twin.start..twin.end, twin.at));
+        }
+    }
+    Ok(())
+}
+
+/// The pieces with the `earlier` copies in their place from the first loss on, if that is safe.
+///
+/// Those may have records that compaction has removed since, and the later pieces may lack the tombstones and abort markers for
+/// them. So all the earlier copies are taken up to their end, and compaction must have removed nothing after that.
+async fn continued_by(
+    objects: &Objects<'_>,
+    pieces: &[Piece],
+    earlier: &[Copied],
+) -> Result<Option<Vec<Piece>>, BucketError> {
+    let Some((place, from)) = pieces.iter().enumerate().find_map(|(at, it)| Some((at, it.loss()?.offsets.start)))
+    else {
+        return Ok(None);
+    };
+    let taken = &earlier[earlier.partition_point(|copy| copy.end <= from)..];
+    let (Some(first), Some(last)) = (taken.first(), taken.last()) else { return Ok(None) };
+    if from < first.start || pieces.last().is_some_and(|piece| piece.end() < last.end) {
+        return Ok(None);
+    }
+    let mut continued = pieces[..place].to_vec();
+    for copy in taken {
+        if unless_lost(objects.get(Folder::Copies, copy.at).await)?.is_err() {
+            return Ok(None);
+        }
+        continued.push(Piece::Sound(copy_entry(copy.start.max(from)..copy.end, copy.at)));
+    }
+    for piece in pieces.iter().filter(|piece| piece.end() > last.end) {
+        let entry = piece.to_entry();
+        let entry = copy_entry(entry.start.max(last.end)..entry.end, entry.at);
+        if let Piece::Lost(loss) = piece {
+            continued.push(Piece::Lost(Loss { entry: Some(entry), ..loss.narrowed(entry.start..entry.end) }));
+            continue;
+        }
+        let Ok(bytes) = unless_lost(objects.get(Folder::Copies, entry.at).await)? else { return Ok(None) };
+        let mut headers = batches(&bytes).map_while(Result::ok).map(|(header, _)| header);
+        // After an unclean election, the earlier backup may end with other records.
+        let is_other_log =
+            headers.any(|it| it.next_offset() == last.end.get() && it.partition_leader_epoch != last.last_epoch.get());
+        let scanned = scan(entry.start, std::iter::empty(), &batches_within(&bytes, &(entry.start..entry.end)));
+        if is_other_log || scanned.map_or(true, |it| it.has_gap) {
+            return Ok(None);
+        }
+        continued.push(Piece::Sound(entry));
+    }
+    Ok(Some(continued))
 }
 
 /// The batch that aborts a transaction. Its higher epoch keeps a producer that still runs from going on with it.

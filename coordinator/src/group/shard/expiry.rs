@@ -2,7 +2,8 @@
 //!
 //! Retention runs from the time when a classic group became empty. For offsets of a consumer without a group, for
 //! topics that a stable group of consumers no longer subscribes to, and in a consumer or streams group, it runs
-//! from the commit. A group without members and offsets is removed too, except a share group.
+//! from the commit. A group without members and offsets is removed too, except a share group. No offset expires while
+//! deletions are on hold.
 
 use std::collections::BTreeSet;
 
@@ -78,6 +79,9 @@ impl GroupCoordinatorShard {
     }
 
     fn is_expired(&self, now: Now, from: RetentionFrom, offset: &OffsetAndMetadata) -> bool {
+        if self.cluster.image().deletion_hold(now.wall_ms).is_some() {
+            return false;
+        }
         if let Some(expire_timestamp_ms) = offset.value.expire_timestamp_ms {
             return now.wall_ms >= expire_timestamp_ms;
         }
