@@ -383,3 +383,37 @@ def test_the_copies_of_an_earlier_backup_bring_no_deleted_key_back(site):
     cluster.until_health(False, "of table-0")
     cluster.weir("topic", "skip-lost", "table", "--yes")
     assert b"secret" not in cluster.read("table")
+
+
+def test_a_skipped_copy_aborts_only_the_transactions_that_ended_in_it(site):
+    former = site.start(settings={"bucket.upload.interval.ms": 600_000})
+    former.write(former.create("orders", {"backup.enable": "true"}), [bytes(50_000)])
+    producers = {name: former.producer({"transactional.id": name}) for name in ("first", "second", "third")}
+
+    def begin(name, value):
+        producers[name].begin_transaction()
+        producers[name].produce("orders", value, partition=0)
+        assert producers[name].flush(60) == 0
+
+    def until_end(offset):
+        eventually(lambda: former.partitions("orders")[0]["end_offset"] == offset)
+        former.weir("backup", "create")
+
+    for name, producer in producers.items():
+        producer.init_transactions(60)
+        begin(name, name.encode())
+    until_end(4)
+    former.write("orders", [b"lost".ljust(5_000)])
+    producers["third"].abort_transaction(60)
+    until_end(6)
+    begin("third", b"fourth")
+    for producer in producers.values():
+        producer.commit_transaction(60)
+    until_end(10)
+    former.kill()
+    lose(site.bucket, b"lost ", "backups/copies")
+
+    cluster = site.start("--restore", "--take-over")
+    cluster.until_health(False, "offsets 4 to 5 of orders-0")
+    cluster.weir("topic", "skip-lost", "orders", "--yes")
+    assert cluster.read("orders")[1:] == [b"first", b"second", b"fourth"]

@@ -203,6 +203,7 @@ def test_a_broker_that_is_ahead_of_a_recovered_quorum_says_so_and_keeps_its_reco
     survivor.stop()
     for number in range(20):
         cluster.create(f"later-{number}")
+    cluster.write("later-7", [b"forgotten"])
     for node in (cluster.nodes[2], cluster.nodes[3]):
         node.kill()
         node.wipe()
@@ -213,6 +214,8 @@ def test_a_broker_that_is_ahead_of_a_recovered_quorum_says_so_and_keeps_its_reco
     broker.kill()
     shutil.rmtree(broker.data / "__cluster_metadata-0")
     assert cluster.start().read("ledger") == written
+    cluster.until_health(False, "lack the logs in", "later-7-0")
+    assert "forgotten" in cluster.weir("log", "dump", "--records", *broker.data.glob("later-7-0*-stray"))
 
 
 def test_health_names_a_forgotten_bucket(site):

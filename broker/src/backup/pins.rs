@@ -30,9 +30,12 @@ pub(super) fn between(
         }
         let has_moved = now.get(&saved.key()).is_some_and(|now| first_record(now).is_none_or(|now| now > first));
         // Only the leader knows of a trim, and only until it stops.
-        let epoch = |head: &Head| head.image.partition(saved.topic_id, saved.partition).map(|it| it.leader_epoch);
+        let tenure = |Head { image, .. }: &Head| {
+            let partition = image.partition(saved.topic_id, saved.partition)?;
+            Some((partition.leader_epoch, image.broker(partition.leader).map(|broker| broker.epoch)))
+        };
         let is_trimmed =
-            has_moved && (trims.get(&saved.key()).is_some_and(|trim| *trim > first) || epoch(before) != epoch(after));
+            has_moved && (trims.get(&saved.key()).is_some_and(|trim| *trim > first) || tenure(before) != tenure(after));
         let is_new_topic = compared.replace(saved.topic_id) != Some(saved.topic_id);
         let is_shortened = || keeps_less(&config(&before.image, &topic.name), &config(&after.image, &topic.name));
         if found.is_none() && (is_trimmed || (is_new_topic && is_shortened())) {

@@ -1,10 +1,12 @@
-//! Reports replicas whose log is gone or unusable as troubles. The metadata may not show them: the last replica in sync
-//! still leads.
+//! Reports replicas whose log is gone or unusable, and logs that the metadata have forgotten, as troubles. The metadata may not
+//! show the former: the last replica in sync still leads.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
+use weir_coordinator::clock::now_ms;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::troubles::{Severity, Trouble};
 
@@ -21,7 +23,7 @@ pub(crate) fn report(broker: &Broker, image: &MetadataImage) {
     if !lost.is_empty() {
         let trouble = Trouble {
             severity: Severity::Problem,
-            what: format!("the folder of {} was gone at the start", named(&lost)),
+            what: format!("the folder of {} was gone at the start", named(lost.iter())),
             effect: "No other replica has its records. The partition has started again, empty, at offset 0.".to_owned(),
             next:
                 "if a backup of any log directory has the folder, stop the broker and put it in place of the new one, \
@@ -37,6 +39,24 @@ pub(crate) fn report(broker: &Broker, image: &MetadataImage) {
         partitions.upgrade()?.all().into_iter().for_each(|partition| partition.leave_if_folder_is_gone());
         Some(trouble)
     });
+    let logs = Arc::downgrade(&broker.logs);
+    let node = Arc::downgrade(&broker.administration);
+    troubles.watch(move || {
+        node.upgrade()?.image().deletion_hold(now_ms()).filter(|hold| hold.cause.leaves_disks_ahead())?;
+        forgotten(&logs.upgrade()?.stray_folders().ok()?)
+    });
+}
+
+/// Stray logs after a step back in time. At other times they are left from moves and deletions.
+fn forgotten(strays: &[PathBuf]) -> Option<Trouble> {
+    (!strays.is_empty()).then(|| Trouble {
+        severity: Severity::Problem,
+        what: format!("the metadata have gone back in time, and lack the logs in {}", named(strays.iter().map(|it| it.display()))),
+        effect: "No client can read their records, and they may be the only copy. The cluster does not delete them.".to_owned(),
+        next: "copy these folders to a safe place; `weir log dump --records` reads them. This report ends when they are gone, or with the \
+               hold on deletions"
+            .to_owned(),
+    })
 }
 
 /// Partitions whose only replica is here, and has lost its folder.
@@ -63,7 +83,7 @@ fn broken(logs: &[(TopicPartition, String)]) -> Option<Trouble> {
     let (first, reason) = logs.first()?;
     Some(Trouble {
         severity: Severity::Problem,
-        what: format!("no usable log of {}", named(&logs.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>())),
+        what: format!("no usable log of {}", named(logs.iter().map(|(name, _)| name))),
         effect: format!(
             "{first}: {reason}. This broker rejects writes to it, and records that it still serves do not outlast a restart."
         ),
@@ -76,9 +96,9 @@ fn broken(logs: &[(TopicPartition, String)]) -> Option<Trouble> {
     })
 }
 
-fn named(partitions: &[TopicPartition]) -> String {
-    let names = partitions.iter().take(MAX_NAMED).map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    match partitions.len().saturating_sub(MAX_NAMED) {
+fn named(mut all: impl Iterator<Item = impl ToString>) -> String {
+    let names = all.by_ref().take(MAX_NAMED).map(|it| it.to_string()).collect::<Vec<_>>().join(", ");
+    match all.count() {
         0 => names,
         more => format!("{names} and {more} more"),
     }

@@ -28,11 +28,11 @@ pub(crate) struct Lineage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Own,
-    /// It is from the time of the last branch. Its records are the cluster's as far as the restored backup had uploaded them,
-    /// or if they fill a gap before the disk.
+    /// It is from the time of the last branch. Its records are the cluster's as far as the restored backup had uploaded them.
     AtBranch,
-    /// The cluster went on with it before its metadata went back in time, if it fills a gap before the disk.
+    /// The other history has written it after a branch, and has the cluster's records only up to that branch.
     AfterBranch,
+    /// Another restore has written it.
     Foreign,
 }
 

@@ -165,8 +165,10 @@ impl Losses {
         let mut skipped = Vec::new();
         let mut next = 0;
         while let Some(piece) = pieces.get(next) {
-            if let Some(loss) = piece.loss().filter(|it| order.gives_up(&it.offsets, pointer.start.offset)).cloned() {
-                let batches = in_place_of(objects, &pieces[..next], &loss.offsets).await?;
+            if let Some(loss) = piece.loss().filter(|it| order.gives_up(&it.offsets, pointer.start.offset)).cloned()
+                && let still_open = open_at(sources, key, loss.offsets.end).await?
+                && let Some(batches) = in_place_of(objects, &pieces[..next], &loss.offsets, &still_open).await?
+            {
                 let at = output.add_copies(loss.entry.map_or(0, |it| it.at.object.sweep), batches.freeze()).await?;
                 pieces[next] = Piece::Sound(copy_entry(loss.offsets.clone(), at));
                 skipped.push(loss);
@@ -185,13 +187,25 @@ impl Losses {
     }
 }
 
-/// The batches for the `offsets` of a lost copy. They abort the transactions that are open before it: their markers may have
-/// been in that copy, and the producer's next commit would then show aborted records.
+/// The transactions that a backup lists as open at the end of a copy; none if no backup has such a copy.
+async fn open_at(sources: &mut Sources<'_>, key: PartitionKey, end: Offset) -> Result<Vec<Uncommitted>, BucketError> {
+    for number in 0..sources.backups().await? {
+        let copies = sources.saved(number, key).await?.map(|saved| saved.copies).unwrap_or_default();
+        if let Some(copy) = copies.iter().find(|copy| copy.end == end) {
+            return Ok(copy.open().collect());
+        }
+    }
+    Ok(Vec::new())
+}
+
+/// The batches for the `offsets` of a lost copy. They abort the transactions that are open before it and not `still_open` after
+/// it: the producer's next commit would otherwise show records that the lost marker has aborted. `None` if they do not fit.
 async fn in_place_of(
     objects: &Objects<'_>,
     before: &[Piece],
     offsets: &Range<Offset>,
-) -> Result<BytesMut, BucketError> {
+    still_open: &[Uncommitted],
+) -> Result<Option<BytesMut>, BucketError> {
     let mut open = Vec::<Uncommitted>::new();
     let mut epoch = LeaderEpoch(0);
     for piece in before {
@@ -202,14 +216,18 @@ async fn in_place_of(
             open = scanned.transactions.into_iter().filter(|it| it.marker == Offset::NONE).collect();
         }
     }
+    open.retain(|it| still_open.iter().all(|still| still.first_offset != it.first_offset));
+    if open.len() as i64 > offsets.end - offsets.start {
+        return Ok(None);
+    }
     let mut batches = BytesMut::new();
     let mut next = offsets.start;
-    for open in open.iter().take((offsets.end - offsets.start) as usize) {
+    for open in &open {
         batches.extend_from_slice(&abort_marker(open, next, epoch, now_ms()));
         next = next + 1;
     }
     if next < offsets.end {
         batches.extend_from_slice(Part::hole(next, offsets.end, epoch, now_ms()).batches());
     }
-    Ok(batches)
+    Ok(Some(batches))
 }

@@ -168,7 +168,9 @@ impl Salvage<'_, '_> {
             // A committed part has a twin only before it was merged, and the backups name that one.
             Source::Contents if matches!(loss.cause, Cause::Batches(_)) && loss.entry.is_some() => {}
             Source::Contents => {
-                let parts = self.sources.parts(self.key, within, since_sweep, loss.cause == Cause::Gap).await?;
+                // The disk goes on after a gap, and a restore's hole lies before the backup's end.
+                let precedes_branch = matches!(loss.cause, Cause::Gap | Cause::Hole);
+                let parts = self.sources.parts(self.key, within, since_sweep, precedes_branch).await?;
                 offers.extend(parts.into_iter().map(|entry| Offer { entry, copy: None }));
             }
         }

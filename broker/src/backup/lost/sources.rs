@@ -97,13 +97,14 @@ impl<'a> Sources<'a> {
     }
 
     /// The parts with records among `offsets` that any data object of this history holds, committed or not. The records before
-    /// these offsets are in an object with the sweep number `since_sweep`.
+    /// these offsets are in an object with the sweep number `since_sweep`. `precedes_branch` says that the other
+    /// history is known to have the same records at these offsets.
     pub(crate) async fn parts(
         &mut self,
         key: PartitionKey,
         offsets: Range<Offset>,
         since_sweep: u32,
-        is_gap: bool,
+        precedes_branch: bool,
     ) -> Result<Vec<Entry>, BucketError> {
         self.read_contents(since_sweep).await?;
         let mut listed: Vec<Listed> = self.parts.get(&key).cloned().unwrap_or_default();
@@ -111,8 +112,8 @@ impl<'a> Sources<'a> {
         listed.retain(|it| {
             let is_own = match self.lineage.origin(it.object.sweep) {
                 Origin::Own => true,
-                Origin::AtBranch => is_gap || it.part.end <= restored_end,
-                Origin::AfterBranch => is_gap,
+                Origin::AtBranch => precedes_branch || it.part.end <= restored_end,
+                Origin::AfterBranch => precedes_branch,
                 Origin::Foreign => false,
             };
             is_own && it.part.end > offsets.start

@@ -73,6 +73,10 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     if !named.is_empty() {
         output::remark(&lost::table(&[("lost", &named)]));
         output::remark("If a version or a copy of the bucket still has these objects, bring them back instead.");
+        output::remark(
+            "A transaction with records among these offsets stays incomplete. In a restored topic that is not tiered, one whose \
+             marker is among them is aborted, and a key may show an older value.",
+        );
         let question = format!("give up these {} offsets of topic {topic} for good?", lost::count(&named));
         arguments.confirmation.insist(&question)?;
     }

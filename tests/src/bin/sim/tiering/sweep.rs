@@ -15,7 +15,7 @@ use crate::planted::Bug;
 /// The stage of a broker's sweep.
 pub(super) enum Sweep {
     /// It will judge by this image.
-    Waits(BucketImage),
+    Waits(Box<BucketImage>),
     /// It will delete these objects.
     Deletes(Vec<Name>),
 }

@@ -535,7 +535,7 @@ impl World {
     pub(super) fn sweep(&mut self, at: usize) -> Result<(), String> {
         let node = &mut self.nodes[at];
         match node.sweep.take().filter(|_| !self.store.is_away) {
-            None => node.sweep = Some(Sweep::Waits(node.image.bucket().clone())),
+            None => node.sweep = Some(Sweep::Waits(node.image.bucket().clone().into())),
             Some(Sweep::Waits(image)) => {
                 node.sweep = Some(Sweep::Deletes(garbage(&self.store, &image, &self.settings)))
             }
