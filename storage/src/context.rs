@@ -241,7 +241,7 @@ impl StorageContext {
     }
 
     /// True while the disk is near its reserve mark, or at it: logs keep no segment that is in the bucket.
-    pub(crate) fn is_tight(&self) -> bool {
+    pub fn is_tight(&self) -> bool {
         self.tight.load(Ordering::Relaxed) || self.is_full()
     }
 

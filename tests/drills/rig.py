@@ -174,7 +174,11 @@ class Node(harness.Node):
 
     def segments(self, topic, partition=0):
         """Returns the batches of a partition on this disk."""
-        return b"".join(path.read_bytes() for path in sorted(self.data.glob(f"{topic}-{partition}/*.log")))
+        found = b""
+        for path in sorted(self.data.glob(f"{topic}-{partition}/*.log")):
+            with suppress(FileNotFoundError):
+                found += path.read_bytes()
+        return found
 
     def repeat(self, topic, batch, partition=0):
         """Sends a stored batch again, as its producer does after a lost answer. Returns the offset in the answer."""

@@ -4,7 +4,7 @@ import json
 import time
 
 from harness import eventually
-from rig import COMPACTED, IDEMPOTENT, TIERED, values
+from rig import COMPACTED, IDEMPOTENT, TIERED, copy_folder, values
 
 
 def upload(cluster, topic, *tags, off_disk=True):
@@ -333,7 +333,7 @@ def test_retention_makes_no_gap_and_the_age_of_the_uploads_explains_none(site):
     settings = ["local.retention.ms=-2", "remote.log.copy.disable=true", "retention.ms=1h"]
     cluster.weir("topic", "alter", "expiring", *(f"--set={setting}" for setting in settings))
     cluster.write("expiring", values("on disk", 10), timestamp=old_ms)
-    eventually(lambda: not any(path.stat().st_size for path in cluster.nodes[1].data.glob("expiring-0/*.log")))
+    eventually(lambda: not cluster.nodes[1].segments("expiring"))
     cluster.kill()
     # Only a step back in time makes such a gap. Its records may be young.
     folder = cluster.nodes[1].data / "ledger-0"
@@ -341,7 +341,8 @@ def test_retention_makes_no_gap_and_the_age_of_the_uploads_explains_none(site):
         path.unlink()
     (folder / f"{20:020}.log").touch()
 
-    cluster.start().weir("topic", "alter", "ledger", "--set", "retention.ms=1h")
+    cluster.start().write("ledger", [b"young"])
+    cluster.weir("topic", "alter", "ledger", "--set", "retention.ms=1h")
     assert cluster.partitions("expiring")[0]["start_offset"] == 20
     site.bucket.until_backups(10)
     assert "expiring-0" not in cluster.until_health(False, "offsets 10 to 19 of ledger-0").text
@@ -417,3 +418,47 @@ def test_a_skipped_copy_aborts_only_the_transactions_that_ended_in_it(site):
     cluster.until_health(False, "offsets 4 to 5 of orders-0")
     cluster.weir("topic", "skip-lost", "orders", "--yes")
     assert cluster.read("orders")[1:] == [b"first", b"second", b"fourth"]
+
+
+def test_a_gap_that_the_retention_of_an_earlier_release_has_left_ends(site):
+    cluster = site.start()
+    cluster.write(cluster.create("ledger", TIERED), values("old", 10), timestamp=int(time.time() * 1000) - 7_200_000)
+    cluster.until_uploaded("ledger", off_disk=True)
+    cluster.stop()
+    folder = cluster.nodes[1].data / "ledger-0"
+    for path in folder.glob("0*"):
+        path.unlink()
+    (folder / f"{20:020}.log").touch()
+    cluster.start().weir("topic", "alter", "ledger", "--set", "retention.ms=1h")
+    eventually(lambda: cluster.partitions("ledger")[0]["start_offset"] == 20)
+    cluster.until_health(True)
+
+
+def test_a_trimmed_record_from_the_future_keeps_no_later_one_from_expiring(site):
+    cluster = site.start()
+    cluster.create("ledger", {"remote.storage.enable": "true", "retention.ms": 1000})
+    cluster.write("ledger", [b"future"], timestamp=int(time.time() * 1000) + 1_800_000)
+    cluster.until_uploaded("ledger")
+    cluster.weir("topic", "trim", "ledger", "--before", "latest", "--yes")
+    cluster.weir("topic", "alter", "ledger", "--set", "remote.log.copy.disable=true")
+    eventually(lambda: not cluster.nodes[1].segments("ledger"))
+    cluster.write("ledger", [b"later"])
+    eventually(lambda: cluster.partitions("ledger")[0]["start_offset"] == 2)
+
+
+def test_a_first_upload_that_the_metadata_have_forgotten_is_found_although_the_bucket_is_late(site):
+    cluster = site.start()
+    cluster.create("ledger", TIERED)
+    cluster.stop()
+    log = cluster.nodes[1].data / "__cluster_metadata-0"
+    earlier = copy_folder(log, site.folder / "earlier")
+    written = upload(cluster.start(), "ledger", "first")
+    site.bucket.until_backups()
+    cluster.stop()
+    copy_folder(earlier, log)
+    cluster.configure({"bucket.url": site.new_bucket()})
+    cluster.start().until_health(False, "the bucket lacks the objects of this cluster")
+    cluster.stop()
+    cluster.configure({"bucket.url": site.bucket})
+    cluster.start().weir("backup", "reclaim", "--yes")
+    eventually(lambda: cluster.read("ledger") == written)

@@ -25,6 +25,9 @@ use crate::tiering::{OBJECT_BYTES, Store, new_object_id, on_disk};
 /// The most that a broker copies in one attempt. The next one goes on from there, with a later cut.
 const MAX_ATTEMPT_BYTES: u64 = 1 << 30;
 
+/// The largest log that is copied anew only to erase what compaction has removed. No backup completes before that copy has.
+const MAX_ERASED_BYTES: u64 = MAX_ATTEMPT_BYTES / 2;
+
 /// Copies may exceed twice the size of their log by this much.
 const SLACK_BYTES: u64 = 64 << 10;
 
@@ -52,7 +55,7 @@ pub(super) struct Copier {
     cut_ms: i64,
     /// Whether this broker has a master key.
     encrypts: bool,
-    /// Copies with records that their log has dropped are made anew once in this time.
+    /// The records that a log has dropped leave its copies once in this time.
     erasure_ms: i64,
     earlier: AHashMap<PartitionKey, Vec<Copied>>,
     /// The partitions that wait, with their copies once their turn has begun.
@@ -129,7 +132,11 @@ impl Copier {
         while object.size < OBJECT_BYTES
             && let Some((noted, copies)) = self.jobs.pop_front()
         {
-            let mut copies = copies.unwrap_or_else(|| self.reused(&noted));
+            let mut copies = copies.unwrap_or_else(|| {
+                let mut copies = self.reused(&noted);
+                self.erase_before_start(&noted, &mut copies, &mut object);
+                copies
+            });
             let outcome = self.add_copy(&noted, &mut copies, &mut object);
             if outcome == Ok(true) {
                 self.jobs.push_front((noted, Some(copies)));
@@ -155,7 +162,7 @@ impl Copier {
         if last.is_some_and(|it| it.last_crc.is_some() && noted.partition.batch_crc(it.end + -1) != it.last_crc) {
             return Vec::new();
         }
-        if self.is_erasure_due(noted, &earlier) {
+        if self.is_erasure_due(noted, &earlier) && has_compacted_records(noted, &earlier) {
             return Vec::new();
         }
         let present = Present {
@@ -168,18 +175,29 @@ impl Copier {
         present.reusable(earlier)
     }
 
-    /// Whether the copies hold records that were trimmed or compacted away, and their partition's turn has come since the last
-    /// backup. The turns are spread over the period.
+    /// Whether the partition's turn to drop dead records from its copies has come since the last backup. The turns are spread over
+    /// the period.
     fn is_erasure_due(&self, noted: &Noted, copies: &[Copied]) -> bool {
-        let (Some(first), Some(last)) = (copies.first(), copies.last()) else { return false };
         let (topic_id, index) = noted.end.key;
         let phase_ms = fastrand::Rng::with_seed(topic_id.as_u64_pair().1 ^ index.get() as u64).i64(0..self.erasure_ms);
         let turn = |time_ms: i64| time_ms.saturating_sub(phase_ms).div_euclid(self.erasure_ms);
-        let bytes_from = |offset| noted.log.bytes_from(offset).unwrap_or(0);
-        let copied_bytes: u64 = copies.iter().map(|copy| u64::from(copy.at.length)).sum();
-        turn(last.level_ms) != turn(self.cut_ms)
-            && (first.start < noted.start
-                || copied_bytes != bytes_from(noted.start).saturating_sub(bytes_from(last.end)))
+        copies.last().is_some_and(|last| turn(last.level_ms) != turn(self.cut_ms))
+    }
+
+    /// Reads the first copy again if it has records before the log start, and its turn has come.
+    fn erase_before_start(&self, noted: &Noted, copies: &mut [Copied], object: &mut CopyObject) {
+        let is_due = self.is_erasure_due(noted, copies);
+        let Some(first) = copies.first_mut().filter(|first| is_due && first.start < noted.start) else { return };
+        // Compaction there may rest on records after the cut.
+        if noted.log.compacted_to() <= noted.stable
+            && let Ok(Some(export)) = noted.log.export(noted.start, first.end, u32::MAX)
+            && export.end == first.end
+            && noted.partition.check_leadership(noted.end.leader_epoch).is_ok()
+        {
+            first.start = noted.start;
+            first.at = object.add(export.batches);
+            first.is_encrypted = self.encrypts;
+        }
     }
 
     /// The log has every tombstone and marker that a reader needs who was level with it at this time or later. Half of
@@ -249,6 +267,16 @@ impl Copier {
             self.failure.get_or_insert_with(|| format!("{}: compaction passed the cut", log.topic_partition()));
         }
     }
+}
+
+/// Whether `copies` have records that compaction has removed from a log which is small enough to be copied anew for that.
+fn has_compacted_records(Noted { log, start, .. }: &Noted, copies: &[Copied]) -> bool {
+    let bytes_from = |offset: Offset| log.bytes_from(offset.max(*start)).unwrap_or(0);
+    let is_smaller =
+        |copy: &Copied| bytes_from(copy.start).saturating_sub(bytes_from(copy.end)) < copy.at.length.into();
+    log.compacted_to() > *start
+        && log.size_bytes() <= MAX_ERASED_BYTES
+        && copies.iter().filter(|copy| copy.end > *start).any(is_smaller)
 }
 
 /// Whether `log` has aborted a transaction within `copies`, from `start` on, although they list none.

@@ -66,7 +66,7 @@ impl Findings {
     }
 
     /// Whether the bucket was found to have no record before `local_start`.
-    fn was_searched(&self, key: PartitionKey, local_start: Offset) -> bool {
+    pub(super) fn was_searched(&self, key: PartitionKey, local_start: Offset) -> bool {
         self.state.lock().searched.get(&key) == Some(&local_start)
     }
 

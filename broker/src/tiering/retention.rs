@@ -1,5 +1,5 @@
 //! Retention of tiered logs. The leader has the controller raise the start of the whole log. A replica deletes only segments
-//! that are uploaded or below that start, so retention makes no gap between the bucket and a disk.
+//! that are uploaded or below that start, so retention makes no gap between the bucket and a leader's disk.
 //!
 //! There are two tasks, because the one for the disks must go on while the store is away.
 
@@ -91,10 +91,19 @@ fn delete_and_measure(
         }
         let may_have_lost_pointer = tiering.may_have_lost_pointer(partition);
         let is_stopped = may_have_lost_pointer || partition.gap().is_some();
+        let leader_epoch = partition.check_leadership(LeaderEpoch::NONE).ok();
+        // A leader with room keeps to the holds on retention, which a disk that is nearly full cannot.
+        if leader_epoch.is_none()
+            && log.context().is_tight()
+            && let Ok(Some(end)) = log.expired_end(safe.newest_ms, now_ms())
+            && !is_stopped
+        {
+            let _ = log.advance_log_start_offset(end);
+        }
         if !is_stopped && let Err(error) = log.delete_tiered_segments(&safe, now_ms()) {
             tracing::warn!(partition = %partition.topic_partition(), %error, "retention failed");
         }
-        if let Ok(leader_epoch) = partition.check_leadership(LeaderEpoch::NONE) {
+        if let Some(leader_epoch) = leader_epoch {
             let whole = WholeLog::new(partition, Some(tiering));
             let start = if may_have_lost_pointer { None } else { whole.start_on_disk(now_ms()) };
             trims.extend(start.map(|start| pointer_move(partition, leader_epoch, PointerChange::Trim(start))));

@@ -20,6 +20,7 @@ use super::retention::usage;
 use super::search::Sought;
 use super::store::is_lost;
 use super::{Tiering, start_at};
+use crate::partition::decide::tier::uploaded;
 use crate::partition::{Partition, PartitionError, Read, ReadFailure, Reader};
 
 /// The log of a partition, over disk and bucket.
@@ -287,20 +288,25 @@ impl<'a> WholeLog<'a> {
         let log = self.partition.opened_log()?;
         let pointer = self.partition.tiered_pointer();
         let local_start = log.log_start_offset();
+        let tiering = self.tiering?;
+        let is_empty = local_start == log.log_end_offset();
         let offset = if self.partition.gap().is_some() {
-            // The retention of an earlier release deleted records before it had the start raised.
-            let next_ms = self.partition.record_time_ms(local_start).unwrap_or(now_ms);
-            self.expiry(now_ms)?
-                .with_holds(&log.retention_holds())
-                .takes_gap(local_start, next_ms)
-                .then_some(local_start)?
-        } else if let Some(end) = log.expired_end(pointer.map_or(i64::MIN, |it| it.end.newest_ms), now_ms).ok()? {
+            // The retention of an earlier release deleted records before it had the start raised. If it has left none to tell
+            // their age, nothing else must be able to explain the gap.
+            let is_sole_cause = is_empty
+                && tiering.node.image().last_deletion_hold().is_none()
+                && tiering.findings.was_searched(self.partition.key(), local_start);
+            let next_ms = if is_sole_cause { 0 } else { self.partition.record_time_ms(local_start).unwrap_or(now_ms) };
+            let holds = log.retention_holds();
+            self.expiry(now_ms)?.with_holds(&holds).takes_gap(local_start, next_ms).then_some(local_start)?
+        } else if let Some(end) = log.expired_end(uploaded(pointer.as_ref()).newest_ms, now_ms).ok()? {
             end
         } else {
-            // Without a pointer, a step back in time would have the bucket searched for the records before the disk's.
-            let is_held = self.tiering?.node.image().deletion_hold(now_ms).is_some();
-            let awaits_no_upload = is_held || local_start == log.log_end_offset();
-            (pointer.is_none() && local_start > Offset(0) && awaits_no_upload).then_some(local_start)?
+            // Without a pointer, a step back in time would have the bucket searched for the records before the disk's. Only
+            // the bucket tells that there has been none yet.
+            let is_needed = is_empty || tiering.node.image().deletion_hold(now_ms).is_some();
+            (pointer.is_none() && local_start > Offset(0) && is_needed && tiering.store.is_proved())
+                .then_some(local_start)?
         };
         let epoch = log.epoch_for_offset(offset).ok()?.unwrap_or(LeaderEpoch::NONE);
         pointer.is_none_or(|it| it.start.offset < offset).then(|| start_at(offset, epoch))
