@@ -210,7 +210,7 @@ def test_a_broker_that_is_ahead_of_a_recovered_quorum_says_so_and_keeps_its_reco
     options = [f"-o{key}={value}" for key, value in (survivor.settings | {"log.dirs": survivor.data}).items()]
     cluster.weir("recover-quorum", *options, "--lost", "2,3")
     survivor.start()
-    eventually(lambda: "that the active controller lacks" in broker.said())
+    cluster.until_health(False, "that the active controller lacks")
     broker.kill()
     shutil.rmtree(broker.data / "__cluster_metadata-0")
     assert cluster.start().read("ledger") == written

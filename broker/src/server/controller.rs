@@ -17,6 +17,7 @@ use weir_controller::quorum::{
     StartError as ControllerError,
 };
 use weir_protocol::private_api::DELIVERIES_TOPIC;
+use weir_protocol::troubles::{Severity, Trouble};
 use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
@@ -270,4 +271,14 @@ fn links(
         }
     }
     Ok(links)
+}
+
+/// The trouble of a node that no longer applies metadata.
+pub(super) fn failure(controller: &Controller) -> Option<Trouble> {
+    controller.failure().map(|failure| Trouble {
+        severity: Severity::Problem,
+        what: "The metadata of this node are no longer updated".to_owned(),
+        effect: format!("All else that it reports may be out of date. The cause: {failure}."),
+        next: "remove that cause, and restart the node".to_owned(),
+    })
 }
