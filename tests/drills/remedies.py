@@ -73,8 +73,8 @@ def catch_up(scene, copy, source, link, may_drop):
             _resolve(scene, copy, link, problems, of_topics(scene.ledger.existing - scene.ledger.readable, load.LINKED_TOPICS))
         assert not problems, f"the link {link} has problems: {problems}"
         assert of_topics(scene.ledger.readable, load.LINKED_TOPICS) <= original.keys(), "the source lacks records"
-        # A copy keeps the records that its source has skipped as lost.
-        compared = original.keys() | (copied.keys() - scene.ledger.skipped)
+        # Records that one cluster has skipped as lost stay in the other, whichever way the link goes.
+        compared = (original.keys() & copied.keys()) | ((original.keys() ^ copied.keys()) - scene.ledger.skipped)
         different = {record for record in compared if original.get(record) != copied.get(record)}
         assert not different, f"the link {link} has no problem, but its copies differ from the source: {summary(different)}"
         return True
