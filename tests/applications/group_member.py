@@ -18,6 +18,8 @@ settings |= {
     "isolation.level": "read_committed",
     "auto.offset.reset": "earliest",
     "auto.commit.interval.ms": 500,
+    # While it closes, librdkafka would store the offset of a transaction marker that follows records which were never polled.
+    "enable.auto.offset.store": False,
 }
 stopped = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stopped.set())
@@ -33,4 +35,5 @@ with open(output, "ab", buffering=0) as lines:
             print(message.error(), file=sys.stderr)
         else:
             lines.write(message.value() + b"\n")
+            consumer.store_offsets(message)
 consumer.close()
