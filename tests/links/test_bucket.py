@@ -325,6 +325,7 @@ def test_records_that_the_source_gets_back_before_the_start_of_the_copy_are_name
     write(source, topic)
     source.weir("backup", "create")
     link = Link(source, here, topic).create()
+    link.has_copied(topic)
     trim(source, topic, 3)
     assert link.has_copied(topic).start == 3
     source.weir("topic", "restore", topic)
