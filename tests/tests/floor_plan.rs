@@ -7,20 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The product's crates. Each depends only on those before it.
+/// The folders of the product's crates. Each depends only on those before it.
 const CRATES: [&str; 14] = [
     "protocol",
-    "insight",
-    "client",
+    "protocol/insight",
+    "protocol/client",
     "storage",
-    "bucket",
+    "storage/bucket",
     "controller",
-    "coordinator",
+    "broker/coordinator",
     "broker",
-    "schema",
-    "table",
-    "admin",
-    "delivery",
+    "services/schema",
+    "services/table",
+    "services/admin",
+    "services/delivery",
     "services",
     "cli",
 ];
@@ -164,21 +164,28 @@ fn dependencies(name: &str) -> Vec<String> {
 #[test]
 fn a_crate_depends_only_on_crates_before_it() {
     for (place, name) in CRATES.iter().enumerate() {
-        let later: Vec<_> =
-            dependencies(name).into_iter().filter(|used| !CRATES[..place].contains(&used.as_str())).collect();
+        let is_earlier = |used: &String| CRATES[..place].iter().any(|folder| Path::new(folder).ends_with(used));
+        let later: Vec<_> = dependencies(name).into_iter().filter(|used| !is_earlier(used)).collect();
         assert!(later.is_empty(), "{name} depends on {later:?}");
     }
 }
 
 #[test]
+fn every_crate_is_in_the_list() {
+    let manifest = fs::read_to_string(repository().join("Cargo.toml")).unwrap();
+    let folders = manifest.lines().filter(|line| line.starts_with("weir-")).filter_map(|line| line.split('"').nth(1));
+    assert_eq!(folders.chain(["cli"]).collect::<BTreeSet<_>>(), BTreeSet::from(CRATES));
+}
+
+#[test]
 fn services_are_only_clients_and_schemas_need_no_other_crate() {
     assert_eq!(dependencies("services"), ["protocol", "client", "bucket", "schema", "insight", "admin", "delivery"]);
-    assert_eq!(dependencies("delivery"), ["protocol", "client", "bucket", "schema", "table", "insight", "admin"]);
-    assert_eq!(dependencies("table"), ["protocol", "schema"]);
+    assert_eq!(dependencies("services/delivery"), ["protocol", "client", "bucket", "schema", "table", "insight", "admin"]);
+    assert_eq!(dependencies("services/table"), ["protocol", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
-    assert_eq!(dependencies("admin"), ["protocol", "client", "controller", "insight", "schema"]);
-    assert_eq!(dependencies("insight"), ["protocol"]);
-    assert_eq!(dependencies("schema"), [""; 0]);
+    assert_eq!(dependencies("services/admin"), ["protocol", "client", "controller", "insight", "schema"]);
+    assert_eq!(dependencies("protocol/insight"), ["protocol"]);
+    assert_eq!(dependencies("services/schema"), [""; 0]);
 }
 
 #[test]

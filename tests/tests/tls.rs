@@ -22,7 +22,7 @@ use weir_tests::{paths, ports};
 const PATIENCE: Duration = Duration::from_secs(20);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Stores that keytool and OpenSSL have made.
-const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../client/tests/client/key_stores");
+const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/client/tests/client/key_stores");
 
 /// A broker that requires certificates, with its files in a volume as Kubernetes mounts it: each file is a link into
 /// `..data`, which is a link to the present version of all.

@@ -1,4 +1,4 @@
-//! The CPU of a node whose table catches up, in turns with the bare loop `table/examples/bare_parquet`.
+//! The CPU of a node whose table catches up, in turns with the bare loop `services/table/examples/bare_parquet`.
 
 use std::path::Path;
 use std::process::Command;
