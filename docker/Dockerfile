@@ -2,7 +2,7 @@
 # these files and builds the image; there is no base to pull.
 FROM scratch
 ADD rootfs.tar /
-# The start is root's, and the broker runs as the owner of its data: any volume works. See docs/containers.md.
+# The start is root's, and the broker runs as the owner of its data: any volume works. See docs/guides/containers.md.
 VOLUME /var/lib/weir
 WORKDIR /var/lib/weir
 # Everything that a user sets wins over this file. The variable also turns on the variables of Kafka's images.

@@ -2,7 +2,7 @@
 #
 #   DOCKER_GID=$(stat -c %g /var/run/docker.sock) docker compose -f docker/serverless.yaml up -d
 #
-# Clients in the network `weir` use weir:9092. Those on this machine cannot reach added brokers: see docs/provisioners.md.
+# Clients in the network `weir` use weir:9092. Those on this machine cannot reach added brokers: see docs/reference/provisioners.md.
 # Schemas and records over HTTP are at http://weir:9080 in that network. WEIR_CONSOLE_MODE switches the console on there.
 # Added containers are not part of this project: `down` leaves them and their data, and after `up` they serve again.
 

@@ -1,4 +1,4 @@
-# docs/kubernetes.md is the manual.
+# docs/guides/kubernetes.md is the manual.
 
 # The name of the cluster's objects, if not the release's. It cannot change after the install.
 fullnameOverride: ""

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Each cluster is a job of its own: scrape all its nodes, and nothing else, under one name
-# that contains "weir". docs/metrics.md shows a scrape configuration.
+# that contains "weir". docs/guides/monitoring.md shows a scrape configuration.
 #
 # severity critical: clients are refused, or soon will be; wake somebody. severity warning: look at it today.
 
@@ -68,7 +68,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has failed or does not answer"
-          description: "Other brokers lead its partitions. Replace the disk; docs/operations.md says how."
+          description: "Other brokers lead its partitions. Replace the disk; docs/guides/recover.md says how."
 
       - alert: WeirLogDirFull
         expr: weir_log_dir_full == 1

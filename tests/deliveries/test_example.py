@@ -1,4 +1,4 @@
-"""Runs the blocks of docs/devices.md as they stand, on ports of its own."""
+"""Runs the blocks of docs/guides/devices.md as they stand, on ports of its own."""
 
 import re
 import socket
@@ -7,7 +7,7 @@ import sys
 from harness import ROOT, eventually
 from programs import Program
 
-PAGE = (ROOT / "docs/devices.md").read_text()
+PAGE = (ROOT / "docs/guides/devices.md").read_text()
 
 
 def blocks(language):

@@ -18,7 +18,7 @@ HEAD = """\
 # Serverless mode in Kubernetes 1.27 or later. Name your image in both sets, then: kubectl apply -f docker/kubernetes.yaml
 #
 # This is the output of docker/chart with mode=serverless and zoneFromNode=false, and fits any namespace. Clients use
-# weir.NAMESPACE.svc:9092. See docs/kubernetes.md. After a change of the chart: python3 tests/kubernetes/chart.py --write
+# weir.NAMESPACE.svc:9092. See docs/guides/kubernetes.md. After a change of the chart: python3 tests/kubernetes/chart.py --write
 """
 SECURED = {"tls": {"issuerRef": {"name": "ca"}}, "users": {"secretName": "users"}}
 # Values with which the chart makes objects of all its kinds.

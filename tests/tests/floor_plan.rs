@@ -180,7 +180,10 @@ fn every_crate_is_in_the_list() {
 #[test]
 fn services_are_only_clients_and_schemas_need_no_other_crate() {
     assert_eq!(dependencies("services"), ["protocol", "client", "bucket", "schema", "insight", "admin", "delivery"]);
-    assert_eq!(dependencies("services/delivery"), ["protocol", "client", "bucket", "schema", "table", "insight", "admin"]);
+    assert_eq!(
+        dependencies("services/delivery"),
+        ["protocol", "client", "bucket", "schema", "table", "insight", "admin"]
+    );
     assert_eq!(dependencies("services/table"), ["protocol", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
     assert_eq!(dependencies("services/admin"), ["protocol", "client", "controller", "insight", "schema"]);

@@ -3,7 +3,7 @@
 //! One table each for brokers, topics, groups and client metrics is the source for the parsing of `server.properties`,
 //! for DescribeConfigs, for the validation of changes and for the reference page. Names, meanings and defaults are
 //! Kafka's. So is the set of keys, because tools expect all of them: a key without effect is marked in its row.
-//! `docs/configuration.md` lists the defaults that differ.
+//! `docs/reference/configuration.md` lists the defaults that differ.
 
 pub mod broker_config;
 pub mod broker_keys;

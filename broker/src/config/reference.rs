@@ -180,7 +180,7 @@ fn code(text: &str) -> String {
 mod tests {
     use super::*;
 
-    const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/configuration.md");
+    const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/configuration.md");
 
     /// `WEIR_WRITE_DOCS=1 cargo test -p weir-broker reference` updates the page.
     #[test]
@@ -188,6 +188,6 @@ mod tests {
         if std::env::var_os("WEIR_WRITE_DOCS").is_some() {
             std::fs::write(PATH, page()).unwrap();
         }
-        assert!(std::fs::read_to_string(PATH).unwrap() == page(), "docs/configuration.md is out of date");
+        assert!(std::fs::read_to_string(PATH).unwrap() == page(), "docs/reference/configuration.md is out of date");
     }
 }

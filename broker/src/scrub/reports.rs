@@ -69,7 +69,7 @@ pub(super) fn unmended_segments(troubles: &Troubles, unmended: &[&Unmended]) {
     } else {
         "start the other replicas if they are away; the broker tries again by itself. If a sound replica is refused, move \
          the partition off this broker and back. Without any, bring the segment back from a backup, or give the records \
-         up: by `weir topic trim`, or as docs/inspecting.md describes"
+         up: by `weir topic trim`, or as docs/guides/recover.md describes"
     };
     let trouble = Trouble {
         severity: Severity::Problem,

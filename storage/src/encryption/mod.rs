@@ -1,4 +1,4 @@
-//! The keys and the cipher of encryption at rest. `docs/encryption.md` draws the construction.
+//! The keys and the cipher of encryption at rest. `docs/guides/encryption.md` draws the construction.
 //!
 //! ```text
 //! master key --wraps--> ring key of a directory --with the salt in a file's name--> key of that file

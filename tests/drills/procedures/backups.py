@@ -1,4 +1,4 @@
-"""Restores of a whole cluster from its bucket: docs/restore.md."""
+"""Restores of a whole cluster from its bucket: docs/guides/backup-and-restore.md."""
 
 import time
 from datetime import UTC, datetime

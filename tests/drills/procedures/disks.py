@@ -1,4 +1,4 @@
-"""Snapshots of disks, lost disks and a lost majority: docs/operations.md."""
+"""Snapshots of disks, lost disks and a lost majority: docs/guides/recover.md."""
 
 import shutil
 import time

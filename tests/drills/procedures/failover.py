@@ -1,4 +1,4 @@
-"""The switch to the standby and back: docs/links.md."""
+"""The switch to the standby and back: docs/guides/standby.md."""
 
 import load
 import oracles

@@ -1,4 +1,4 @@
-"""The change of the master key: docs/encryption.md."""
+"""The change of the master key: docs/guides/encryption.md."""
 
 import json
 

@@ -1,4 +1,4 @@
-//! A model of a webhook that keeps the protocol of `docs/provisioners.md`.
+//! A model of a webhook that keeps the protocol of `docs/reference/provisioners.md`.
 
 use std::collections::BTreeMap;
 

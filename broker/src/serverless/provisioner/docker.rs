@@ -283,7 +283,7 @@ impl Provisioner for Docker {
                     return Err(format!(
                         "it has replicas, and its container {name} is gone, so a new one would have an empty volume; check \
                          that serverless.docker.socket is that of its engine, or start it on its old volume as \
-                         docs/provisioners.md says"
+                         docs/reference/provisioners.md says"
                     ));
                 }
                 None => (None, self.create(&engine, order).await?),

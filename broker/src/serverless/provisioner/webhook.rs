@@ -1,4 +1,4 @@
-//! The `webhook` provisioner: asks an address of the operator's, by the protocol in `docs/provisioners.md`.
+//! The `webhook` provisioner: asks an address of the operator's, by the protocol in `docs/reference/provisioners.md`.
 //!
 //! Never sends a secret setting. The server must compare the handle before it removes an instance.
 

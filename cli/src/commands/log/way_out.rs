@@ -1,4 +1,4 @@
-//! The operator's next step for each finding of `weir log verify`. `docs/inspecting.md` has the steps in full.
+//! The operator's next step for each finding of `weir log verify`. `docs/guides/recover.md` has the steps in full.
 
 use std::io::ErrorKind;
 
@@ -20,7 +20,7 @@ const REPLACE_METADATA: &str = "if there are other controllers, stop this node a
 
 const REPLACE_REPLICA: &str = "if another replica is intact, Weir's next scrub fetches the batch again; or move the \
     partition off this broker and back (`weir partition move`). If none is, keep a copy of the folder, and restore a \
-    backup or cut the damage out (docs/inspecting.md). After a power cut, start the broker first: it drops damage beyond what was flushed";
+    backup or cut the damage out (docs/guides/recover.md). After a power cut, start the broker first: it drops damage beyond what was flushed";
 
 /// The next step for a problem in a topic's partition, or in the metadata log.
 pub(super) fn way_out(problem: &Problem, is_metadata_log: bool) -> &'static str {

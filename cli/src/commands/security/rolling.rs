@@ -92,7 +92,7 @@ impl Rolling {
                 "Added brokers keep their settings, so have none during the steps: run\n\
                  `weir config set brokers serverless.brokers.min={brokers} serverless.brokers.max={brokers}`, and wait until \
                  `weir cluster autoscale` lists none.\n\
-                 After the last step, give new brokers the key files (docs/provisioners.md), and put both settings back."
+                 After the last step, give new brokers the key files (docs/reference/provisioners.md), and put both settings back."
             ),
         };
         Some(format!("The files keep serverless mode. {advice}\n"))

@@ -1,4 +1,4 @@
-//! From records to columns. The mapping of types is a format: docs/columns.md states it, and `tests/golden.rs` holds it.
+//! From records to columns. The mapping of types is a format: docs/reference/columns.md states it, and `tests/golden.rs` holds it.
 //!
 //! | file | owns |
 //! |---|---|

@@ -47,7 +47,7 @@ fn main() -> Result<ExitCode, AnyError> {
         "elections" => elections::main(),
         "hostile" => hostile::main(arguments),
         "instructions" => instructions::main(arguments),
-        "manual" => manual::main(),
+        "manual" => manual::main(&Vec::from_iter(arguments)),
         "migration" => migration::main(),
         "network" => network::main(arguments, Storage::Plain),
         "network-bucket" => network::main(arguments, Storage::Bucket),

@@ -22,8 +22,7 @@ pub(super) fn master_keys(survey: &Survey) -> Outcome {
     let nodes = (!brokers.is_empty()).then(|| named(&brokers)).into_iter().chain(controllers).collect();
     let severity = if brokers.len() == survey.brokers.len() { Severity::Note } else { Severity::Problem };
     let effect = "Records, users and settings can be read from their disks, and from what they upload to a bucket.";
-    let next =
-        "set encryption.key.file and restart the nodes one at a time, or encrypt the volumes (docs/encryption.md)";
+    let next = "set encryption.key.file and restart the nodes one at a time, or encrypt the volumes (docs/guides/encryption.md)";
     found(severity, "nothing is encrypted at rest", nodes, effect, next)
 }
 

@@ -27,7 +27,7 @@ pub fn leaders(survey: &Survey) -> Outcome {
             give_up()
         ),
         (true, false) => format!(
-            "if the folder or volume of added {} was moved, put it back: see \"Missing data\" in docs/serverless.md",
+            "if the folder or volume of added {} was moved, put it back: see \"Missing data\" in docs/guides/serverless.md",
             named(&added)
         ),
         (false, true) => format!(

@@ -43,10 +43,17 @@ const SETTINGS: [&str; 9] = [
 /// Ports that the nodes of `secured.txt` may take.
 const SECURED_PORTS: u16 = 20;
 
-pub(crate) fn main() -> Result<ExitCode, AnyError> {
+/// The files of `tests/manual`. The first also runs at Apache Kafka, by the name `apache-kafka`.
+const TRANSCRIPTS: [&str; 7] = ["one-broker", "web", "deliveries", "links", "cluster", "secured", "serverless"];
+
+/// The arguments name the transcripts to run; without any, all run.
+pub(crate) fn main(wanted: &[String]) -> Result<ExitCode, AnyError> {
+    if let Some(name) = wanted.iter().find(|name| *name != "apache-kafka" && !TRANSCRIPTS.contains(&name.as_str())) {
+        return Err(format!("no transcript is called {name}: see tests/manual").into());
+    }
     let dir = TempDir::new()?;
     let mut verdict = Verdict::new("manual");
-    let outcome = run(dir.path(), &mut verdict);
+    let outcome = run(dir.path(), wanted, &mut verdict);
     if outcome.is_err() || verdict.is_broken() {
         println!("manual: everything is kept in {}", dir.keep().display());
     }
@@ -54,69 +61,71 @@ pub(crate) fn main() -> Result<ExitCode, AnyError> {
     Ok(verdict.finish())
 }
 
-fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+/// Compares the transcripts with the documentation, and runs those with these names, or all.
+fn run(dir: &Path, wanted: &[String], verdict: &mut Verdict) -> Result<(), AnyError> {
     let documentation = Documentation::read()?;
-    let one_broker = read_transcript("one-broker.txt", &documentation)?;
-    let web = read_transcript("web.txt", &documentation)?;
-    let deliveries = read_transcript("deliveries.txt", &documentation)?;
-    let links = read_transcript("links.txt", &documentation)?;
-    let cluster = read_transcript("cluster.txt", &documentation)?;
-    let secured = read_transcript("secured.txt", &documentation)?;
-    let serverless = read_transcript("serverless.txt", &documentation)?;
-    compare(&documentation, &[&one_broker[..], &web, &deliveries, &links, &cluster, &secured, &serverless], verdict);
+    let read = |name| Ok((name, read_transcript(&format!("{name}.txt"), &documentation)?));
+    let transcripts: Vec<_> = TRANSCRIPTS.into_iter().map(read).collect::<Result<_, AnyError>>()?;
+    compare(&documentation, &Vec::from_iter(transcripts.iter().map(|(_, steps)| &steps[..])), verdict);
 
+    let is_wanted = |name: &str| wanted.is_empty() || wanted.iter().any(|it| it == name);
     let certificates = Certificates::make(&dir.join("certificates"))?;
-    let mut session = Session::new(&dir.join("weir"), ports::free_ports()?, &certificates)?;
-    session.nodes.start_one(&certificates, &SETTINGS)?;
-    verdict.check("commands do at Weir what the documentation says", &session.run(&one_broker)?);
-    drop(session);
-
-    for (name, steps, claim) in [
-        ("web", &web, "schemas and HTTP work as the documentation says"),
-        ("deliveries", &deliveries, "deliveries and SQL work as the documentation says"),
-    ] {
-        if name == "deliveries" && Command::new("duckdb").arg("-version").output().is_err() {
+    for (name, steps) in transcripts.iter().filter(|(name, _)| is_wanted(name)) {
+        if *name == "deliveries" && Command::new("duckdb").arg("-version").output().is_err() {
             println!("manual: skipped: DuckDB is not installed");
             continue;
         }
-        let [port, ssl_port, web_port] = ports::free_ports()?;
-        let mut session = Session::new(&dir.join(name), [port, ssl_port], &certificates)?;
-        let listener = format!("web.listener={}", session.web.insert(format!("127.0.0.1:{web_port}")));
-        let settings = [&SETTINGS[..], &[&listener, "web.security.listener.name=PLAINTEXT"]].concat();
-        session.nodes.start_one(&certificates, &settings)?;
-        verdict.check(claim, &session.run(steps)?);
+        let mut session = session_for(name, &dir.join(name), &certificates)?;
+        verdict.check(&format!("the commands of {name}.txt do what the documentation says"), &session.run(steps)?);
     }
+    if is_wanted("apache-kafka") {
+        run_at_apache_kafka(dir, &transcripts[0].1, &certificates, verdict)?;
+    }
+    Ok(())
+}
 
-    let mut session = Session::new(&dir.join("links"), ports::free_ports()?, &certificates)?;
-    session.nodes.configure_apart(&SETTINGS)?;
-    verdict.check("links work as the documentation says", &session.run(&links)?);
-    drop(session);
+/// Prepares the nodes that a transcript expects.
+fn session_for(transcript: &str, dir: &Path, certificates: &Certificates) -> Result<Session, AnyError> {
+    let in_a_row = |count| ports::free_run(count).map(|first| [first, first + 1]);
+    let ports = match transcript {
+        // Its nodes take their ports in a row from the second one on, and its transcript starts and stops them.
+        "secured" => in_a_row(SECURED_PORTS)?,
+        // Its node takes the second port for its controller.
+        "serverless" => in_a_row(2)?,
+        _ => ports::free_ports()?,
+    };
+    let mut session = Session::new(dir, ports, certificates)?;
+    match transcript {
+        "one-broker" => session.nodes.start_one(certificates, &SETTINGS)?,
+        "web" | "deliveries" => {
+            let [web_port] = ports::free_ports()?;
+            let listener = format!("web.listener={}", session.web.insert(format!("127.0.0.1:{web_port}")));
+            let settings = [&SETTINGS[..], &[&listener, "web.security.listener.name=PLAINTEXT"]].concat();
+            session.nodes.start_one(certificates, &settings)?;
+        }
+        "links" => session.nodes.configure_apart(&SETTINGS)?,
+        "cluster" => session.nodes.configure_four()?,
+        _ => {}
+    }
+    Ok(session)
+}
 
-    let mut session = Session::new(&dir.join("cluster"), ports::free_ports()?, &certificates)?;
-    session.nodes.configure_four()?;
-    verdict.check("commands do in a cluster what the documentation says", &session.run(&cluster)?);
-    drop(session);
-
-    // Its nodes take their ports in a row from the second one on, and its transcript starts and stops them.
-    let first_port = ports::free_run(SECURED_PORTS)?;
-    let session = Session::new(&dir.join("secured"), [first_port, first_port + 1], &certificates);
-    verdict.check("commands secure a cluster as the documentation says", &session?.run(&secured)?);
-
-    // Its node takes the second port for its controller.
-    let first_port = ports::free_run(2)?;
-    let session = Session::new(&dir.join("serverless"), [first_port, first_port + 1], &certificates);
-    verdict.check("a cluster scales as the documentation says", &session?.run(&serverless)?);
-
+fn run_at_apache_kafka(
+    dir: &Path,
+    one_broker: &[Step],
+    certificates: &Certificates,
+    verdict: &mut Verdict,
+) -> Result<(), AnyError> {
     if !VerifiableClients::are_installed() {
         println!("manual: skipped: Apache Kafka is not installed");
         return Ok(());
     }
     let [ssl_port] = ports::free_ports()?;
-    let options = ApacheKafkaOptions::new(&dir.join("broker"))?.with_ssl(ssl_port, &certificates);
+    let options = ApacheKafkaOptions::new(&dir.join("broker"))?.with_ssl(ssl_port, certificates);
     let options = SETTINGS.iter().fold(options, |options, setting| options.with_setting(setting));
     let kafka = ApacheKafka::start(options)?;
-    let mut session = Session::new(&dir.join("apache-kafka"), [kafka.options().port, ssl_port], &certificates)?;
-    verdict.check("commands do at Apache Kafka what the documentation says", &session.run(&one_broker)?);
+    let mut session = Session::new(&dir.join("apache-kafka"), [kafka.options().port, ssl_port], certificates)?;
+    verdict.check("commands do at Apache Kafka what the documentation says", &session.run(one_broker)?);
     let refused = transcript::parse("+ ! weir delivery list\ndeliveries need brokers of Weir")?;
     verdict.check("a command that needs Weir says so at Apache Kafka", &session.run(&refused)?);
     Ok(())

@@ -36,7 +36,7 @@ impl Nodes {
 
     /// Starts a broker with plaintext and TLS, as the page about TLS has it.
     pub(crate) fn start_one(&mut self, certificates: &Certificates, settings: &[&str]) -> Result<(), AnyError> {
-        let file = configuration_file("docs/tls.md", 0)?;
+        let file = configuration_file("docs/guides/secure.md", 0)?;
         let keystore = certificates.keystore().display().to_string();
         self.configure(1, &file.replace("/etc/weir/key-and-chain.pem", &keystore), settings)?;
         self.act("start 1")
@@ -44,13 +44,13 @@ impl Nodes {
 
     /// Writes the files of three nodes, and of a broker that is added to them.
     pub(crate) fn configure_four(&self) -> io::Result<()> {
-        let first = configuration_file("docs/cluster.md", 0)?;
+        let first = configuration_file("docs/guides/install-cluster.md", 0)?;
         for (node, host, zone) in [(1, "one", "zone-a"), (2, "two", "zone-b"), (3, "three", "zone-c")] {
             let file = first.replace("node.id=1", &format!("node.id={node}"));
             let file = file.replace("PLAINTEXT://one:", &format!("PLAINTEXT://{host}:")).replace("zone-a", zone);
             self.configure(node, &file, &[])?;
         }
-        self.configure(4, &configuration_file("docs/operations.md", 0)?, &[])
+        self.configure(4, &configuration_file("docs/guides/scaling.md", 0)?, &[])
     }
 
     /// Writes the files of three nodes, each of which is a cluster of its own.

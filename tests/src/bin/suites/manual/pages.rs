@@ -5,6 +5,7 @@
 
 use std::fs;
 use std::io;
+use std::path::PathBuf;
 use std::process::Command;
 use std::str::Lines;
 
@@ -13,41 +14,8 @@ use weir_tests::process::output_of;
 
 use super::transcript::with_single_blanks;
 
-/// Pages whose commands are run.
-const PAGES: &[&str] = &[
-    "README.md",
-    "docs/commands.md",
-    "docs/operations.md",
-    "docs/migration.md",
-    "docs/links.md",
-    "docs/cluster.md",
-    "docs/tls.md",
-    "docs/securing.md",
-    "docs/groups.md",
-    "docs/queues.md",
-    "docs/transactions.md",
-    "docs/quotas.md",
-    "docs/serverless.md",
-    "docs/simulating.md",
-    "docs/limits.md",
-    "docs/inspecting.md",
-    "docs/encryption.md",
-    "docs/backups.md",
-    "docs/restore.md",
-    "docs/topic-restore.md",
-    "docs/web.md",
-    "docs/schemas.md",
-    "docs/formats.md",
-    "docs/validation.md",
-    "docs/http.md",
-    "docs/deliveries.md",
-    "docs/filters.md",
-    "docs/tables.md",
-    "docs/sql.md",
-    "docs/files.md",
-    "docs/functions.md",
-    "docs/opensearch.md",
-];
+/// Pages that other suites run as they stand, because their commands span lines or need several terminals.
+const RUN_ELSEWHERE: [&str; 2] = ["docs/guides/devices.md", "docs/start"];
 
 /// A command that a reader can copy.
 #[derive(Debug)]
@@ -68,9 +36,9 @@ pub(crate) struct Documentation {
 impl Documentation {
     pub(crate) fn read() -> io::Result<Documentation> {
         let mut documentation = Documentation { text: String::new(), commands: Vec::new() };
-        for page in PAGES {
-            let text = read_page(page)?;
-            documentation.commands.extend(commands_of(page, &text));
+        for page in pages("README.md")?.into_iter().chain(pages("docs")?) {
+            let text = read_page(&page)?;
+            documentation.commands.extend(commands_of(&page, &text));
             documentation.text.push_str(&text);
         }
         add_examples(&[], &mut documentation.commands)?;
@@ -90,8 +58,28 @@ pub(crate) fn configuration_file(page: &str, index: usize) -> io::Result<String>
     file.ok_or_else(|| io::Error::other(format!("{page} shows no configuration file {index}")))
 }
 
+fn in_repository(path: &str) -> PathBuf {
+    paths::tests_dir().join("..").join(path)
+}
+
+/// Returns this page, or the pages below this folder.
+fn pages(path: &str) -> io::Result<Vec<String>> {
+    if RUN_ELSEWHERE.contains(&path) {
+        return Ok(Vec::new());
+    }
+    if !in_repository(path).is_dir() {
+        return Ok(Vec::from_iter(path.ends_with(".md").then(|| path.to_owned())));
+    }
+    let mut found = Vec::new();
+    for entry in fs::read_dir(in_repository(path))? {
+        found.extend(pages(&format!("{path}/{}", entry?.file_name().display()))?);
+    }
+    found.sort();
+    Ok(found)
+}
+
 fn read_page(page: &str) -> io::Result<String> {
-    fs::read_to_string(paths::tests_dir().join("..").join(page))
+    fs::read_to_string(in_repository(page))
 }
 
 /// The blocks of code in a page that are in this language.

@@ -26,7 +26,7 @@ use crate::applications::frameworks::jvm_flags;
 /// The users of the link and of the applications.
 pub(super) const LINK_USER: &str = "link";
 pub(super) const APPLICATION_USER: &str = "application";
-/// The rights at Kafka. Those of the link are the least that `docs/links.md` names.
+/// The rights at Kafka. Those of the link are the least that `docs/reference/links.md` names.
 const ACLS: [&str; 7] = [
     "link --topic * --operation read,describe-configs",
     "link --group * --operation describe",

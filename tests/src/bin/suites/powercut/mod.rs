@@ -4,7 +4,7 @@
 //! `powercut [CUTS] [SEED]`: CUTS defaults to the number that CI runs. The seed decides when the power is cut and how
 //! the disk is mounted.
 //!
-//! The promises are those of `docs/durability.md`. With `flush.messages=1`, every acknowledged record is there,
+//! The promises are those of `docs/concepts/durability.md`. With `flush.messages=1`, every acknowledged record is there,
 //! once, at its offset, and so is every committed offset (the setting holds for `__consumer_offsets` too). Every
 //! answered change of metadata is always there. A topic that is not flushed may lose its tail, and the rest of it is
 //! complete. Power is cut under load, during starts (recovery), after clean stops, and after a kill and a restart. The
