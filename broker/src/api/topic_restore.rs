@@ -42,8 +42,8 @@ async fn answer(call: &PrivateCall, request: TopicRestoreRequest) -> Outcome<Top
         if matches!(request, TopicRestoreRequest::Coverage { .. }) {
             return Ok(TopicRestoreAnswer::Coverage(None));
         }
-        let message = "the broker has no bucket.url, so the cluster has no backups".to_owned();
-        return Err(Refused { code: ErrorCode::InvalidRequest, message });
+        let message = "the broker has no bucket.url, so the cluster has no backups";
+        return Err(Refused::new(ErrorCode::InvalidRequest, message));
     };
     let mut answer = backups.restore_topic(request, payer(call, is_operator)).await?;
     if let TopicRestoreAnswer::GroupOffsets(offsets) = &mut answer {
@@ -60,9 +60,8 @@ async fn answer(call: &PrivateCall, request: TopicRestoreRequest) -> Outcome<Top
 fn authorise(call: &PrivateCall, asked: &RestoreTopic, is_operator: bool) -> Result<(), Refused> {
     let (name, target) = (&*asked.name, asked.target());
     if [name, target].into_iter().any(|name| call.access().is_topic_of_brokers(name)) {
-        let message =
-            "only the brokers write this topic; only the restore of a whole cluster brings it back".to_owned();
-        return Err(Refused { code: ErrorCode::InvalidTopicException, message });
+        let message = "only the brokers write this topic; only the restore of a whole cluster brings it back";
+        return Err(Refused::new(ErrorCode::InvalidTopicException, message));
     }
     if is_operator {
         return Ok(call.authorise(Operation::Alter)?);

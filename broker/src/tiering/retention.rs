@@ -1,7 +1,7 @@
 //! Retention of tiered logs. The leader has the controller raise the start of the whole log. A replica deletes only segments
 //! that are uploaded or below that start, so retention makes no gap between the bucket and a leader's disk.
 //!
-//! There are two tasks, because the one for the disks must go on while the store is away.
+//! There are two tasks, because the one for the disks must go on while the store is unavailable.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -80,8 +80,8 @@ async fn take_twins(objects: &Objects<'_>, pieces: &mut [Piece], earlier: &[Copi
 
 /// The pieces with the `earlier` copies in their place from the first loss on, if that is safe.
 ///
-/// Those may have records that compaction has removed since, and the later pieces may lack the tombstones and abort markers for
-/// them. So all the earlier copies are taken up to their end, and compaction must have removed nothing after that.
+/// An earlier copy can contain deleted keys and aborted records whose tombstones and markers compaction has since removed from the
+/// later pieces. So the earlier copies are used up to their end, and only if compaction has removed nothing beyond that end.
 async fn continued_by(
     objects: &Objects<'_>,
     pieces: &[Piece],

@@ -108,7 +108,8 @@ impl<'a> Sources<'a> {
     ) -> Result<Vec<Entry>, BucketError> {
         self.read_contents(since_sweep).await?;
         let mut listed: Vec<Listed> = self.parts.get(&key).cloned().unwrap_or_default();
-        let restored_end = self.restored_end(key).await?;
+        let has_branch = listed.iter().any(|it| matches!(self.lineage.origin(it.object.sweep), Origin::AtBranch));
+        let restored_end = if has_branch { self.restored_end(key).await? } else { Offset::NONE };
         listed.retain(|it| {
             let is_own = match self.lineage.origin(it.object.sweep) {
                 Origin::Own => true,

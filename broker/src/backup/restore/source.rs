@@ -55,8 +55,7 @@ pub(crate) fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError
     let (runtime, bucket) = (runtime()?, open(config)?);
     let (clusters, url) = (runtime.block_on(backed_up_clusters(&bucket)), bucket.url().to_owned());
     if let Some(id) = recorded {
-        // The flag may have stayed since the restore, so a store that is away or a volume that is not mounted does not stop this
-        // start.
+        // The flag may have stayed since the restore, so an unavailable store or an unmounted volume does not stop this start.
         let is_other = clusters.is_ok_and(|clusters| !clusters.is_empty() && clusters.iter().all(|it| it.id != id));
         if is_other || config.cluster_id.as_ref().is_some_and(|wanted| *wanted != id) {
             return Err(RestoreError::OtherDisks { url, id, dirs: config.data_dirs() }.into());
@@ -175,8 +174,10 @@ impl Source {
 
     /// Fails if `restore.at` chooses the very backup from which the newest one descends: the setting is left from that restore.
     pub(super) async fn check_not_repeated(&self) -> Result<(), RestoreError> {
-        let chosen = self.candidates().await?.first().copied();
-        let Some((chosen, newest)) = chosen.zip(self.heads().await?.pop()).filter(|(one, other)| one != other) else {
+        let heads = self.heads().await?;
+        let newest = heads.last().copied();
+        let chosen = self.candidates(heads)?.first().copied();
+        let Some((chosen, newest)) = chosen.zip(newest).filter(|(one, other)| one != other) else {
             return Ok(());
         };
         let restored_from = self.read(newest).await.ok().and_then(|head| head.image.bucket().backups().restored_from);
@@ -188,8 +189,7 @@ impl Source {
     }
 
     /// The heads that a restore tries, the best first.
-    async fn candidates(&self) -> Result<Vec<HeadName>, RestoreError> {
-        let mut heads = self.heads().await?;
+    fn candidates(&self, mut heads: Vec<HeadName>) -> Result<Vec<HeadName>, RestoreError> {
         if let Some(at_ms) = self.at_ms {
             heads.sort_by_key(|head| head.cut_ms);
             if let Some(oldest) = heads.first().filter(|oldest| oldest.cut_ms > at_ms) {
@@ -215,14 +215,15 @@ impl Source {
     /// The newest backup that is whole, up to `restore.at`.
     pub(super) async fn newest_backup(&self, state: BucketStateRecord) -> Result<Backup, RestoreError> {
         let mut failure = None;
-        let later = self.heads().await?.into_iter().filter(|head| self.at_ms.is_some_and(|at_ms| head.cut_ms > at_ms));
+        let heads = self.heads().await?;
+        let later = heads.iter().filter(|head| self.at_ms.is_some_and(|at_ms| head.cut_ms > at_ms));
         if let Some(newest_ms) = later.map(|head| head.cut_ms).max() {
             tracing::warn!(
                 "restore.at passes over later backups, up to that of {}: their writes are lost once they expire",
                 time(newest_ms)
             );
         }
-        for name in self.candidates().await? {
+        for name in self.candidates(heads)? {
             match self.prepare(name, state).await {
                 Err(error) if is_damage(&error) => {
                     let backup = time(name.cut_ms);
@@ -257,7 +258,7 @@ impl Source {
     /// Fails for a wrong key, for a backup of a newer release, and if every head is damaged.
     pub(super) async fn check_readable(&self) -> Result<(), RestoreError> {
         let mut failure = None;
-        for name in self.candidates().await? {
+        for name in self.candidates(self.heads().await?)? {
             match self.read(name).await {
                 Err(error) if is_damage(&error) => drop(failure.get_or_insert(error)),
                 outcome => return outcome.map(drop),

@@ -49,7 +49,7 @@ pub(crate) fn at(node: &Node, url: &str, access: Access<'_>) -> Result<Folder, H
         Location::Directory(path) => directory(node, path),
         Location::S3 { bucket, prefix } => {
             // Another endpoint may be another name of the same store.
-            if let Some(own) = s3::own(node) {
+            if let Some(own) = node.s3_bucket() {
                 within_own(&Path::new(&own.bucket).join(&own.prefix), &Path::new(bucket).join(prefix))?;
             }
             s3::open(node, bucket, prefix, access)
@@ -59,7 +59,7 @@ pub(crate) fn at(node: &Node, url: &str, access: Access<'_>) -> Result<Folder, H
 
 /// The endpoint and the region of a delivery's store.
 pub(crate) fn s3_address(node: &Node, aws: &Aws) -> (String, String) {
-    s3::address(s3::own(node), aws)
+    s3::address(node.s3_bucket(), aws)
 }
 
 /// Writes, reads, lists and deletes one object, so that a missing right shows at once and not after a failure.

@@ -16,18 +16,13 @@ const DEFAULT_REGION: &str = "us-east-1";
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn open(node: &Node, bucket: &str, prefix: &str, access: Access<'_>) -> Result<Folder, Halt> {
-    let config = config(own(node), access.aws, bucket, prefix, &node.proxies()?)?;
+    let config = config(node.s3_bucket(), access.aws, bucket, prefix, &node.proxies()?)?;
     if access.aws.endpoint.is_none() {
         return Ok(Folder::open(&BucketConfig::S3(config.into()))?);
     }
     // The folder bounds each answer itself.
     let limits = Limits { max_body_bytes: usize::MAX, timeout: config.timeout };
     Ok(Folder::open_over(&config, outbound::client(node, access.ca_pem, limits)?)?)
-}
-
-/// The node's bucket, if that is in S3.
-pub(super) fn own(node: &Node) -> Option<&S3Config> {
-    node.s3_bucket()
 }
 
 /// The endpoint and the region: the delivery's, else those of the node's bucket, else Amazon's.

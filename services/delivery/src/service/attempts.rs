@@ -99,14 +99,14 @@ pub(super) async fn store_stop(node: &Node, definition: &Definition, halt: Halt)
 }
 
 /// Replaces a definition, unless a user has changed it meanwhile. Returns whether it has.
-pub(super) async fn store_instead(node: &Node, definition: &Definition, stopped: Definition) -> bool {
+pub(super) async fn store_instead(node: &Node, definition: &Definition, new: Definition) -> bool {
     let key = Definition::key_of(&definition.name);
     loop {
         let stored = node.state.update(|transaction| {
-            // An earlier attempt may have stored the stop, and lost its answer.
-            let applies = transaction.get::<Definition>(&key)?.is_some_and(|it| it == *definition || it == stopped);
+            // An earlier attempt may have stored it, and lost its answer.
+            let applies = transaction.get::<Definition>(&key)?.is_some_and(|it| it == *definition || it == new);
             if applies {
-                transaction.put(&key, &stopped);
+                transaction.put(&key, &new);
             }
             Ok(applies)
         });

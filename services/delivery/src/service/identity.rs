@@ -10,7 +10,7 @@ use crate::halt::Halt;
 use crate::job::{Definition, Node};
 use crate::settings::Kind;
 
-/// The longest wait for a broker's first look at its bucket. A store that is away stops no delivery to another target.
+/// The longest wait for a broker's first look at its bucket. An unavailable store stops no delivery to another target.
 const FIRST_LOOK_PATIENCE: Duration = Duration::from_secs(5);
 const FIRST_LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
