@@ -18,6 +18,13 @@
 //! | [`output`] | what users see: tables and JSON |
 //! | [`error`] | why a command failed, and what to do next |
 //! | [`terminal`] | colours, progress bars and hidden secrets |
+//!
+//! # Invariants
+//!
+//! - Only `serve`, `recover-quorum`, `log`, `bucket check` and `kafka-storage` touch a node's files. All other commands
+//!   are clients. `security` writes new files and replaces none, except in a renewal.
+//! - `connection/registry.rs` alone decides which credentials a registry gets.
+//! - No command uses another. `health` and `security check` decide in pure checks over one survey of the cluster.
 
 mod admin;
 mod commands;

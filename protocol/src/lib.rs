@@ -1,4 +1,10 @@
 //! The Kafka wire protocol: frames, headers, versions, record batches, error codes.
+//!
+//! # Invariants
+//!
+//! - No byte from a socket is decoded before `admission` has checked the message that it belongs to.
+//! - A request makes the broker allocate at most a small multiple of its own size. Only a zstd batch with a window of
+//!   over 8 MiB may take more: 64 times its compressed size, and 128 MiB at most.
 
 pub mod accounts;
 pub mod acl;

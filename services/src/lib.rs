@@ -15,6 +15,23 @@
 //! | `catalog` | Iceberg's REST catalog, for reading |
 //! | `console` | the pages for people |
 //! | `services` | puts them together |
+//!
+//! # Invariants
+//!
+//! - A panic on a thread of the services, or in the validator, fails one request. Any other panic ends the process
+//!   (`threads`).
+//! - The size and depth of a schema or a payload are bounded before a library sees it, because no process survives a
+//!   stack overflow.
+//! - Only replay of `_schemas` changes the registry. A change is appended only if the log still ends where its decision
+//!   saw it end.
+//! - The registry writes only to a `_schemas` that it has created, or that an operator has handed over.
+//! - A lock that is acquired over HTTP belongs to no session, so any node accepts its receipt (`rest/queue`).
+//! - Each page and action of the console is a row with a right in `console/routes.rs`. The brokers authorise its
+//!   requests again.
+//! - Only the console reads a cookie, and no service holds the key that signs it. No node keeps a session: the key is
+//!   derived from `secrets.key.file`, a secret in the metadata and the user's credentials.
+//! - The live view polls with its position in the address, so it needs no sticky session and ends with the user's
+//!   rights.
 
 mod catalog;
 mod console;

@@ -6,6 +6,12 @@
 //!
 //! `table` has a row for each API. One without a row is not advertised, and a request for it closes the connection, as
 //! in Kafka. A handler asks [`Call`] whether the client may do what it asks for, at the point where Kafka asks.
+//!
+//! # Invariants
+//!
+//! - A handler compiles only in its own request's row of `table`. It authorises only the operations that the row lists,
+//!   and a denial reveals neither topic nor group.
+//! - Clients never write to an internal topic.
 
 mod accounts;
 mod acls;

@@ -35,6 +35,19 @@
 //! | `inherited` | the defaults of topics that were in effect |
 //! | `repack` | objects of copies that are partly dead |
 //! | `requests`, `commands` | backups on request and at a stop; `weir backup` |
+//!
+//! # Invariants
+//!
+//! - A backup has each transaction with all its markers or with none.
+//! - A cluster writes and deletes objects only while the newest backup in the bucket is one that its metadata have
+//!   announced. A broker drops no segment before it has read a backup there.
+//! - After a step back in time, retention, the sweep and provisioners delete nothing until the hold ends
+//!   (`cluster/deletion_hold.rs`).
+//! - The sweep judges by the oldest kept backup: a settled object that this backup does not reach is reached by no
+//!   later one. A new generation and a restored topic are the exceptions, so the first backups after those count too
+//!   (`keeper`).
+//! - `bucket.backup.all.topics` copies logs and does not tier them. Tiering would change how a topic's replicas start,
+//!   and rule out its compaction.
 
 mod attempt;
 mod commands;

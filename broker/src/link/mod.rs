@@ -21,6 +21,14 @@
 //!
 //! The definition and the stages are in the metadata, and each position is the end of a log. Nothing else is stored, so
 //! a new leader or driver goes on by looking again, and finds a stopped partition stopped for the same reason.
+//!
+//! # Invariants
+//!
+//! - A copy accepts batches from its link or from clients, never from both. Clients write only after every leader has
+//!   stopped copying and replicated its end.
+//! - A link follows the source's trims. It drops or skips other records only when an operator confirms that, and only
+//!   the records that it has named.
+//! - Copied group offsets are within the copy, and never replace an offset that was committed here.
 
 mod commands;
 mod copy;

@@ -25,6 +25,21 @@
 //!    grows.
 //! 3. `net/transport` sends the slices: with `sendfile` in plaintext, read and encrypted with TLS. Another thread first
 //!    reads data that is not in memory (`net/cold_read.rs`), so that a cold reader delays no other connection.
+//!
+//! # Invariants
+//!
+//! - A role lasts as long as its leader epoch and the broker's registration. Nothing is written or acknowledged after
+//!   its end.
+//! - Registrations of a partition can arrive out of order. The one with the larger partition epoch wins.
+//! - Code that acts on a log under a role calls `Partition::hold`. Meanwhile the role does not change, and no move
+//!   between directories replaces the log. Such a move begins, is cancelled and takes its last step under the
+//!   partition's `files` lock.
+//! - A leader never changes its ISR alone. Until the controller has answered its proposal, it uses the larger of the
+//!   committed and the proposed ISR.
+//! - A leader commits nothing while its partition has eligible leader replicas (KIP-966), whatever value of
+//!   `min.insync.replicas` it knows.
+//! - With `flush.messages`, the high watermark follows the flush. No record is acknowledged or served that a power cut
+//!   can still lose.
 
 mod acknowledge;
 mod append;

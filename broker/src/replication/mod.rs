@@ -26,6 +26,13 @@
 //!    producers. The follower learns the new value with the next records, or 5 ms later.
 //! 5. The same fetch may propose the follower for the ISR. A check every half `replica.lag.time.max.ms` proposes
 //!    removals. `isr.rs` sends all proposals, in one AlterPartition request at a time.
+//!
+//! # Invariants
+//!
+//! - A follower applies a response only if its log still ends where it fetched. After a start that may be from a disk
+//!   backup, it does not continue a log across records that the leader has compacted.
+//! - A follower's fetch confirms that everything below its offset is in the follower's log, and flushed if the topic
+//!   asks for it. A replica that a reassignment adds first flushes what it has copied.
 
 mod apply_response;
 mod cleaned;

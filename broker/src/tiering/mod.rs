@@ -35,6 +35,18 @@
 //! | `download` | replicas of a restored cluster that are not tiered |
 //! | `findings` | the damage that readers have met, and pointers that the metadata may have lost |
 //! | `figures` | counters and gauges |
+//!
+//! # Invariants
+//!
+//! - A partition has one log. Fetch, ListOffsets, OffsetForLeaderEpoch, queues, search and links reach it only through
+//!   `WholeLog`. The test of imports checks that.
+//! - The records that a pointer covers are final. A replica that lacks or contradicts them starts over after them
+//!   before it leads.
+//! - No segment leaves a disk early unless the pointer covers it. No object is deleted while a pointer or a kept backup
+//!   reaches it.
+//! - The controller stores each new start of a tiered log before the records below it leave a disk. A gap or a lost
+//!   object costs only its own offsets, and only an operator gives them up.
+//! - Uploads keep no state of their own, and so are no `LeaderWork`. Each round begins from the pointers.
 
 mod cache;
 pub mod decide;

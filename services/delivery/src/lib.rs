@@ -14,6 +14,23 @@
 //! | `letters`, `source` | records that are set aside; committed records, filtered and with their schemas |
 //! | `tables`, `files`, `push` | the targets |
 //! | `service` | takes commands, and runs this node's jobs |
+//!
+//! # Invariants
+//!
+//! - Only nodes write `__weir_deliveries` and join the groups of deliveries (the broker's `security/reserved.rs`). A
+//!   definition names the user for whom it acts.
+//! - A group only divides partitions. Exactly-once delivery depends on neither the group nor a clock. Positions are in
+//!   the state, and only mirrored in the group, whose offsets expire and are deleted with their topic.
+//! - A table's offsets change only with its snapshot, and a commit counts only if it begins where they end. After a
+//!   failure nothing is deleted.
+//! - Before an orphan is deleted, a commit raises a fence that keeps its slow writer from committing it
+//!   (`tables/upkeep`).
+//! - Files are staged, then committed in the state together with their positions, then published. Any node can repeat
+//!   the last step.
+//! - A position passes a record only when the record is delivered, filtered out, stored as a dead letter, or counted as
+//!   lost to retention.
+//! - A bad record becomes a `Letter`, and leaves no value and no column. An unavailable service becomes a `Halt`.
+//! - The node's credentials go to no endpoint that a user or a catalog names.
 
 pub mod api;
 mod files;

@@ -13,6 +13,15 @@
 //! | `config`, `error` | where the bucket is; what can go wrong, with the way out |
 //!
 //! No request is conditional, so any store with S3's API will do.
+//!
+//! # Invariants
+//!
+//! - No byte is returned before its block has been verified. A truncated response is never taken for a corrupt object,
+//!   nor a proxy's 404 for a missing one.
+//! - `object_store` gets its connections and credentials from this crate, so it dials nothing by itself.
+//! - A ring key is stored before it is used, and its latest copy is never removed.
+//! - A writer begins with a ring key that only its current master key has wrapped, so a former master key opens no
+//!   later object.
 
 mod blocks;
 mod bucket;

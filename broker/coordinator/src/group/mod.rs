@@ -17,6 +17,15 @@
 //! 4. OffsetFetch writes nothing. If it asks for stable offsets, its answer waits for a round trip to the followers, so
 //!    that a coordinator which was replaced, and does not know it yet, returns no old ones. `docs/guides/consumer-groups.md` has the
 //!    exceptions.
+//!
+//! # Invariants
+//!
+//! - Consumer, share and streams groups are three kinds of one group with epochs (`epochs`). A kind adds its records
+//!   and its assignor.
+//! - No partition is assigned to two members of a consumer group. No member learns an assignment before its record is
+//!   replicated.
+//! - The state of a share partition has one owner, the leader that opened it last. No acknowledgement is confirmed
+//!   before a write of that owner is replicated.
 
 mod classic;
 mod cluster_view;

@@ -16,6 +16,11 @@
 //! - No marker is sent before the decision is replicated, and a replicated decision is never changed.
 //! - A transactional id begins nothing until every marker of its last transaction is replicated.
 //! - Whoever loads a shard finishes its decided transactions, and aborts the open ones at their timeout.
+//!
+//! # Invariants
+//!
+//! - A partition holds records of a transaction only if its coordinator has replicated that fact.
+//! - No marker is written before its decision is replicated.
 
 mod coordinator;
 mod record;

@@ -11,6 +11,10 @@
 //!
 //! The records of a partition keep their order. Partitions are merged by timestamp, which is exact as far as the
 //! timestamps in each of them ascend.
+//!
+//! # Invariants
+//!
+//! - An offset counts as covered only if its record was judged, is known to be absent, or is reported as skipped.
 
 mod coverage;
 mod cursor;
