@@ -2,7 +2,7 @@
 //!
 //! This program starts everything as processes, so that their CPU times are separate: brokers through the tests'
 //! harness, and itself again as bare loop and as load client. All figures come from this run. A figure that could not
-//! be measured is reported. `docs/reference/benchmarks.md` explains each figure.
+//! be measured is reported. `tests/bench/README.md` explains each figure.
 
 mod child;
 mod latencies;
