@@ -1,4 +1,4 @@
-//! The keys and the cipher of encryption at rest. `docs/guides/encryption.md` draws the construction.
+//! The keys and the cipher of encryption at rest. `docs/reference/stored-formats.md` names the primitives.
 //!
 //! ```text
 //! master key --wraps--> ring key of a directory --with the salt in a file's name--> key of that file
@@ -12,7 +12,8 @@
 //! | `file_cipher` | AES-256-CTR at any position of a file |
 //!
 //! Touches no file. Invariant: no key and position ever cover two contents. The callers keep it with one rule: a
-//! process writes only to files for which it has drawn the salt, and never to a position that it has tried before.
+//! process writes only to files for which it has drawn the salt, and never to a position that it has tried before. So a
+//! restart, a truncation and an undone write begin a new segment, and compaction, a repair and a move draw a new salt.
 
 mod file_cipher;
 mod keyring;
