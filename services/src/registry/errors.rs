@@ -1,4 +1,16 @@
 //! The registry's refusals. Codes and first words are those of Confluent's API, because clients match on both.
+//!
+//! | code | meaning |
+//! |---|---|
+//! | 40301 | an ACL is missing |
+//! | 40401, 40402, 40403 | no such subject, version, schema |
+//! | 40404, 40406; 40405, 40407 | the subject or version is soft-deleted already; is not soft-deleted yet |
+//! | 40408, 40409 | the subject has no config, no mode of its own |
+//! | 40901 | incompatible |
+//! | 42201, 42202, 42203, 42204, 42208, 42210 | invalid schema, version, level, mode, subject, rule set |
+//! | 42205, 42207 | the mode or a foreign topic forbids it, or the id or version is taken; the version has another id |
+//! | 42206, 42209, 42211 | still referenced; beyond a limit; the context is not empty |
+//! | 50001; 50002, 50004 | `_schemas` needs an operator; a timeout or no leader, and the change may have been made |
 
 use std::fmt::Display;
 

@@ -15,7 +15,7 @@
 //! 3. The runtime appends the records, replays them into the shard, and sends the answers once the records are
 //!    replicated.
 //! 4. OffsetFetch writes nothing. If it asks for stable offsets, its answer waits for a round trip to the followers, so
-//!    that a coordinator which was replaced, and does not know it yet, returns no old ones. `docs/guides/consumer-groups.md` has the
+//!    that a coordinator which was replaced, and does not know it yet, returns no old ones. `docs/reference/groups.md` has the
 //!    exceptions.
 //!
 //! # Invariants

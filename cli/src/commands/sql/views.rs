@@ -1,4 +1,7 @@
 //! The script that defines the views NAME and NAME_latest. Each statement has its own line, so it fails alone.
+//!
+//! Within a partition, the newest row of a key has the highest offset. Between partitions, the later timestamp decides.
+//! So NAME_latest is wrong for a table whose topic was created again, because offsets then repeat.
 
 use weir_delivery::api::TableListing;
 use weir_delivery::settings::NAMESPACE;

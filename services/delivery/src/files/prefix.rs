@@ -1,4 +1,7 @@
 //! The folder of a record. No value can lead out of its folder, add one, or hide it from readers. Pure.
+//!
+//! Values are escaped as in Hive. A missing or empty value becomes `unknown`, or `__HIVE_DEFAULT_PARTITION__` after
+//! `=`. A value of more than 64 escaped bytes becomes its start, `~` and a hash. Fields are read after the masks.
 
 use std::fmt::Write;
 

@@ -6,6 +6,18 @@
 //! | `transaction` | the reads and writes of one update |
 //! | `log` | the calls to the topic |
 //! | `keeper` | the task that replays the log and appends to it; the only code that changes the copy |
+//!
+//! A batch is appended only if the log still ends where its writer has read it. A node does not use a value of a later
+//! version, and `weir health` asks for its upgrade.
+//!
+//! | key | value |
+//! |---|---|
+//! | `delivery/NAME` | the definition; `revision` rises with each command, and `round` with each new start |
+//! | `job/ID/progress` | the round, each partition's offset and leader epoch, and the totals |
+//! | other keys below `job/ID/` | the exact positions of files, and the files that are being written |
+//! | `table/…` | a table, and the last delivery that has fed it |
+//! | `pointer/NAME` | the current metadata file of a table in Weir's catalog |
+//! | `writer/NODE` | a random receipt of the node's last batch, which tells the outcome after a lost response |
 
 mod entries;
 mod keeper;

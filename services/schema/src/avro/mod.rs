@@ -13,6 +13,9 @@
 //!
 //! The crate `apache-avro` is the second opinion in tests. It cannot serve a registry: its parser drops the attributes of
 //! primitive types, refuses schemas that Java accepts and copies a type once for each alias, and its verdicts differ.
+//!
+//! Compatibility is stricter than Java's in three cases: a type without a namespace never matches a type in a
+//! namespace, a branch of a recursive union must match by itself, and an alias must not match two fields.
 
 mod compatibility;
 mod cursor;

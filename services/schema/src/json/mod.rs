@@ -11,6 +11,10 @@
 //!
 //! The crate `jsonschema` judges single values: bounds, sizes, enums, patterns. The walk from subschema to subschema is
 //! ours, because the crate has no limit on its work or its stack. It never sees a `$ref`, so it cannot follow one anywhere.
+//!
+//! A reader is compatible if it provably accepts all that the writer allows, so a changed pattern is incompatible. Two
+//! exceptions follow Confluent's registry: a newly required property with a `default`, and overlapping alternatives of
+//! `oneOf`.
 
 mod assertions;
 mod chains;

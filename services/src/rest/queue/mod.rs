@@ -4,6 +4,9 @@
 //! takes any receipt, even after the node that gave it has died.
 //!
 //! Callers are no members of the group, because it would assign partitions to them that nobody reads between two requests.
+//!
+//! A response has the records of one leader. Leaders are queried in turn, so a new record may wait 300 ms, and a leader
+//! that hangs delays a request by up to 30 s. Records that were locked and not sent lose no delivery attempt.
 
 pub(super) mod acknowledge;
 mod receipt;

@@ -1,4 +1,8 @@
 //! The end of a lane's task. Only a handler's failure uses up an attempt, and halving uses up none.
+//!
+//! A slow call with one record uses up an attempt only if a later call of this node, for another partition, has
+//! succeeded meanwhile. Otherwise it cannot be told from an outage. Attempts are counted in memory, so the count starts
+//! again when the partition moves.
 
 use std::time::{Duration, Instant};
 

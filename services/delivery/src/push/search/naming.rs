@@ -1,4 +1,8 @@
 //! The index, the id and the version of a document. They are stored in users' indexes, and so are a format. Pure.
+//!
+//! Implausible timestamps share the index of 1970-01-01, so that a producer cannot use up the server's shards. A
+//! timestamp is implausible if it is over a day in the future, or precedes the delivery's creation by more than 1,000
+//! hours (with `{HH}`), 1,000 days (with `{dd}`) or 20 years.
 
 use std::borrow::Cow;
 

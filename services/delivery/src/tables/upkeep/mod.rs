@@ -7,6 +7,15 @@
 //! | `merge` | the `replace` of small files and small manifests |
 //! | `expire` | the removal of old snapshots |
 //! | `sweep` | the deletion of files that no snapshot needs |
+//!
+//! - Small files are merged from 10 files of similar size, and again once a past partition has been quiet for five
+//!   minutes. Merged files reach an eighth of `delivery.memory.bytes`, and 256 MiB at most. Only Weir's own files are
+//!   merged, and none that is older than a delete file.
+//! - At most 200 snapshots stay, or 1 MiB of their offsets and earlier schemas. Tags and branches keep their snapshots.
+//!   A snapshot outside all branches stays for five days.
+//! - The files of an expired snapshot are deleted after a further `--keep-snapshots`, between 3 s and 15 minutes. Files
+//!   of failed commits are deleted after an hour, and metadata files after 100 later versions.
+//! - The sweep lists the table's whole folder, in memory beyond `delivery.memory.bytes`.
 
 mod expire;
 mod merge;

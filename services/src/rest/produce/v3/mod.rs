@@ -1,6 +1,9 @@
 //! `POST /v3/clusters/C/topics/T/records` of Confluent's REST Proxy: a stream of records in, and a report on each out.
 //!
 //! The records that have arrived are written together. More are read only when the client has room for their reports.
+//!
+//! The status is always 200. The stream ends when its login ends, at anything but an object, at a record that takes
+//! over 30 s to arrive, and after 30 s of silence. White space between records keeps it open.
 
 mod messages;
 

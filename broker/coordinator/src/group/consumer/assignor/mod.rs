@@ -3,6 +3,11 @@
 //! Plain functions of a [`GroupSpec`]. Every partition of a subscribed topic goes to exactly one member that subscribes to
 //! it. The previous targets may come from a classic leader, so they are not trusted: they may overlap, or name partitions
 //! that do not exist.
+//!
+//! With `uniform`, a member first gives up the partitions that it got last, so a rolling restart stops only the
+//! partitions of the restarting member. With equal subscriptions, share sizes and the number of moves equal Kafka's.
+//! The chosen partitions may differ: Kafka breaks ties by hashes of ids, and Weir by time of ownership, member id and
+//! topic name.
 
 mod range;
 mod shares;
