@@ -9,6 +9,16 @@
 //!
 //! What has two readings is settled by the rest of the file or by an option, or else it is a `Fault`. Each assumption,
 //! and everything that is left out, is a note in the [`Summary`].
+//!
+//! | ambiguous input | settled by | option |
+//! |---|---|---|
+//! | `950,000`, `1.250` | another number that has only one reading | `--decimal` |
+//! | `03/04/2026` | a day above 12, or the order that gives the shorter trace; dots mean day first | `--dates` |
+//! | `46083` as a time | a fraction or the heading `date`, which make it a spreadsheet's day | `--time-unit` |
+//! | `broker-1`, `broker-2`; a total beside its parts | the names of several files | `--in`, `--out` |
+//! | `in (mb/s)` | a unit in each cell | `--unit` |
+//! | a counter or a rate | a counter is named `_total` or `_count`, and rises except at resets | `--values` |
+//! | CloudWatch's Average or Sum | the name of the statistic; for a rate, a period of one minute | `--values` |
 
 mod cloudwatch;
 mod date;
