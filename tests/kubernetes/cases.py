@@ -6,13 +6,12 @@ import time
 from contextlib import closing
 from pathlib import Path
 
+from bucket import KEYS, Bucket
 from container import address_of
 from kubelet import MISSING_IMAGE
 from load import TOPIC
 from machine import MANIFEST, certify, expect, until
 from release import FIRST_NODES, Release
-
-from bucket import KEYS, Bucket
 
 ADDED = ["weir-added-0", "weir-added-1"]
 
