@@ -2,6 +2,9 @@
 //!
 //! A registry gets the cluster's TLS settings and login only if it belongs to the cluster: it runs on a bootstrap host, or
 //! the context names it. A login that reaches the brokers over TLS never reaches a registry without TLS.
+//!
+//! The first of these names the registry: `--registry` or `--registry-config`; `WEIR_REGISTRY`, unless `--context` is
+//! given; the context; the file of `--sasl-config` or `--tls-config`; port 9080 of each bootstrap host.
 
 use std::path::{Path, PathBuf};
 

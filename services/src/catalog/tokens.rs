@@ -2,6 +2,8 @@
 //! send a password with each request.
 //!
 //! A token never buys another. Java tries that first, and then repeats the request with its password.
+//!
+//! A token lasts an hour, works only at the catalog, and ends when the password changes.
 
 use std::sync::Arc;
 

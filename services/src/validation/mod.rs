@@ -7,6 +7,10 @@
 //! | `judge` | the verdict on a batch, on the threads of services |
 //!
 //! The screen for the broker's network threads is the same check, with only the schemas at hand and a bound on its work.
+//!
+//! `_schemas`, the audit log's topic and internal topics are never checked. Rule sets are not run. A producer needs no
+//! ACL on the schemas. An idempotent producer that repeats a stored batch gets its first offset, even if the rules have
+//! changed.
 
 mod check;
 mod judge;

@@ -1,6 +1,9 @@
 //! One push as series for Prometheus: names of letters, digits and `_`, no series twice, and everything bounded.
 //!
 //! A point that breaks a limit is dropped and counted, never shortened: that could merge it with another.
+//!
+//! A metric's name loses `org.apache.kafka.` and gets `weir_client_`. Each series has the labels `client_id` and
+//! `client_instance_id` beside the client's own.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,7 @@
 //! `weir topic redrive`: sends back the dead letters that Spring for Apache Kafka or Kafka Connect has written.
+//!
+//! It also takes a delivery's dead letters. Only letters whose headers name the topic of `--to` are sent, because any
+//! producer can write such headers.
 
 use clap::Args;
 use weir_admin::queues::dead_letters::Owner;

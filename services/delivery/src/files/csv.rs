@@ -1,4 +1,8 @@
 //! A masked record as a row of CSV, with the cells of `weir_admin::records::csv`. Pure.
+//!
+//! Files follow RFC 4180, and begin with a byte order mark, which Excel needs. With `--fields`, a value that is neither
+//! an object nor null is a dead letter. A null or missing field is an empty cell, objects and arrays are JSON, and
+//! bytes that are not UTF-8 are written as `base64:` and their encoding.
 
 use weir_admin::records::csv;
 use weir_admin::text::timestamp;

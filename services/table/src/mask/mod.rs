@@ -7,6 +7,11 @@
 //!
 //! A mask fails closed: a name that might mean the field is masked, and a value that cannot be masked is a bad record.
 //! A hash covers a string's UTF-8, or another scalar's text in JSON. So it is the same for every format and target.
+//!
+//! Paths pass through arrays and unions, and can name a key of a map. A record is bad if a path leads through a string
+//! or number or names a branch of a union, or if a field to hash is an object. Null stays null. Protobuf's `json_name`
+//! is not a name of its field. If an entry of a map is hashed or has a masked field, all values of that map become
+//! strings in a table.
 
 mod rewrite;
 mod rule;

@@ -10,6 +10,23 @@
 //! | `value` | the choice between schema, JSON and bytes |
 //!
 //! A bad record leaves no value and no column behind. Rows know no ids of columns: a catalog gives those later.
+//!
+//! These parts of the format are not in the manual:
+//!
+//! - `_timestamp` is null if the record has no time, or a time outside the years 1 to 9999.
+//! - With `auto`, broken JSON that begins with `{"` is a bad record, unless the table has held only bytes.
+//! - Plain numbers are doubles, so that `10` can be followed by `10.5`. `[]` and `{}` are null in a column of another
+//!   type. If an object has a key twice, the last counts. A map with a repeated key is a bad record.
+//! - The `schema` of Kafka Connect's JSON envelope becomes a string of JSON.
+//! - A record or message without fields is a struct with the boolean `_present`. A type that can only be null has no
+//!   column.
+//! - Avro: the fields of a union are named by their types. `connect.name` is ignored, so Debezium's times stay numbers.
+//! - Protobuf: fields have their declared names, a wrapper such as `Int32Value` is its content, and an enum is its name
+//!   or else its number.
+//! - JSON Schema: properties that the schema lacks are inferred, and a `date-time` without an offset is UTC. Values are
+//!   checked against their columns, not against the schema. In a string of JSON, a value that is a string has no
+//!   quotes.
+//! - A column that another engine has added is filled by the field of exactly that name, and is made optional.
 
 mod json;
 mod literals;

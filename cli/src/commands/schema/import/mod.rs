@@ -6,6 +6,9 @@
 //!
 //! Nothing is written if there is a conflict. The source is only read, and gets no credential of the cluster. A run keeps no
 //! state, so the next one goes on after any failure.
+//!
+//! The user needs AlterConfigs and DescribeConfigs on the cluster, and the rights to write, delete and configure each
+//! subject. The global config is not copied if this registry has subjects that the source lacks.
 
 mod plan;
 mod survey;
