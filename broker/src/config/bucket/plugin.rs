@@ -1,6 +1,14 @@
 //! Reads the `rsm.config.*` keys of Aiven's plug-in for Kafka as `bucket.*` keys, where
 //! `remote.log.storage.system.enable=true` and there is no `bucket.url`. A `bucket.*` key that is set wins.
 //!
+//! | after `rsm.config.` | counts as |
+//! |---|---|
+//! | `storage.s3.bucket.name`, `storage.root` or `dir`, with `key.prefix` | `bucket.url` |
+//! | `storage.s3.` and `region`, `endpoint.url`, `path.style.access.enabled` | region, endpoint and path style |
+//! | `storage.aws.` and `access.key.id`, `secret.access.key`, `session.token` | the same keys after `bucket.` |
+//! | `storage.aws.credentials.provider.class` of the instance profile | `bucket.credentials=instance-role` |
+//! | `encryption.enabled=true` | a demand for a master key; the plug-in's RSA keys are not used |
+//!
 //! Earlier releases ignored all these keys and started. So a bucket that they name and that cannot be used gives a warning
 //! and a node without a bucket, never a failed start.
 

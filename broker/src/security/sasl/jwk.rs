@@ -2,6 +2,10 @@
 //!
 //! As in jose4j, a member that is null is absent, members of other types of key are ignored, and numbers may be in any
 //! kind of base64 and have any number of leading zeros. A key that cannot check a token is left out, with the reason.
+//!
+//! Usable keys are RSA of 2,048 to 8,192 bits, EC on P-256, P-384, P-521 or secp256k1, and Ed25519. A shared secret
+//! (`oct`) must come from a file, and be at least as long as the hash. `use` must be `sig`, and `key_ops` must have
+//! `verify`, if the key has these members.
 
 use std::ops::RangeInclusive;
 

@@ -1,4 +1,7 @@
 //! `weir cluster autoscale simulate`: replays a recorded load through the decisions of serverless mode.
+//!
+//! Clients count as throttled while the load is above a limit, or above the capacity of the brokers that serve.
+//! Requests, CPU and the size of disks are ignored. The controller's `autoscale/replay.rs` has the other assumptions.
 
 use std::time::Duration;
 
