@@ -27,8 +27,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not hear the active controller"
-          description: "Look at the network between this node and the controllers. Until it hears one, its other figures about the cluster are outdated."
+          summary: "{{ $labels.instance }} cannot reach the active controller"
+          description: "Look at the network between this node and the controllers. Until it reaches one, its other figures about the cluster are outdated."
 
       - alert: WeirPartitionsOffline
         expr: max by (job) (weir_partitions_offline) > 0
@@ -43,7 +43,7 @@ groups:
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} refuse writes with acks=all"
+          summary: "{{ $value }} partitions of {{ $labels.job }} reject writes with acks=all"
           description: "Fewer replicas than min.insync.replicas are in sync. Start the brokers that are down, or find out why they are slow."
 
       - alert: WeirPartitionsUnderReplicated
@@ -76,7 +76,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is full"
-          description: "Writes are refused to partitions that have no replica in sync on another disk with room. Free or add space, or lower the retention of the largest topics. All goes on by itself once there is room."
+          description: "Writes are rejected for partitions that have no replica in sync on another disk with room. Free or add space, or lower the retention of the largest topics. Writes resume automatically once there is room."
 
       - alert: WeirMetadataLogDiskFull
         expr: weir_metadata_log_disk_full == 1
@@ -84,7 +84,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The disk of the metadata log on {{ $labels.instance }} is full"
-          description: "This controller stands still until there is room."
+          description: "This controller is stalled until there is room."
 
       - alert: WeirLogDirFillsUp
         expr: weir_log_dir_full_in_seconds < 24 * 3600 and weir_log_dir_full == 0
@@ -100,7 +100,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "For an hour, partitions of topic {{ $labels.topic }} have been waiting for the log cleaner of {{ $labels.instance }}"
-          description: "They grow meanwhile. Raise log.cleaner.threads or log.cleaner.io.max.bytes.per.second, unless the log of the broker tells of passes that fail."
+          description: "They grow meanwhile. Raise log.cleaner.threads or log.cleaner.io.max.bytes.per.second, unless the log of the broker reports failed passes."
 
       - alert: WeirCompactionBlocked
         expr: weir_topic_cleaning_blocked > 0
@@ -108,7 +108,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot compact {{ $value }} partitions of topic {{ $labels.topic }}"
-          description: "`weir topic describe` names what is in the way, mostly a replica that is away: start its broker, or give the partition another replica."
+          description: "`weir topic describe` names what blocks it, usually an offline replica: start its broker, or give the partition another replica."
 
       - alert: WeirConsumerLagGrows
         expr: |
@@ -118,7 +118,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}, and falls further behind"
-          description: "Its consumers are down, stuck or too few. If nobody needs the group any more, delete it."
+          description: "Its consumers are down, stuck or too few. If the group is no longer needed, delete it."
 
       # The age leaves out records that wait for their time. Only share groups have weir_queue_held_records.
       # NAME.redrive is the bookmark of `weir queue redrive`, and has no consumers.
@@ -138,15 +138,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} records of {{ $labels.topic }} wait for the dead-letter topic of group {{ $labels.group }}"
-          description: "The topic is missing or refuses them. They are not lost meanwhile. `weir health` names the cause."
+          description: "The topic is missing or rejects them. They are not lost meanwhile. `weir health` names the cause."
 
       - alert: WeirRecordsGivenUp
         expr: max by (job, group, topic) (increase(weir_queue_given_up_records_total[15m])) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "Group {{ $labels.group }} gives up records of {{ $labels.topic }}"
-          description: "Its consumers reject them, or fail at every delivery. Without a dead-letter topic they are dropped; with one, `weir queue redrive` sends them back."
+          summary: "Group {{ $labels.group }} fails to process records of {{ $labels.topic }}"
+          description: "Its consumers reject them, or fail at every delivery. Without a dead-letter topic they are dropped; with one, `weir queue redrive` retries them."
 
       - alert: WeirProduceSlow
         expr: |
@@ -205,15 +205,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} has a bucket, and no backup in it"
-          description: "The cluster cannot be restored. `weir health` names the cause, and `weir bucket check` tries the store."
+          description: "The cluster cannot be restored. `weir health` names the cause, and `weir bucket check` tests the store."
 
       - alert: WeirSegmentDamaged
         expr: weir_scrub_damaged_segments > 0
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} segments on {{ $labels.instance }} are damaged and cannot be mended"
-          description: "Consumers cannot pass the damage on this broker. `weir health` names the offsets, the reason and the way out."
+          summary: "{{ $value }} segments on {{ $labels.instance }} are damaged and cannot be repaired"
+          description: "Consumers cannot get past the damage on this broker. `weir health` names the offsets, the reason and the remedy."
 
       - alert: WeirSegmentMended
         expr: increase(weir_scrub_mended_segments_total[6h]) > 0
@@ -229,15 +229,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} objects in the bucket of {{ $labels.job }} are damaged or missing"
-          description: "Bring them back from a version or a copy of the bucket. `weir health` names them, with their topics and offsets."
+          description: "Restore them from an earlier version or a copy of the bucket. `weir health` names them, with their topics and offsets."
 
       - alert: WeirRecordsRefused
         expr: rate(weir_validation_refused_records_total[5m]) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses records that do not fit their schemas"
-          description: "Their whole batches are not written. The broker's log names the topic and a reason: mend the producer, or register its schema."
+          summary: "{{ $labels.instance }} rejects records that do not fit their schemas"
+          description: "Their whole batches are not written. The broker's log names the topic and a reason: fix the producer, or register its schema."
 
       - alert: WeirRecordsNotChecked
         expr: rate(weir_validation_undecided_batches_total[2m]) > 0
@@ -255,7 +255,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The scaling of {{ $labels.job }} has {{ $value }} problems"
-          description: "Brokers may be neither added nor removed. `weir cluster autoscale` names each problem and its way out."
+          description: "Brokers may be neither added nor removed. `weir cluster autoscale` names each problem and its remedy."
 
       - alert: WeirBrokersMissing
         expr: max by (job) (weir_scaling_target_brokers) - max by (job) (weir_scaling_brokers) > 0
@@ -283,7 +283,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Broker {{ $labels.broker }} of {{ $labels.job }} stays at {{ $value | humanizePercentage }} of its capacity"
-          description: "The cluster may grow, but cannot spread this load. Give the busiest topics more partitions; `weir cluster autoscale` tells what else is in the way."
+          description: "The cluster may grow, but cannot spread this load. Give the busiest topics more partitions; `weir cluster autoscale` shows any other cause."
 
       # The quotas of tenants are left out: they are meant to hold one tenant back.
       - alert: WeirLimitHoldsClientsBack
@@ -291,7 +291,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.limit }} keeps slowing down or refusing clients of {{ $labels.job }}"
+          summary: "{{ $labels.limit }} keeps throttling or rejecting clients of {{ $labels.job }}"
           description: "`weir cluster usage` names them. Raise the limit with `weir config set brokers`; for a limit of one partition, more partitions help too."
 
       - alert: WeirDeliveryStopped
@@ -300,15 +300,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} has stopped"
-          description: "It goes on only after a command. `weir delivery describe {{ $labels.delivery }}` has the cause and the way out."
+          description: "It resumes only after a command. `weir delivery describe {{ $labels.delivery }}` has the cause and the remedy."
 
       - alert: WeirDeliveryWaits
         expr: max by (job, delivery) (weir_delivery_state{state="waiting"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} keeps trying again"
-          description: "A service is away or refuses. `weir delivery describe {{ $labels.delivery }}` names it. Retention waits only for delivery.retention.hold.ms."
+          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} keeps retrying"
+          description: "A service is unavailable or rejects requests. `weir delivery describe {{ $labels.delivery }}` names it. Retention waits only for delivery.retention.hold.ms."
 
       - alert: WeirDeliveryFallsBehind
         expr: |
@@ -318,13 +318,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} falls behind"
-          description: "Records come faster than its target takes them. `weir delivery describe {{ $labels.delivery }}` shows the partitions that lag."
+          description: "Records come faster than its target accepts them. `weir delivery describe {{ $labels.delivery }}` shows the partitions that lag."
 
       - alert: WeirDeliveryDeadLetters
         expr: sum by (job, delivery) (increase(weir_delivery_dead_letters_total[15m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} sets records aside"
+          summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} writes dead letters"
           description: "`weir delivery describe {{ $labels.delivery }}` names the topic that has them, with their causes."
 
       - alert: WeirDeliveryGap
@@ -340,4 +340,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The link {{ $labels.link }} of {{ $labels.job }} does not copy everything"
-          description: "Its source is away, or a topic is held up. `weir link describe {{ $labels.link }}` has the cause and the way out."
+          description: "Its source is unreachable, or a topic is blocked. `weir link describe {{ $labels.link }}` has the cause and the remedy."

@@ -190,7 +190,7 @@ impl StorageContext {
             None => self.take_offline(doing, error),
             Some(Shortage::Room) => self.run_out_of_room(),
             Some(Shortage::Handles | Shortage::Memory) => {
-                tracing::warn!(dir = %self.path.display(), %error, "{doing} failed for now and is tried again");
+                tracing::warn!(dir = %self.path.display(), %error, "{doing} failed for now and is retried");
             }
         }
     }

@@ -87,7 +87,7 @@ def test_a_quota_is_set_changed_and_removed(laptop):
     [
         ("new-acl", {"principal": "a"}, "Name a topic"),
         ("new-acl", {"principal": "a", "topic": "shop*"}, "a star matches only alone"),
-        ("new-acl", {"principal": "a", "topic": "t", "host": "laptop"}, "no IP address"),
+        ("new-acl", {"principal": "a", "topic": "t", "host": "laptop"}, "not an IP address"),
         ("new-acl", {"principal": "a", "topic": "a,b"}, "one topic at a time"),
         ("new-acl", {"principal": "a", "topic": "*", "prefix": "on"}, "is not ticked"),
         ("new-acl", {"principal": "a", "group": "g"}, "The rights on a group are"),

@@ -140,14 +140,14 @@ def test_a_missing_acl_is_counted_and_one_click_leads_to_its_form(secured):
     assert is_refused(secured, user, topic) and is_refused(secured, user, topic)
     page = admin.get("clients/refusals", q=f"{user.name} {topic}")
     [row] = page.rows("refusals")
-    assert (row["Refused"], row["Cause"], row["Times"]) == (f"write on topic {topic} Produce", "no ACL allows it", "2")
+    assert (row["Rejected"], row["Cause"], row["Count"]) == (f"write on topic {topic} Produce", "no ACL allows it", "2")
     assert f"write on topic {topic}" in page.run_command()
     form = admin.get(page.link("Allow"))
     assert form.commands == [f"weir acl allow User:{user.name} --topic {topic} --operation write"]
     form.run_command()
     secured.settle()
     assert not is_refused(secured, user, topic)
-    assert [(row["Cause"], row["Actions"]) for row in admin.get(page.path).rows("refusals")] == [("it is allowed by now", "")]
+    assert [(row["Cause"], row["Actions"]) for row in admin.get(page.path).rows("refusals")] == [("it is allowed now", "")]
 
 
 def test_a_denying_acl_is_named_only_to_those_who_may_read_acls(secured):
@@ -217,4 +217,4 @@ def test_a_broker_that_is_down_is_named_beside_the_clients_of_the_others(new_clu
     with connect(cluster, "survivor"):
         page, done = cluster.visitor().get("clients"), cluster.weir("client", "list", check=False)
     assert "survivor" in page and "clients of broker 2" in page.gaps[0]
-    assert done.returncode == 1 and "survivor" in done.stdout and "cannot ask broker 2" in done.stderr
+    assert done.returncode == 1 and "survivor" in done.stdout and "cannot query broker 2" in done.stderr

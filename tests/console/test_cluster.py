@@ -70,12 +70,12 @@ def test_a_group_that_is_far_behind_is_named_and_its_name_stays_text(lone):
     lone.produce(topic, old_records(5))
     commit(lone, group, topic, [0])
     eventually(lambda: group in visitor.get())
-    assert "far behind" not in visitor.get(), "a group without members is no finding"
+    assert "with high lag" not in visitor.get(), "a group without members is no finding"
     consumer = lone.consumer(group)
     consumer.subscribe([topic])
     try:
         eventually(lambda: consumer.poll(0.2))
-        page = eventually(lambda: f"far behind: {group}" in (page := visitor.get()) and page)
+        page = eventually(lambda: f"with high lag: {group}" in (page := visitor.get()) and page)
     finally:
         consumer.close()
     assert not page.select("main i, #health p code")
@@ -122,7 +122,7 @@ def test_a_move_is_watched_and_called_off_and_a_broker_that_is_down_is_named(new
     [move] = eventually(lambda: visitor.get("moves").rows("moves"))
     assert (move["Partition"], move["From"], move["To"]) == ("orders-0", "brokers 1, 2", "brokers 1, 3")
     eventually(lambda: re.fullmatch(r"\d\d? %", visitor.get("moves").rows("moves")[0]["Copied"]))
-    eventually(lambda: "1 partition on the move" in visitor.get())
+    eventually(lambda: "1 partition moving" in visitor.get())
     eventually(lambda: visitor.get("brokers").rows("brokers")[2]["State"] == "in service")
     # Two brokers have 8 MB each, so only their sum is that large.
     eventually(lambda: (size := line(visitor.get(), "On disks")[-1]).endswith(" MB") and float(size[:-3]) >= 16)

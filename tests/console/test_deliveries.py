@@ -47,8 +47,8 @@ def test_a_delivery_that_waits_shows_its_cause_and_the_next_step(cluster):
 
     def is_held_up():
         page = visitor.get(f"deliveries/{topic}")
-        assert "Trying again" in page and "Next:" in page, page
-        return [(row["Partition"], row["Lag"]) for row in page.rows("partitions")] == [("0", "0"), ("1 held up", "1")]
+        assert "Retrying" in page and "Next:" in page, page
+        return [(row["Partition"], row["Lag"]) for row in page.rows("partitions")] == [("0", "0"), ("1 blocked", "1")]
 
     eventually(is_held_up)
     visitor.preview(f"deliveries/{topic}/pause").run_command()

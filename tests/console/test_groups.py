@@ -46,7 +46,7 @@ def test_a_group_shows_its_lag_in_records_and_time_and_says_that_it_has_no_membe
     topic, visitor = laptop.topic(), laptop.visitor()
     laptop.produce(topic, [{"value": "v", "timestamp": int(time.time() - 3.5 * 3600) * 1000}] * 5)
     group = group_at(laptop, topic, 2)
-    page = eventually(lambda: (page := visitor.get(f"groups/{group}")).facts["Behind"].startswith("3h") and page)
+    page = eventually(lambda: (page := visitor.get(f"groups/{group}")).facts["Time lag"].startswith("3h") and page)
     assert "no members, and 3 records left" in page.texts("#verdict")[0]
     assert [(row["Committed"], row["End"], row["Lag"]) for row in page.rows("partitions")] == [("2", "5", "3")]
     assert [(row["Group"], row["Lag"]) for row in visitor.get("groups", q=topic).rows("groups")] == [(group, "3")]
@@ -81,7 +81,7 @@ def test_the_timeline_tells_who_caused_a_rebalance_and_what_moved(laptop, protoc
     def settled_after(cause, move):
         rows = visitor.get(f"groups/{group}/rebalances").rows("rebalances")
         rows = [row for row in rows if "till" in row["Cause"] and "till" in row["Moved"]]
-        return any(cause in row["Cause"] and move in row["Moved"] and row["Took"] != "Running" for row in rows)
+        return any(cause in row["Cause"] and move in row["Moved"] and row["Duration"] != "Running" for row in rows)
 
     with closing(laptop.consumer(group, {"group.protocol": protocol, "client.id": "<b>till</b>"})) as consumer:
         consumer.subscribe([topic])
@@ -141,9 +141,9 @@ def test_an_open_transaction_names_the_groups_that_it_holds_up_until_it_is_abort
     producer = transactional(laptop, name)
     begin(producer, topic, [0, 0])
     early, held, beyond = (group_at(laptop, topic, offset) for offset in (0, 3, 5))
-    assert held in visitor.get("transactions", q=name).rows("transactions")[0]["May hold up"]
+    assert held in visitor.get("transactions", q=name).rows("transactions")[0]["May block"]
     effects = {row["Group"]: row["Effect"] for row in visitor.get(f"transactions/{name}").rows("readers")}
-    assert effects == {early: "Not there yet", held: "Held up", beyond: "Reads uncommitted records"}
+    assert effects == {early: "Not reached yet", held: "Blocked", beyond: "Reads uncommitted records"}
     with closing(laptop.consumer(held)) as consumer:
         consumer.subscribe([topic])
         polling(consumer, lambda: f"waits for the transaction {name}" in visitor.get(f"groups/{held}"))

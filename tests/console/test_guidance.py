@@ -32,7 +32,7 @@ def test_a_denied_creation_shows_the_command_that_allows_it(secured):
 def test_another_denied_form_leads_to_the_refusals(secured):
     visitor = secured.visitor(secured.user())
     refused = visitor.act("new-schema", subject=f"{unique()}-value", schema='"long"')
-    assert visitor.get(refused.link("See what was refused")).rows("refusals")
+    assert visitor.get(refused.link("See what was rejected")).rows("refusals")
 
 
 def test_an_empty_list_claims_nothing_about_the_clients_of_others(secured):

@@ -64,12 +64,12 @@ def test_the_dead_letters_of_a_queue_go_back_many_at_once_and_each_only_once(lap
     rows = eventually(lambda: len(rows := visitor.get(letters).rows("letters")) == 5 and rows)
     assert all("rejected" in row["Cause"] and "job-" in row["Value"] and row["State"] == "Dead" for row in rows)
     assert visitor.act(redrive, max="0").status == 400
-    assert "sent 1 dead letter" in visitor.preview(redrive, max="1").run_command()
+    assert "redrove 1 dead letter" in visitor.preview(redrive, max="1").run_command()
     eventually(lambda: visitor.get(f"queues/{queue}").facts["Dead letters"] == "4")
-    assert "Sent 4 dead letters back" in visitor.act(redrive)
-    assert "Sent 0 dead letters back" in visitor.act(redrive)
+    assert "Redrove 4 dead letters" in visitor.act(redrive)
+    assert "Redrove 0 dead letters" in visitor.act(redrive)
     assert sorted(record["value"] for record in records(laptop, queue)[5:]) == values
-    eventually(lambda: {row["State"] for row in visitor.get(letters).rows("letters")} == {"Handled"})
+    eventually(lambda: {row["State"] for row in visitor.get(letters).rows("letters")} == {"Redriven or skipped"})
     assert [row["Queue"] for row in visitor.get("queues", q=queue).rows("queues")] == [queue], "a bookmark is no queue"
 
 
@@ -83,13 +83,13 @@ def test_letters_of_spring_and_connect_go_back_only_to_the_topic_that_is_named(l
     path = visitor.get(f"topics/{dead}").link("Dead letters")
     page = eventually(lambda: len((page := visitor.get(path)).rows("letters")) == 5 and page)
     assert {row["Cause"] for row in page.rows("letters")} == {"<b>no stock</b>"} and f"{topic}-1 at 2" in page
-    assert "sent 1 dead letter" in visitor.get(page.link(f"Send back to {topic}"), max=1).run_command()
+    assert "redrove 1 dead letter" in visitor.get(page.link(f"Redrive to {topic}"), max=1).run_command()
     done = visitor.act(f"topics/{dead}/redrive", to=topic)
-    assert "Sent 2 dead letters back" in done and "its headers name no record" in done
+    assert "Redrove 2 dead letters" in done and "its headers name no record" in done
     sent = records(laptop, topic)
     assert [(it["partition"], it["key"], it["value"], len(it["headers"])) for it in sent] == [(1, "k", n, 1) for n in "012"]
     assert records(laptop, other) == []
-    assert "Sent 1 dead letter back" in visitor.act(f"topics/{dead}/redrive", to=other)
+    assert "Redrove 1 dead letter" in visitor.act(f"topics/{dead}/redrive", to=other)
 
 
 def test_a_letter_whose_headers_are_cut_is_listed_and_a_large_plain_record_is_not(laptop):

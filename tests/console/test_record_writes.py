@@ -177,4 +177,4 @@ def test_an_export_that_breaks_off_does_not_look_whole(new_cluster):
         cluster.visitor().get(f"topics/{topic}/export")
     assert b"web.memory.bytes" in broken.value.partial
     imported = cluster.weir("produce", topic, "--records", input=broken.value.partial, check=False)
-    assert imported.returncode and "broke off" in imported.stderr
+    assert imported.returncode and "was interrupted" in imported.stderr

@@ -149,7 +149,7 @@ def test_an_aborted_record_is_listed_only_on_request(laptop):
     topic, visitor = laptop.topic(), laptop.visitor()
     open_transaction(laptop, topic, topic, "withdrawn").abort_transaction(PATIENCE_S)
     # The marker is written after the answer to the producer.
-    eventually(lambda: visitor.get("topics", q=topic).rows("topics")[0]["Offsets"] == "2")
+    eventually(lambda: visitor.get("topics", q=topic).rows("topics")[0]["Offset count"] == "2")
     values, page = walk(visitor, f"topics/{topic}/records")
     assert not values and "no committed record" in page
     assert walk(visitor, f"topics/{topic}/records", uncommitted="on")[0] == ["withdrawn"]

@@ -25,7 +25,7 @@ def create(cluster, topics):
 def test_a_topic_counts_its_offsets_once_and_the_bytes_of_all_replicas(secured):
     topic, visitor = secured.topic(partitions=3), secured.visitor()
     secured.produce(topic, [{"value": bytes(100_000), "partition": index} for index in range(3)])
-    expected = {"Partitions": "3", "Replicas": "3", "Offsets": "3", "On disk": "901 kB"}
+    expected = {"Partitions": "3", "Replicas": "3", "Offset count": "3", "On disk": "901 kB"}
     eventually(lambda: expected.items() <= listed(visitor, topic).items())
     eventually(lambda: visitor.get(f"topics/{topic}").facts["On disk"] == "901 kB")
     expected = {"State": "in sync", "Start": "0", "End": "1", "On disk": "100 kB"}
@@ -41,12 +41,12 @@ def test_the_list_shows_traffic(laptop):
 def test_offsets_are_never_passed_off_as_records(laptop):
     topic, visitor = laptop.topic(), laptop.visitor()
     open_transaction(laptop, unique(), topic).commit_transaction(PATIENCE_S)
-    eventually(lambda: listed(visitor, topic)["Offsets"] == "2")
-    assert "Offsets 2 records and transaction markers" in visitor.get(f"topics/{topic}")
+    eventually(lambda: listed(visitor, topic)["Offset count"] == "2")
+    assert "Offset count 2 records and transaction markers" in visitor.get(f"topics/{topic}")
 
     topic = laptop.topic(settings={"cleanup.policy": "compact"})
     laptop.produce(topic, [{"key": "k", "value": "v"}] * 9)
-    assert "Offsets 9 compaction leaves fewer records" in visitor.get(f"topics/{topic}")
+    assert "Offset count 9 compaction leaves fewer records" in visitor.get(f"topics/{topic}")
 
 
 @pytest.mark.complaint(13)
@@ -208,6 +208,6 @@ def test_a_deletion_asks_first_and_spares_a_new_topic_of_the_same_name(laptop):
     page = visitor.act(f"topics/{topic}/delete")
     laptop.shell(page.commands[0] + " --yes")
     laptop.weir("topic", "create", topic)
-    assert "created anew" in visitor.act(page.path, id=page.select("[name=id]")[0]["value"], sure=True)
+    assert "created again" in visitor.act(page.path, id=page.select("[name=id]")[0]["value"], sure=True)
     assert visitor.act(page.path, sure=True).path == "/console/topics"
     assert visitor.get(f"topics/{topic}").status == 404

@@ -113,7 +113,7 @@ def test_a_secret_loses_what_an_editor_has_put_around_it(laptop, endpoint):
 def test_a_further_mask_uncovers_no_field(laptop, endpoint, mask):
     name = laptop.topic()
     laptop.weir("delivery", "create", name, "--http", endpoint.url, mask, "card")
-    assert 'would uncover "card"' in refusal(laptop, 1, "alter", name, mask, "phone")
+    assert 'would unmask "card"' in refusal(laptop, 1, "alter", name, mask, "phone")
     laptop.weir("delivery", "alter", name, mask, "card", mask, "phone")
     laptop.weir("delivery", "alter", name, mask, "phone")
 

@@ -93,9 +93,9 @@ def test_racing_creations_make_one_delivery(secured, endpoint):
 def test_dead_letters_form_no_circle(laptop, endpoint):
     one, other = laptop.topic(), laptop.topic()
     create(laptop, one, endpoint, "--dead-letters", other)
-    assert "circle" in refusal(laptop, "create", other, "--http", endpoint.url, "--dead-letters", one)
+    assert "cycle" in refusal(laptop, "create", other, "--http", endpoint.url, "--dead-letters", one)
     create(laptop, other, endpoint)
-    assert "circle" in refusal(laptop, "alter", other, "--dead-letters", one)
+    assert "cycle" in refusal(laptop, "alter", other, "--dead-letters", one)
 
 
 def test_delete_returns_after_a_stuck_job_has_ended_and_leaves_nothing(laptop, endpoint):
@@ -123,7 +123,7 @@ def test_health_tells_of_a_wait_and_of_dead_letters(laptop, endpoint):
     endpoint.answer = lambda _: (400, b"")
     endpoint.start()
     assert until(laptop, name, status="running", lag=0)["counts"]["dead_letters"] == 1
-    eventually(lambda: f"delivery {name} has set records aside" in health(laptop))
+    eventually(lambda: f"delivery {name} has written dead letters" in health(laptop))
 
 
 def test_small_deliveries_spread_over_the_nodes(secured, endpoint):

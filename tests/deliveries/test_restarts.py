@@ -57,7 +57,7 @@ def test_after_a_cut_a_table_and_files_lose_and_repeat_nothing_in_any_partition(
     write(cluster, topic, 2, 3, 12)
     for name in names:
         cluster.weir("delivery", "resume", name)
-        shows(cluster, name, "stopped", "was cut", "--from beginning")
+        shows(cluster, name, "stopped", "was truncated", "--from beginning")
         cluster.weir("delivery", "alter", name, "--from", "beginning")
 
     wanted = [0, 1, 2, 3, 10, 11, 12]

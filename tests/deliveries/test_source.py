@@ -213,7 +213,7 @@ def test_an_absent_registry_or_leader_is_waited_for_and_a_log_that_was_cut_stops
     eventually(lambda: cluster.weir("partition", "elect", "--unclean", f"{lost}-0"))
     cluster.produce(lost, ["new"] * 5)
     cluster.weir("delivery", "resume", lost)
-    halted(cluster, lost, "stopped", "was cut")
+    halted(cluster, lost, "stopped", "was truncated")
     assert list(called(cut)) == [0, 1]
 
     cluster.nodes[2].start()

@@ -71,6 +71,6 @@ def test_a_restore_repeats_no_row_and_one_from_a_copy_leaves_the_original_alone(
     files, node.settings["bucket.url"] = set(bucket.rglob("*")), copy
     restore(node)
     eventually(lambda: feed.command("resume"))
-    feed.shows("no longer this cluster's place")
+    feed.shows("no longer this cluster's location")
     feed.command("delete", "--purge", "--yes")
     assert set(bucket.rglob("*")) == files

@@ -226,7 +226,7 @@ def test_a_time_that_is_left_from_an_earlier_restore_undoes_no_later_write(site)
     former.stop()
     assert "is UTC" in site.refusal("--restore", "--restore-at", "2999-01-01 00:00:00")
     restored = site.start("--restore", "--restore-at", at)
-    assert "passes over later backups" in restored.nodes[1].said()
+    assert "skips later backups" in restored.nodes[1].said()
     written += restored.write("ledger", values("late", 5))
     later = restored.json("backup", "create")["time"]
     restored.stop()

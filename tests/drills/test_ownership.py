@@ -214,7 +214,7 @@ def test_a_broker_that_is_ahead_of_a_recovered_quorum_says_so_and_keeps_its_reco
     broker.kill()
     shutil.rmtree(broker.data / "__cluster_metadata-0")
     assert cluster.start().read("ledger") == written
-    cluster.until_health(False, "lack the logs in", "later-7-0")
+    cluster.until_health(False, "lacks the logs in", "later-7-0")
     assert "forgotten" in cluster.weir("log", "dump", "--records", *broker.data.glob("later-7-0*-stray"))
 
 

@@ -298,7 +298,7 @@ def test_a_resync_of_a_compacted_copy_brings_earlier_values_back_and_reaches_its
     node.start()
     put((b"d", b"other"))
     link.command("resume")
-    link.problem(cleaned, "drops offsets 0 to", "copies the partition anew")
+    link.problem(cleaned, "drops offsets 0 to", "copies the partition again")
     link.problem(whole, "drops offsets 2 to 2")
     here.weir("backup", "create")
     link.resync()

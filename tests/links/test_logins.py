@@ -96,14 +96,14 @@ def test_the_documented_rights_suffice_and_each_missing_one_is_named(locked_sour
     link.left_behind("quotas", "DescribeConfigs on the cluster")
     link.problem(topic, "DescribeConfigs")
     source.allow(user, f"--topic {topic} --operation describe-configs")
-    link.problem(topic, "refuses the topic", "Read")
+    link.problem(topic, "denies the link's login", "Read")
     source.allow(user, f"--topic {topic} --operation read")
     assert_follows(link, topic)
     assert committed(safe, group, topic) is None
     source.allow(user, f"--group {group} --operation describe", "--cluster --operation describe,describe-configs")
     wait_for_offset(safe, group, topic, 2)
     link.left_behind(f"user {user.name}", f"weir user create {user.name}")
-    link.until(lambda it: it["acls"] > 0 and "does not tell" not in json.dumps(it), problems=[])
+    link.until(lambda it: it["acls"] > 0 and "does not report" not in json.dumps(it), problems=[])
     assert link.promote()["topics"] == [topic]
 
 
@@ -114,7 +114,7 @@ def test_a_topic_that_is_denied_later_stops_alone_and_is_not_taken_for_deleted(l
     link = Link(source, here, topic, other).create(login=login_file(source, user))
     assert_follows(link, topic)
     source.weir("acl", "deny", user.name, "--topic", topic, "--operation", "all")
-    link.problem(topic, "refuses the topic")
+    link.problem(topic, "denies the link's login")
     assert_follows(link, other)
     assert "deleted" not in json.dumps(link.until()["problems"])
     source.weir("acl", "delete", user.name, "--topic", topic, "--operation", "all", "--yes")
@@ -164,7 +164,7 @@ def test_acls_and_quotas_follow_and_only_copied_ones_are_removed(locked_source, 
 
 def test_acls_need_an_authoriser_here(locked, here):
     locked.user("--topic orders --operation read")
-    Link(locked, here, "none").create().left_behind("ACLs", "no authoriser")
+    Link(locked, here, "none").create().left_behind("ACLs", "no authorizer")
 
 
 @pytest.mark.parametrize("mechanism", ["SCRAM-SHA-256", "PLAIN"])

@@ -51,7 +51,7 @@ def test_a_source_that_is_still_written_to_is_refused(source, here):
     with ThreadPoolExecutor() as pool:
         refused = pool.submit(link.refusal, "promote", "--quiet-for", "30s")
         eventually(lambda: send(producer, topic, [b"more"]) and refused.done())
-    assert f"still takes records for {topic}" in refused.result()
+    assert f"still accepts records for {topic}" in refused.result()
     assert write_error(here, topic) == KafkaError.INVALID_REQUEST
     link.has_copied(topic)
 
@@ -69,7 +69,7 @@ def test_the_time_of_a_slow_round_does_not_count_as_quiet(new_cluster, here):
         proxy.delays_s[describe_acls] = 3.5
         refused = pool.submit(link.refusal, "promote", "--quiet-for", "3s")
         eventually(lambda: send(producer, topic, [b"more"]) and refused.done())
-    assert "still takes records" in refused.result()
+    assert "still accepts records" in refused.result()
 
 
 def test_a_promotion_waits_until_nothing_lags(weir, here):

@@ -272,7 +272,7 @@ def test_no_topic_runs_in_a_circle_of_two_or_three_clusters(weir, here, new_clus
     onward.has_copied(topic)
     for cluster in (here, third):
         back = Link(cluster, weir, topic, other).create("--reverse")
-        back.left_behind(f"topic {topic}", "circle")
+        back.left_behind(f"topic {topic}", "cycle")
         assert back.states() == {other: "copying"}
         write(weir, topic)
         back.command("delete", "--with-topics", "--yes")

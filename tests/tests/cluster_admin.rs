@@ -271,7 +271,7 @@ fn what_is_told_of_controllers_agrees_and_a_vote_is_taken_and_given_by_the_node_
     let removed = if leader == 3 { 2 } else { 3 };
     let (node, place) = (removed.to_string(), usize::try_from(removed - 1).expect("a place"));
     let told = done(&cluster, &["cluster", "remove-voter", &node]);
-    assert!(told.contains("has no vote any more"), "{told}");
+    assert!(told.contains("is no longer a voter"), "{told}");
     assert!(!voters(&cluster).contains(&removed));
     let again = refused(&cluster, &["cluster", "remove-voter", &node]);
     assert!(again.contains("is no voter"), "{again}");
@@ -302,7 +302,7 @@ fn a_broker_that_runs_is_not_said_to_be_forgotten_and_one_that_is_away_is_shown(
     let output = weir(&cluster, &["cluster", "unregister", "3"]);
     assert!(output.status.success(), "{output:?}");
     let remark = String::from_utf8_lossy(&output.stderr);
-    assert!(remark.contains("still has a vote"), "{remark}");
+    assert!(remark.contains("is still a voter"), "{remark}");
     let brokers = json(&cluster, &["cluster", "describe"])["brokers"].as_array().map(Vec::len);
     assert_eq!(brokers, Some(2));
 }
@@ -324,11 +324,11 @@ fn the_last_of_three_nodes_says_that_the_quorum_is_lost() {
     let quorum = json(&cluster, &["cluster", "quorum"]);
     assert!(quorum["leader"].is_null() && quorum["voters"] == 3, "{quorum}");
     let told = done(&cluster, &["cluster", "quorum"]);
-    assert!(told.starts_with("nobody leads: 2 of the 3 voters must run"), "{told}");
+    assert!(told.starts_with("no leader: 2 of the 3 voters must run"), "{told}");
     assert!(done(&cluster, &["cluster", "describe"]).contains("no controller is active"));
     let output = weir(&cluster, &["topic", "describe", "orders"]);
     let (told, why) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(told.contains("IN SYNC") && why.contains("ask for the offsets of topic orders"), "{told}{why}");
+    assert!(told.contains("IN SYNC") && why.contains("get the offsets of topic orders"), "{told}{why}");
 }
 
 #[test]

@@ -250,7 +250,7 @@ fn a_replica_that_was_only_stopped_keeps_its_log_although_the_leader_has_compact
         });
     });
     nodes.until_whole();
-    assert_eq!(nodes.cluster.complaints(&["copied anew"]).unwrap(), Vec::<String>::new());
+    assert_eq!(nodes.cluster.complaints(&["copied again"]).unwrap(), Vec::<String>::new());
 }
 
 #[test]

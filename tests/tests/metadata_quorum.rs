@@ -157,7 +157,7 @@ fn a_copied_data_directory_and_a_second_node_of_one_id_are_refused_in_words() {
     let own = |at: u16| format!("2@127.0.0.1:{at}");
     elsewhere.voters = original.voters.replace(&own(original.controller_port), &own(elsewhere.controller_port));
     let said = refusal(elsewhere.clone());
-    assert!(said.contains("has the same node.id and lives"), "{said}");
+    assert!(said.contains("has the same node.id and is running"), "{said}");
     fs::remove_dir_all(elsewhere.data_dir()).expect("removed");
     copy_dir(&original.data_dir(), &elsewhere.data_dir());
     let said = refusal(elsewhere);

@@ -300,7 +300,7 @@ fn a_throttled_move_takes_its_throttle_away_when_it_has_ended_and_when_it_is_cal
     harness.move_partitions(&[(partition("orders", 0), None)]);
     let called_off = slow.wait_with_output().expect("it ends");
     assert!(!called_off.status.success());
-    assert!(String::from_utf8_lossy(&called_off.stderr).contains("called the move off"), "{called_off:?}");
+    assert!(String::from_utf8_lossy(&called_off.stderr).contains("cancelled the move"), "{called_off:?}");
     assert_eq!(harness.throttled(), Vec::<String>::new());
 }
 

@@ -60,7 +60,7 @@ fn a_topic_with_more_replicas_than_brokers_makes_the_cluster_grow_up_to_its_ceil
     let created = create(&node, "orders", 3, false);
     assert_eq!((created.error_code, created.replication_factor), (0, 3), "{created:?}");
     let status = scaling.wait_for_size(PATIENCE, |brokers| brokers == 3).unwrap();
-    assert_eq!(status.decisions[0].reason, "a new topic asks for 3 replicas");
+    assert_eq!(status.decisions[0].reason, "a new topic requests 3 replicas");
     node.stop().unwrap();
 }
 

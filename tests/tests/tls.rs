@@ -168,7 +168,7 @@ fn a_broken_or_expired_new_file_keeps_the_old_certificate_and_is_logged_once() {
     let certificate = || client.connect(broker.port).unwrap().certificate().cloned();
     let (old, renewed) = (certificate(), broker.authority.issue("renewed").unwrap());
     let expired = broker.authority.issue_until("late", SystemTime::now() - DAY).unwrap();
-    for (content, reason) in [(&renewed.pem[..100], "the text is cut"), (&expired.pem, "CN=late is expired")] {
+    for (content, reason) in [(&renewed.pem[..100], "the text is truncated"), (&expired.pem, "CN=late is expired")] {
         fs::write(broker.dir.path().join("keystore"), content).unwrap();
         broker.wait_for_log(reason);
         assert_eq!(certificate(), old);

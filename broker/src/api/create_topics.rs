@@ -124,7 +124,7 @@ fn unmet(shortfall: Shortfall) -> ApiError {
     let Shortfall { replicas, ceiling } = shortfall;
     if shortfall.can_be_met() {
         let message = format!(
-            "The cluster is growing to {replicas} brokers for this topic: ask again. `weir cluster autoscale` shows how far it is."
+            "The cluster is growing to {replicas} brokers for this topic: try again. `weir cluster autoscale` shows the progress."
         );
         return ApiError::new(ErrorCode::RequestTimedOut, message);
     }

@@ -184,7 +184,7 @@ fn open<H>(
     let Some(handler) = table::find(header.api_key).and_then(|api| offered(api.handler)) else {
         tracing::warn!(
             peer = %connection.peer_address, api = ?header.api_key, version = header.api_version,
-            "an API that is not advertised was asked for; the connection is closed"
+            "an API that is not advertised was requested; the connection is closed"
         );
         return Err(Dispatch::Close);
     };
@@ -206,6 +206,6 @@ fn refused(connection: &Connection, requests: &RequestMetrics, error: &RequestEr
         return Dispatch::Ready(answer.into());
     }
     requests.count_refused();
-    tracing::warn!(peer = %connection.peer_address, %error, "a request was refused; the connection is closed");
+    tracing::warn!(peer = %connection.peer_address, %error, "a request was rejected; the connection is closed");
     Dispatch::Close
 }

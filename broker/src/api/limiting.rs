@@ -167,7 +167,7 @@ impl Call {
         self.note_limit(Bound::Groups.name());
         // Of the requests that create a group, only ConsumerGroupHeartbeat has a message in its answer.
         let (limit, principal) = (Bound::Groups.name(), self.principal().as_str());
-        tracing::warn!(principal, "a new group is refused: {limit} is reached; delete groups, or raise it");
+        tracing::warn!(principal, "a new group is rejected: {limit} is reached; delete groups, or raise it");
         Err(ErrorCode::GroupMaxSizeReached)
     }
 }

@@ -73,6 +73,6 @@ impl PrivateCall {
 
 /// Closes the connection of a private request that is malformed, or not for this listener.
 pub(super) fn refuse_private(connection: &Connection) -> Dispatch {
-    tracing::warn!(peer = %connection.peer_address, "a private request was refused; the connection is closed");
+    tracing::warn!(peer = %connection.peer_address, "a private request was rejected; the connection is closed");
     Dispatch::Close
 }

@@ -60,7 +60,7 @@ async fn answer(call: &PrivateCall, request: TopicRestoreRequest) -> Outcome<Top
 fn authorise(call: &PrivateCall, asked: &RestoreTopic, is_operator: bool) -> Result<(), Refused> {
     let (name, target) = (&*asked.name, asked.target());
     if [name, target].into_iter().any(|name| call.access().is_topic_of_brokers(name)) {
-        let message = "only the brokers write this topic; only the restore of a whole cluster brings it back";
+        let message = "only the brokers write this topic; only the restore of a whole cluster recovers it";
         return Err(Refused::new(ErrorCode::InvalidTopicException, message));
     }
     if is_operator {

@@ -264,7 +264,8 @@ impl Copier {
     /// or in a transaction that was open then. A later cut has that one.
     fn check_gap(&mut self, Noted { log, stable, .. }: &Noted) {
         if log.compacted_to() > *stable {
-            self.failure.get_or_insert_with(|| format!("{}: compaction passed the cut", log.topic_partition()));
+            self.failure
+                .get_or_insert_with(|| format!("{}: compaction passed the backup point", log.topic_partition()));
         }
     }
 }
@@ -446,7 +447,7 @@ mod tests {
         log.roll(0).unwrap();
         logs.clean_soon(&partition.topic_partition()).unwrap();
         logs.clean_due(0);
-        assert_eq!([1, 2].map(failure), [Some("topic-0: compaction passed the cut".to_owned()), None]);
+        assert_eq!([1, 2].map(failure), [Some("topic-0: compaction passed the backup point".to_owned()), None]);
     }
 
     #[test]

@@ -109,7 +109,7 @@ pub(crate) fn without_bucket(node: &Administration) -> Option<Trouble> {
     let is_asked_for = Coverage::of(node, &image).all_topics
         || own.any(|topic| flag(&image, &topic.name, "backup.enable") == Some(true));
     let (severity, cause) = match (is_asked_for, image.bucket().state().generation) {
-        (true, _) => (Severity::Problem, "bucket.backup.all.topics or a topic's backup.enable asks for backups"),
+        (true, _) => (Severity::Problem, "bucket.backup.all.topics or a topic's backup.enable requires backups"),
         (false, 0) => return None,
         (false, _) => (Severity::Note, "the cluster has had a bucket"),
     };

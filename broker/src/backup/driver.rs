@@ -221,7 +221,7 @@ impl Driver {
         self.copies.retain(|_, copies| copies.iter().all(|copy| sizes.contains_key(&copy.at.object)));
         self.check_a_copy(backups, number).await;
         if let Err(error) = repack(store, &mut self.copies, &sizes, number).await {
-            tracing::debug!(%error, "copies stay in objects that are partly dead");
+            tracing::debug!(%error, "copies stay in objects that are partly obsolete");
         }
         Ok(sizes.into_keys().collect())
     }
@@ -238,7 +238,7 @@ impl Driver {
         if let Err(error) = store.get_range(&store.name(Folder::Copies, at.object), at.range()).await
             && is_lost(&error)
         {
-            tracing::warn!(%error, "the backups' copy of a log is damaged: the next backup copies it anew");
+            tracing::warn!(%error, "the backups' copy of a log is damaged: the next backup copies it again");
             self.copies.remove(&key);
         }
     }

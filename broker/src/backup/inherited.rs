@@ -63,7 +63,7 @@ pub(super) fn bring_back(image: &mut MetadataImage, former: &[(String, String)],
             continue;
         }
         tracing::warn!(
-            "{name}={value} of the former cluster is now a setting of all brokers, in the place of this node's {own_value}; \
+            "{name}={value} of the former cluster is now a setting of all brokers, instead of this node's {own_value}; \
              `weir config unset brokers {name}` removes it"
         );
         let ConfigResource { resource_type, name: resource_name } = ConfigResource::default_broker();

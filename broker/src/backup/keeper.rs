@@ -198,7 +198,7 @@ pub(super) fn report(backups: &Backups, unusable: &[HeadName]) {
         ),
         effect: "No restore can use them. The objects that they may need stay until they would have expired."
             .to_owned(),
-        next: "bring them back from a version or a copy of the bucket, and find out what deletes objects there"
+        next: "restore them from an earlier version or a copy of the bucket, and find out what deletes objects there"
             .to_owned(),
     };
     backups.node.troubles.raise(TROUBLE, trouble);

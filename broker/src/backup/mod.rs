@@ -233,7 +233,7 @@ impl Backups {
             severity: Severity::Problem,
             what: format!("The cluster has made no backup {since} ({reason})"),
             effect: "A restore would lack all later writes, and no object in the bucket is deleted.".to_owned(),
-            next: "remove that cause; backups then go on by themselves".to_owned(),
+            next: "remove that cause; backups then continue by themselves".to_owned(),
         })
     }
 }

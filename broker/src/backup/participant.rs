@@ -85,7 +85,7 @@ async fn take_step<'a>(backups: &'a Backups, slot: &mut Option<Attempt<'a>>, cal
             let hold = attempt.hold.take().ok_or("no markers were held back")?;
             let shards = hold.shards.clone();
             if !hold.release() {
-                return Err("the cut took too long".to_owned());
+                return Err("choosing the backup point took too long".to_owned());
             }
             let applied = backups.node.image().applied().map_or(Offset::NONE, |applied| applied.offset);
             let ends = attempt.noted.iter().map(|noted| noted.end).collect();

@@ -123,7 +123,7 @@ impl Backups {
         }
         let (answer, answered) = oneshot::channel();
         self.calls.try_send((call, answer)).map_err(|_| "an earlier step has not ended")?;
-        answered.await.unwrap_or_else(|_| Err("the attempt was given up".to_owned()))
+        answered.await.unwrap_or_else(|_| Err("the attempt was abandoned".to_owned()))
     }
 
     /// Has a broker take a step. Gives up as soon as that broker is out of service.

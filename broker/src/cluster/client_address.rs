@@ -70,10 +70,10 @@ impl ClientAddresses {
             (true, false, _) => format!("{host}:{port}, by this host's name; advertised.listeners sets another"),
             (true, true, false) => "the address that a client uses; advertised.listeners sets another".to_owned(),
             (true, true, true) if has_domain(host) => {
-                format!("{host}:{port}, and in other containers of its networks this one's address")
+                format!("{host}:{port}, and in other containers of its networks this container's address")
             }
             (true, true, true) => format!(
-                "localhost:{port}, and in other containers of its networks this one's address; advertised.listeners sets another"
+                "localhost:{port}, and in other containers of its networks this container's address; advertised.listeners sets another"
             ),
         }
     }

@@ -79,7 +79,7 @@ fn cordoned(value: &str, directories: &[(PathBuf, Uuid)]) -> Vec<Uuid> {
     let named: Vec<PathBuf> = list(value).filter(|path| *path != ALL).map(|path| absolute(Path::new(path))).collect();
     let is_all = list(value).any(|path| path == ALL);
     for path in named.iter().filter(|path| directories.iter().all(|(own, _)| own != *path)) {
-        tracing::warn!(path = %path.display(), "cordoned.log.dirs names a directory that is none of log.dirs");
+        tracing::warn!(path = %path.display(), "cordoned.log.dirs names a directory that is not in log.dirs");
     }
     let is_cordoned = |(path, _): &&(PathBuf, Uuid)| is_all || named.contains(path);
     directories.iter().filter(is_cordoned).map(|(_, id)| *id).collect()

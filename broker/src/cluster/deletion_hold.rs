@@ -47,7 +47,7 @@ pub(crate) fn note(image: &MetadataImage) -> Option<Trouble> {
         StepBack::RecoveredQuorum => "its quorum was recovered from one controller",
         StepBack::CopiedDisk => "its active controller started from a snapshot or a copy of its disk",
         StepBack::Reclaim => "it has reclaimed its bucket",
-        StepBack::RestoredSource => "the source of a link has gone back in time",
+        StepBack::RestoredSource => "the source of a link has been rolled back",
         StepBack::UnknownBackup => "the bucket has a backup that its metadata do not know",
     };
     Some(Trouble {

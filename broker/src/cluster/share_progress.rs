@@ -97,7 +97,7 @@ async fn ask(peers: &Peers, coordinator: BrokerId, groups: &[&str]) -> Vec<(Arc<
             answered.map(|group| (group.group_id.as_str().into(), told_in(&group.topics))).collect()
         }
         Err(error) => {
-            tracing::debug!(%coordinator, %error, "a coordinator did not tell the progress of its share groups");
+            tracing::debug!(%coordinator, %error, "a coordinator did not report the progress of its share groups");
             Vec::new()
         }
     }

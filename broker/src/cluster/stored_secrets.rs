@@ -56,12 +56,15 @@ impl StoredSecrets {
     /// Tries both keys, so that a single node can get `secrets.key.file` later.
     pub(crate) fn open(&self, text: &str, purpose: &str, label: &str) -> Result<Vec<u8>, String> {
         let sealed = text.strip_prefix(VERSION).and_then(|text| BASE64_STANDARD.decode(text).ok());
-        let sealed = sealed.ok_or("a later release has sealed a secret: upgrade this node")?;
+        let sealed = sealed.ok_or("a later release has encrypted a secret: upgrade this node")?;
         let open = |key: &SealingKey| key.open(&sealed, purpose, label);
         let secret = self.node.security.logins.sealing_key.as_ref().and_then(open);
         let secret = secret.or_else(|| open(&read(&self.own_file.lock()).ok()?));
         secret.map(|secret| secret.expose().to_vec()).ok_or_else(|| {
-            format!("node {} lacks the key that has sealed a secret: name that key in secrets.key.file", self.node.id)
+            format!(
+                "node {} lacks the key that has encrypted a secret: name that key in secrets.key.file",
+                self.node.id
+            )
         })
     }
 
@@ -71,7 +74,7 @@ impl StoredSecrets {
             Err(error) if error.kind() == io::ErrorKind::NotFound => create(&path).and_then(|()| read(&path)),
             read => read,
         };
-        key.map_err(|error| format!("{} cannot be used ({error}): mend it, or set secrets.key.file", path.display()))
+        key.map_err(|error| format!("{} cannot be used ({error}): fix it, or set secrets.key.file", path.display()))
     }
 }
 

@@ -32,7 +32,11 @@ impl RestoreOptions {
         let given = |name: &str| settings.value(name).map(str::trim).filter(|value| !value.is_empty());
         let takes_over = settings.flag(key!("restore.take.over"));
         if takes_over && settings.flag(key!("restore.read.only")) {
-            return Err(wrong("restore.take.over", "true", "A restore with restore.read.only takes no bucket over"));
+            return Err(wrong(
+                "restore.take.over",
+                "true",
+                "A restore with restore.read.only does not take over the bucket",
+            ));
         }
         let time_ms = |text| {
             let example =

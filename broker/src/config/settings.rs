@@ -66,8 +66,8 @@ pub enum SettingsError {
     },
     /// A value with letters that are not UTF-8.
     #[error(
-        "{path}, line {line}: the value of {key} has letters of an older encoding, and which letters those are depends on it; save the \
-         file in UTF-8, or write them as \\uXXXX"
+        "{path}, line {line}: the value of {key} has non-ASCII characters in a legacy encoding, so they are ambiguous; \
+         save the file in UTF-8, or write them as \\uXXXX"
     )]
     Encoding {
         /// The file.
@@ -87,7 +87,7 @@ pub enum SettingsError {
     },
     /// A reference to a config provider has no value.
     #[error(
-        "{key} {error}; mend that, or give the value itself, in the file or in the environment variable {}",
+        "{key} {error}; fix that, or give the value itself, in the file or in the environment variable {}",
         environment_variable(key)
     )]
     Reference {
@@ -158,14 +158,14 @@ impl std::fmt::Display for SettingsWarning {
                 nearest.map_or(Ok(()), |nearest| write!(f, "; did you mean {nearest}?"))
             }
             Self::WithoutEffect { keys, why } => {
-                write!(f, "these configuration keys have no effect, for {why}: {}", keys.join(", "))
+                write!(f, "these configuration keys have no effect, because {why}: {}", keys.join(", "))
             }
             Self::Corrected(values) => {
                 let values: Vec<_> = values.iter().map(|(key, value)| format!("{key}={value}")).collect();
                 write!(
                     f,
-                    "each interval of group.consumer must lie between its min and its max, and the heartbeat interval below the \
-                     session timeout, so these values count instead: {}",
+                    "each interval of group.consumer must be between its min and its max, and the heartbeat interval \
+                     below the session timeout, so these values are used instead: {}",
                     values.join(", ")
                 )
             }
@@ -183,7 +183,7 @@ impl std::fmt::Display for SettingsWarning {
             Self::Capitals(key) => {
                 let key = secrets::shown_name(key);
                 let meant = key.to_ascii_lowercase();
-                write!(f, "{key} is ignored, as by Kafka: a key names its listener in small letters; write {meant}")
+                write!(f, "{key} is ignored, as by Kafka: a key names its listener in lower case; write {meant}")
             }
             Self::Backslashes(names) => write!(
                 f,
@@ -211,8 +211,8 @@ impl std::fmt::Display for SettingsWarning {
                 let noun = if lines.len() == 1 { "line" } else { "lines" };
                 write!(
                     f,
-                    "{path} holds no known setting in {noun} {}, ignored; a line that goes on with the value above it needs a \
-                     backslash at the end of the line before it, with nothing behind the backslash",
+                    "{path} holds no known setting in {noun} {}, ignored; to continue a value on the next line, end \
+                     its line with a backslash",
                     runs.join(", ")
                 )
             }
@@ -659,7 +659,7 @@ mod tests {
         assert_eq!(
             warnings,
             [
-                "these configuration keys have no effect, for two-phase commit is not built: transaction.two.phase.commit.enable",
+                "these configuration keys have no effect, because two-phase commit is not built: transaction.two.phase.commit.enable",
                 "these configuration keys of Kafka's do not apply to Weir and are ignored: zookeeper.connect",
             ]
         );

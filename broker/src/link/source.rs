@@ -103,7 +103,8 @@ pub(super) fn impatient(config: ClientConfig) -> ClientConfig {
 
 /// The error of the parser could quote a secret.
 pub(super) fn read_access(json: &[u8]) -> Result<Access, String> {
-    serde_json::from_slice(json).map_err(|_| "the way to the source is in the form of a later release".to_owned())
+    serde_json::from_slice(json)
+        .map_err(|_| "the source's connection settings are in the format of a later release".to_owned())
 }
 
 impl Source {

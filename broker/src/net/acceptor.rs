@@ -89,7 +89,7 @@ impl Acceptor {
         if !std::mem::replace(exhausted, true) {
             tracing::error!(
                 listener = &*self.listener.name, %error,
-                "cannot accept connections for lack of file handles or memory (see ulimit -n); trying on"
+                "cannot accept connections for lack of file handles or memory (see ulimit -n); retrying"
             );
         }
         tokio::time::sleep(EXHAUSTED_PAUSE).await;

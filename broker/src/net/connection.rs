@@ -67,11 +67,11 @@ pub(super) enum CloseReason {
     Handler,
     #[error("{0}")]
     Frame(FrameError, [u8; 4]),
-    #[error("nothing was sent or asked for {0:?}")]
+    #[error("nothing was sent or requested for {0:?}")]
     Idle(Duration),
     #[error("it was used least recently, and there are more connections than there may be (max.connections)")]
     MakesWay,
-    #[error("its TLS 1.2 key has encrypted all it may; the client is to connect again")]
+    #[error("its TLS 1.2 key has encrypted the maximum amount of data; the client must reconnect")]
     WornOut,
     #[error("the peer did not read its answers for {0:?}")]
     WriteStalled(Duration),

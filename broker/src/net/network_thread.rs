@@ -198,7 +198,7 @@ async fn serve<H: Handler>(mut setup: ThreadSetup<H>) {
     };
     if timeout(deadline - Instant::now(), gone).await.is_err() {
         let left = shared.connections.borrow().len();
-        tracing::info!(connections = left, "connections were cut off by the stop");
+        tracing::info!(connections = left, "connections were closed by the shutdown");
     }
 }
 

@@ -138,7 +138,7 @@ impl<H: Handler> NetworkThreads<H> {
         tracing::warn!(
             thread = index,
             connections,
-            "a network thread is held by a disk that does not answer: its connections are hung up, and another thread takes its place"
+            "a network thread is blocked by a disk that does not answer: its connections are closed, and another thread replaces it"
         );
         thread
     }
@@ -175,7 +175,7 @@ impl<H: Handler> SuperviseThreads for NetworkThreads<H> {
                     running.replaced += 1;
                     count += 1;
                 }
-                Err(error) => tracing::error!(%error, "no thread takes the place of one that a disk holds"),
+                Err(error) => tracing::error!(%error, "a network thread that a disk blocks could not be replaced"),
             }
         }
         count

@@ -47,7 +47,7 @@ pub enum TlsConfigError {
     Unusable(#[from] weir_client::TlsConfigError),
     /// Client certificates are required or requested, but no authority is given.
     #[error(
-        "ssl.client.auth asks for client certificates, but no authority is trusted; set ssl.truststore.location or \
+        "ssl.client.auth requests client certificates, but no CA is trusted; set ssl.truststore.location or \
          ssl.truststore.certificates"
     )]
     NoAuthority,

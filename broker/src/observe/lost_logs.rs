@@ -51,7 +51,7 @@ pub(crate) fn report(broker: &Broker, image: &MetadataImage) {
 fn forgotten(strays: &[PathBuf]) -> Option<Trouble> {
     (!strays.is_empty()).then(|| Trouble {
         severity: Severity::Problem,
-        what: format!("the metadata have gone back in time, and lack the logs in {}", named(strays.iter().map(|it| it.display()))),
+        what: format!("the metadata has been rolled back, and lacks the logs in {}", named(strays.iter().map(|it| it.display()))),
         effect: "No client can read their records, and they may be the only copy. The cluster does not delete them.".to_owned(),
         next: "copy these folders to a safe place; `weir log dump --records` reads them. This report ends when they are gone, or with the \
                hold on deletions"

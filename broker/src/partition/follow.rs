@@ -129,7 +129,7 @@ impl Partition {
         self.as_follower(fetched, |held, following| {
             let (log, mut appended) = (held.log(), FollowerAppend { bytes: 0, flush_to: None });
             if following.may_be_stale && has_gap(fetched.fetch_offset, records) {
-                tracing::info!(partition = %self.topic_partition(), log_end = %log.log_end_offset(), "the leader has compacted records that this replica lacks: it is copied anew");
+                tracing::info!(partition = %self.topic_partition(), log_end = %log.log_end_offset(), "the leader has compacted records that this replica lacks: it is copied again");
                 self.local.logs.start_over(log, log_start_offset.min(log.log_start_offset()))?;
                 following.may_be_stale = false;
                 return Ok(appended);
@@ -197,7 +197,7 @@ impl Partition {
             let high_watermark = log.high_watermark();
             if to < high_watermark {
                 // Happens only after an unclean election, or a power cut that took unflushed records.
-                tracing::warn!(partition = %self.topic_partition(), %to, %high_watermark, "the leader lacks records that were committed: they are cut here too");
+                tracing::warn!(partition = %self.topic_partition(), %to, %high_watermark, "the leader lacks records that were committed: they are truncated here too");
             }
             self.local.logs.truncate(log, to)?;
             self.compare_with_bucket(Role::Follower, log);

@@ -11,7 +11,7 @@ use super::tenure::Tenure;
 use super::{Partition, PartitionError};
 use crate::partition::decide::{IsrProposal, LeaderState, ProposalOutcome, Role};
 
-const CUT_OFF: &str = "this broker hears neither the controller nor followers: another may lead";
+const CUT_OFF: &str = "this broker reaches neither the controller nor followers: another broker may lead";
 
 impl Partition {
     /// The ISR change to ask the controller for, if there is one, with the epoch of the leader that asks.

@@ -64,7 +64,7 @@ impl Refusals {
 
     /// The error for a batch whose predecessor may have been refused. It does not count as a refusal itself.
     pub(super) fn send_again() -> PartitionError {
-        PartitionError::new(ErrorCode::NotLeaderOrFollower, "an earlier batch may have been refused: send both again")
+        PartitionError::new(ErrorCode::NotLeaderOrFollower, "an earlier batch may have been rejected: send both again")
     }
 }
 

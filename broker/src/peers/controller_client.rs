@@ -289,7 +289,7 @@ impl ControllerClient {
 }
 
 fn undecodable_answer(error: &ForwardDecodeError) -> SubmitError {
-    SubmitError::Undecidable(format!("the answer of the active controller is of no use: {error}"))
+    SubmitError::Undecidable(format!("the answer of the active controller is unusable: {error}"))
 }
 
 /// A request being forwarded to another node.

@@ -89,7 +89,7 @@ pub enum StartError {
     #[error(transparent)]
     Controller(#[from] ControllerError),
     /// The controller refused this broker.
-    #[error("the controller refused to register this broker: {0}")]
+    #[error("the controller rejected the registration of this broker: {0}")]
     Registration(String),
     /// The node was told to stop before its start was complete.
     #[error("stopped before the broker was up")]

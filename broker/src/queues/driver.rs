@@ -85,7 +85,7 @@ async fn load(queue: &Queue, owner: i64) -> Result<SharePartition, ErrorCode> {
 async fn fail_load(queue: &Queue, code: ErrorCode, cause: String) -> ErrorCode {
     sleep(FAILED_LOAD_PAUSE).await;
     let (group, partition) = (&*queue.group, queue.partition.topic_partition());
-    tracing::error!(group, %partition, "a share group's state cannot be used: {cause}; `weir group reset` sets it anew");
+    tracing::error!(group, %partition, "a share group's state cannot be used: {cause}; `weir group reset` resets it");
     code
 }
 

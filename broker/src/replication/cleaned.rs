@@ -69,13 +69,13 @@ impl OtherReplicas {
         let (tell, told) = mpsc::channel();
         for broker in asked.replicas.iter().copied().filter(|broker| *broker != local.id()) {
             let (peers, partition, tell) = (self.peers.clone(), partition.clone(), tell.clone());
-            let runtime = self.runtime.start().ok_or("no thread can ask the other replicas")?;
+            let runtime = self.runtime.start().ok_or("no thread can query the other replicas")?;
             runtime.spawn(async move {
                 match ask(&peers, broker, &partition).await {
                     // The receiver waits for all senders.
                     Ok(state) => drop(tell.send(answer(broker, topic_id, state))),
                     Err(error) => {
-                        tracing::debug!(%partition, %broker, %error, "a replica did not tell how far it was cleaned");
+                        tracing::debug!(%partition, %broker, %error, "a replica did not report how far it was cleaned");
                     }
                 }
             });

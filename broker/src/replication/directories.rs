@@ -53,12 +53,12 @@ pub(super) async fn assign(
                     waiting.remove(&(replica.topic_id, replica.partition));
                     if let Err(code) = result {
                         // The replica is no longer here; the metadata says so too.
-                        tracing::debug!(?replica, ?code, "the controller did not take a replica's directory");
+                        tracing::debug!(?replica, ?code, "the controller did not accept a replica's directory");
                     }
                 }
             }
             Err(code) => {
-                tracing::debug!(?code, "the controller did not take the directories of replicas; trying again");
+                tracing::debug!(?code, "the controller did not accept the directories of replicas; retrying");
                 tokio::time::sleep(retry).await;
                 retry = (retry * 2).min(LONGEST_RETRY);
             }

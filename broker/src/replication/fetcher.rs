@@ -266,7 +266,7 @@ impl Fetcher {
                 return self.followed.forget_sent_positions();
             }
             code => {
-                tracing::warn!(leader = self.leader.get(), ?code, "the leader refused a fetch");
+                tracing::warn!(leader = self.leader.get(), ?code, "the leader rejected a fetch");
                 self.shared.metrics.fetch_failures.fetch_add(1, Ordering::Relaxed);
                 self.session.reset();
                 return self.followed.fail_all(self.shared.local.now_ms());
@@ -288,7 +288,7 @@ impl Fetcher {
             self.shared.lost_leaders.note_lost(self.leader, &(self.shared.image)(), Instant::now());
         }
         if !std::mem::replace(&mut self.is_failing, true) {
-            tracing::warn!(leader = self.leader.get(), %error, "cannot fetch from the leader; trying again");
+            tracing::warn!(leader = self.leader.get(), %error, "cannot fetch from the leader; retrying");
         }
         self.shared.metrics.fetch_failures.fetch_add(1, Ordering::Relaxed);
         self.connection = None;

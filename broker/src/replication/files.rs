@@ -37,7 +37,7 @@ pub(crate) fn work(tasks: &Receiver<FileTask>, workers: &Weak<LeaderWorkers>) {
                     let name = partition.topic_partition();
                     if let Some(directory) = awaited.or_else(|| partition.awaited_directory()) {
                         let directory = format_uuid(&directory);
-                        tracing::warn!(partition = %name, %directory, "the replica's log directory is not here: the replica waits until that is back, or until it is placed anew");
+                        tracing::warn!(partition = %name, %directory, "the replica's log directory is not here: the replica waits until that is back, or until it is placed again");
                     } else {
                         tracing::error!(partition = %name, code = ?error.code, reason = error.message, "a partition cannot be opened");
                     }

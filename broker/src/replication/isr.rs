@@ -132,7 +132,7 @@ fn take_answer(
             ProposalOutcome::SendAgain => again.push(partition),
             ProposalOutcome::Dropped => {
                 metrics.isr_refusals.fetch_add(1, Ordering::Relaxed);
-                tracing::debug!(partition = %name, outcome = ?outcome.err(), "a proposal of an ISR was refused");
+                tracing::debug!(partition = %name, outcome = ?outcome.err(), "a proposal of an ISR was rejected");
             }
             ProposalOutcome::Committed | ProposalOutcome::Superseded => {}
         }

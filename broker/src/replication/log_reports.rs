@@ -95,7 +95,9 @@ impl LogReports {
                     );
                 }
                 Ok(_) => {}
-                Err(error) => tracing::debug!(%error, "the controller took no report on partitions without a leader"),
+                Err(error) => {
+                    tracing::debug!(%error, "the controller accepted no report on partitions without a leader")
+                }
             }
         });
     }

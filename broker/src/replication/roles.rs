@@ -106,7 +106,7 @@ impl WaitingRoles {
         if self.held_up.insert(partition.log_directory()) {
             tracing::warn!(
                 partition = %partition.topic_partition(),
-                "an append does not end: the role of this replica, and of others that wait for the same disk, is taken when it has"
+                "an append is stalled: the role of this replica, and of others that wait for the same disk, changes when the append finishes"
             );
         }
     }

@@ -63,18 +63,18 @@ pub(super) fn unmended_segments(troubles: &Troubles, unmended: &[&Unmended]) {
     if unmended.is_empty() {
         return troubles.clear(SEGMENTS_TROUBLE);
     }
-    let named = unmended.iter().map(|it| format!("{}, not mended because {}", it.segment, it.reason));
+    let named = unmended.iter().map(|it| format!("{}, not repaired because {}", it.segment, it.reason));
     let next = if unmended.iter().all(|it| it.has_copy) {
-        "remove that cause; the broker tries again by itself"
+        "remove that cause; the broker retries by itself"
     } else {
-        "start the other replicas if they are away; the broker tries again by itself. If a sound replica is refused, move \
-         the partition off this broker and back. Without any, bring the segment back from a backup, or give the records \
-         up: by `weir topic trim`, or as docs/guides/recover.md describes"
+        "start the other replicas if they are down; the broker retries by itself. If an intact replica is rejected, \
+         move the partition off this broker and back. Without an intact replica, restore the segment from a backup, or \
+         discard the records: by `weir topic trim`, or as docs/guides/recover.md describes"
     };
     let trouble = Trouble {
         severity: Severity::Problem,
         what: format!("records on disk are damaged: {}", first_of(named)),
-        effect: "Consumers, new replicas, compaction and uploads cannot pass them here. Nothing was removed."
+        effect: "Consumers, new replicas, compaction and uploads cannot get past them here. Nothing was removed."
             .to_owned(),
         next: next.to_owned(),
     };

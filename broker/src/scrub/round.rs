@@ -50,7 +50,7 @@ impl Round {
         let (Some(path), Ok(text)) = (path, serde_json::to_vec(self)) else { return };
         let new = path.with_extension("new");
         if let Err(error) = fs::write(&new, text).and_then(|()| fs::rename(&new, path)) {
-            tracing::debug!(path = %path.display(), %error, "the scrub cannot note how far it has come");
+            tracing::debug!(path = %path.display(), %error, "the scrub cannot record its progress");
         }
     }
 

@@ -260,14 +260,14 @@ fn links(
         if protocol.uses_sasl() {
             tracing::info!(
                 listener = name,
-                "controllers are dialled at this listener with the settings of the first one"
+                "connections to controllers on this listener use the settings of the first listener"
             );
             continue;
         }
         // A further listener may be for tools alone, and then needs no settings for dialling.
         match tls(name, *protocol) {
             Ok(tls) => links.add_listener(name, tls),
-            Err(error) => tracing::info!(listener = name, %error, "controllers cannot be dialled at this listener"),
+            Err(error) => tracing::info!(listener = name, %error, "controllers cannot be reached on this listener"),
         }
     }
     Ok(links)

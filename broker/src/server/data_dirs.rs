@@ -41,7 +41,7 @@ pub(crate) fn look_at(config: &BrokerConfig) -> Result<(), StartError> {
         tracing::warn!(
             directories = config.data_dirs(),
             data,
-            "a directory of this node is new, and beside it lies data with this node.id that no directory in use holds: \
+            "a directory of this node is new, and next to it is data with this node.id that no directory in use holds: \
              check log.dirs, and where volumes are mounted"
         );
     }

@@ -25,7 +25,7 @@ pub(super) fn open(config: &BrokerConfig, logs: &LogManager) -> Result<Option<Lo
         return Ok(None);
     }
     if let Some(whereabouts) = missing_log(config, logs) {
-        let reason = format!("this node would begin anew without its metadata log, which is {whereabouts}");
+        let reason = format!("this node would start empty without its metadata log, which is {whereabouts}");
         return Err(ConfigError { key: "metadata.log.dir".into(), value: wanted.display().to_string(), reason }.into());
     }
     let alone =

@@ -25,7 +25,7 @@ const VERSION: u32 = 1;
 enum StepBackError {
     #[error("cannot change {path}: {source}")]
     File { path: PathBuf, source: io::Error },
-    #[error("cannot hold deletions after a step back in time: {0}; start the node again")]
+    #[error("cannot hold deletions after a rollback: {0}; start the node again")]
     Controller(SubmitError),
 }
 

@@ -42,8 +42,8 @@ fn note(bound: Bound, value: Option<u64>) -> Trouble {
     };
     Trouble {
         severity: Severity::Note,
-        what: format!("the limit {name}{} holds clients back", value.map_or(String::new(), |it| format!("={it}"))),
-        effect: "They wait or are refused; `weir cluster usage` shows which.".to_owned(),
+        what: format!("the limit {name}{} throttles clients", value.map_or(String::new(), |it| format!("={it}"))),
+        effect: "They are throttled or rejected; `weir cluster usage` shows which.".to_owned(),
         next,
     }
 }

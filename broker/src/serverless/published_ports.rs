@@ -20,8 +20,8 @@ const REMEDY: &str = "set serverless.port.base=20000 and advertised.listeners=PL
 pub(super) fn warn(config: &BrokerConfig, addresses: &ClientAddresses) {
     if addresses.has_published_ports() && lacks_published_ports(config) {
         tracing::warn!(
-            "only clients in this container's network reach added brokers, so the cluster stops to add them once a client \
-             comes through a published port; to scale for such clients too, {REMEDY}"
+            "only clients in this container's network reach added brokers, so the cluster stops adding them once a \
+             client comes through a published port; to scale for such clients too, {REMEDY}"
         );
     }
 }

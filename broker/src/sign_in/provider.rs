@@ -63,7 +63,7 @@ impl Provider {
         match serde_json::from_slice(&response.body).unwrap_or_default() {
             Answer { access_token: Some(token), .. } if response.status.is_success() => Ok(token),
             Answer { error: Some(error), .. } => Err(SignInError::Refused(format!(
-                "The provider refused the code: {error:.64}. Try again, or check console.oauth.client.id and its secret."
+                "The provider rejected the code: {error:.64}. Try again, or check console.oauth.client.id and its secret."
             ))),
             _ => Err(unavailable(format!("it answers with status {}", response.status))),
         }

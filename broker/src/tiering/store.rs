@@ -239,9 +239,9 @@ impl Store {
         let trouble = Trouble {
             severity: Severity::Problem,
             what: format!("An object in the bucket {} cannot be read: {error}", self.bucket.url()),
-            effect: "Consumers cannot pass its records.".to_owned(),
-            next: "bring the object back from a version or a copy of the bucket. If it is gone for good, `weir topic \
-                   skip-lost` names the lost offsets and gives up only those"
+            effect: "Consumers cannot get past its records.".to_owned(),
+            next: "restore the object from an earlier version or a copy of the bucket. If it is gone for good, `weir \
+                   topic skip-lost` names the lost offsets and skips only those"
                 .to_owned(),
         };
         self.troubles.raise(OBJECT_TROUBLE, trouble);
@@ -253,8 +253,8 @@ impl Store {
             severity: Severity::Problem,
             what: format!("A backup's copy in the bucket {} cannot be read: {error}", self.bucket.url()),
             effect: "The restored partition that needs it is offline.".to_owned(),
-            next: "bring the object back from a version or a copy of the bucket. If it is gone for good, `weir topic \
-                   skip-lost` names the lost offsets and gives up only those"
+            next: "restore the object from an earlier version or a copy of the bucket. If it is gone for good, `weir \
+                   topic skip-lost` names the lost offsets and skips only those"
                 .to_owned(),
         };
         self.troubles.raise(OBJECT_TROUBLE, trouble);

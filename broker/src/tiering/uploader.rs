@@ -153,13 +153,13 @@ impl Uploader {
             return tiering.node.troubles.clear(TROUBLE);
         };
         if self.failing_since.get_or_insert_with(Instant::now).elapsed() < TROUBLE_DELAY {
-            return tracing::debug!(reason, "an upload is repeated");
+            return tracing::debug!(reason, "an upload is retried");
         }
         let trouble = Trouble {
             severity: Severity::Problem,
-            what: format!("Uploads to the bucket do not get on: {}", reason.trim_end_matches('.')),
+            what: format!("Uploads to the bucket are stalled: {}", reason.trim_end_matches('.')),
             effect: "The records stay on disk meanwhile.".to_owned(),
-            next: "remove that cause; the upload is repeated by itself".to_owned(),
+            next: "remove that cause; the upload is retried automatically".to_owned(),
         };
         tiering.node.troubles.raise(TROUBLE, trouble);
     }
@@ -258,7 +258,7 @@ impl Uploader {
                 }
                 Err(error) if error.code == ErrorCode::RequestTimedOut => committed.outcome = Err(error.to_string()),
                 Err(error) => {
-                    tracing::debug!(partition = %target.partition.topic_partition(), %error, "an upload was refused")
+                    tracing::debug!(partition = %target.partition.topic_partition(), %error, "an upload was rejected")
                 }
             }
         }

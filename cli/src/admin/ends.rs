@@ -12,7 +12,7 @@ pub(crate) async fn ends(
     admin: &Admin,
     partitions: &BTreeSet<&TopicPartition>,
 ) -> Result<HashMap<TopicPartition, i64>, CommandError> {
-    let failed = |error| CommandError::client("ask for the ends of the partitions", error);
+    let failed = |error| CommandError::client("get the end offsets of the partitions", error);
     let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
     let topics: Vec<&str> = topics.into_iter().collect();
     let metadata = admin.client().refresh(Some(&topics), false).await.map_err(failed)?;

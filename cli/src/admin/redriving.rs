@@ -15,17 +15,17 @@ use crate::process::interrupted::{end_by, signalled};
 
 #[derive(Debug, Args)]
 pub(crate) struct RedriveOptions {
-    /// Send at most this many.
+    /// Redrive at most this many dead letters.
     #[arg(long, short = 'n', value_name = "N", alias = "limit", value_parser = clap::value_parser!(u64).range(1..))]
     max: Option<u64>,
-    /// Only count what would be sent.
+    /// Only count the dead letters that would be redriven.
     #[arg(long)]
     dry_run: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
 enum RedriveError {
-    #[error("{} could not be sent", counted(*.count, "dead letter"))]
+    #[error("{} could not be redriven", counted(*.count, "dead letter"))]
     Unsendable { count: usize, topic: String },
     #[error(transparent)]
     Unreadable(LetterError),
@@ -34,7 +34,10 @@ enum RedriveError {
 impl Failure for RedriveError {
     fn hint(&self) -> Option<String> {
         let Self::Unsendable { topic, .. } = self else { return None };
-        Some(format!("`weir consume {} --from earliest -e -o json` shows all letters; none is deleted", quoted(topic)))
+        Some(format!(
+            "`weir consume {} --from earliest -e -o json` shows all dead letters; none is deleted",
+            quoted(topic)
+        ))
     }
 }
 
@@ -86,11 +89,11 @@ impl RedriveOptions {
 
 fn print(report: &Report, owner: Owner<'_>, format: Format) -> Result<(), CommandError> {
     let topics = report.topics.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-    let verb = if report.dry_run { "would send" } else { "sent" };
+    let verb = if report.dry_run { "would redrive" } else { "redrove" };
     match format {
         Format::Json => output::print_json(report)?,
         Format::Table if report.sent == 0 => output::print(&format!("{verb} no dead letters of {owner}"))?,
-        Format::Table => output::print(&format!("{verb} {} back to {topics}", counted(report.sent, "dead letter")))?,
+        Format::Table => output::print(&format!("{verb} {} to {topics}", counted(report.sent, "dead letter")))?,
     }
     if report.sent > 0 {
         output::remark(&format!("every other group that reads {topics} gets these records again too"));

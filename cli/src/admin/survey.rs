@@ -23,7 +23,7 @@ pub(crate) async fn survey(admin: &Admin, sample: Duration) -> Result<ClusterLoa
     loop {
         // The next three requests go to the broker that answers this one, because another broker may lag behind it.
         let found = admin.client().refresh(Some(&[]), false).await;
-        let found = found.map_err(|error| CommandError::client("ask for the brokers", error))?;
+        let found = found.map_err(|error| CommandError::client("get the brokers", error))?;
         match survey_once(admin, sample).await {
             // Serverless mode stops a broker as soon as it is empty.
             Err(CommandError::Client { source, .. })
@@ -86,7 +86,7 @@ pub(crate) async fn log_dirs(
     let mut found = BTreeMap::new();
     for broker in brokers {
         let dirs = admin.describe_log_dirs(*broker).await;
-        let failed = |error| CommandError::client(format!("ask broker {broker} for its logs"), error);
+        let failed = |error| CommandError::client(format!("describe the logs of broker {broker}"), error);
         found.insert(*broker, dirs.map_err(failed)?);
     }
     Ok(found)

@@ -28,7 +28,7 @@ pub(crate) struct Arguments {
 enum ConsoleError {
     #[error("cannot {doing} at broker {broker}: {cause}")]
     Unanswered { doing: &'static str, broker: BrokerId, cause: Unanswered },
-    #[error("no broker has answered the question: `weir health` tells their state")]
+    #[error("no broker has answered the question: `weir health` shows their state")]
     NoAnswer,
 }
 

@@ -46,7 +46,7 @@ enum Action {
         #[command(flatten)]
         connection: Box<Connection>,
     },
-    /// Forget a named cluster.
+    /// Remove a named cluster.
     #[command(aliases = ["rm", "delete"], after_help = examples!["weir context remove prod"])]
     Remove(Named),
     /// Show the settings of a named cluster, or of the one that commands talk to now.

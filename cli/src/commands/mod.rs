@@ -71,7 +71,7 @@ pub(crate) enum Command {
     Produce(Box<produce::Arguments>),
     /// Read records of topics: alone, in a consumer group, or from a queue.
     Consume(consume::Arguments),
-    /// Create queues, show what waits in them, and send dead letters back.
+    /// Create queues, show their backlog, and redrive dead letters.
     #[command(alias = "queues")]
     Queue(queue::Arguments),
     /// Register, show, compare and import schemas.
@@ -88,27 +88,27 @@ pub(crate) enum Command {
     /// Show consumer groups and their lag, and change their offsets.
     #[command(alias = "groups")]
     Group(group::Arguments),
-    /// Show the transactions that keep readers waiting, and abort them.
+    /// Show the transactions that block consumers, and abort them.
     #[command(alias = "transactions")]
     Transaction(transaction::Arguments),
-    /// Show who is connected, and which requests were refused.
+    /// Show the connected clients, and which requests were rejected.
     #[command(alias = "clients")]
     Client(client::Arguments),
     /// Show and change the settings of topics, brokers and groups.
     #[command(alias = "configs")]
     Config(config::Arguments),
-    /// Make the files of a secured cluster, and say what is open in a running one.
+    /// Make the files of a secured cluster, and check the security of a running cluster.
     Security(security::Arguments),
     /// Create, list and delete users, and change their passwords and access keys.
     #[command(alias = "users")]
     User(user::Arguments),
-    /// Say who may do what with topics, groups and the cluster.
+    /// Manage the ACLs of topics, groups and the cluster.
     #[command(alias = "acls")]
     Acl(acl::Arguments),
     /// Limit the bytes, time, topic changes and connections of clients.
     #[command(alias = "quotas")]
     Quota(quota::Arguments),
-    /// Say whether all is well with the cluster, and what to do if not.
+    /// Check the cluster's health, and show how to fix each problem.
     Health(health::Arguments),
     /// Show the cluster, its brokers and its quorum, and change its members.
     #[command(aliases = ["broker", "brokers"])]
@@ -116,14 +116,14 @@ pub(crate) enum Command {
     /// Move partitions between brokers and elect their leaders.
     #[command(alias = "partitions")]
     Partition(partition::Arguments),
-    /// Measure how fast the cluster takes and gives records.
+    /// Measure the throughput and latency of producers and consumers.
     Bench(bench::Arguments),
     /// Show and check the files of a log directory.
     Log(log::Arguments),
     /// List, make and verify the cluster's backups in its bucket.
     #[command(alias = "backups")]
     Backup(backup::Arguments),
-    /// Show the size of the bucket with tiered topics and backups, or try it.
+    /// Show the size of the bucket with tiered topics and backups, or test it.
     Bucket(bucket::Arguments),
     /// Restart a metadata quorum whose majority is lost for good.
     RecoverQuorum(recover_quorum::Arguments),

@@ -25,7 +25,7 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), CommandError> {
-    let failed = |error: String| CommandError::Serve(format!("the quorum was not begun anew: {error}"));
+    let failed = |error: String| CommandError::Serve(format!("the quorum was not recovered: {error}"));
     let (settings, _) = arguments.node.settings().map_err(failed)?;
     let config = BrokerConfig::new(settings).map_err(|error| failed(error.to_string()))?;
     // The broker runs as the owner of its data, and could not change files of root.

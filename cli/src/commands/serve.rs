@@ -49,13 +49,13 @@ pub(crate) struct Arguments {
     /// Where serverless mode gets its brokers; by default they are processes of this machine.
     #[arg(long, value_parser = ["process", "docker", "kubernetes", "webhook"])]
     provisioner: Option<String>,
-    /// Bring the cluster back from its bucket. Give this to every node, on empty disks; later starts ignore it.
+    /// Restore the cluster from its bucket. Give this to every node, on empty disks; later starts ignore it.
     #[arg(long)]
     restore: bool,
-    /// Brokers that a restore waits for; by default as many as before, or until no further one comes for 5 s.
+    /// Brokers that a restore waits for; by default as many as before, or until no further broker joins for 5 s.
     #[arg(long, value_name = "COUNT", requires = "restore")]
     restore_brokers: Option<NonZeroUsize>,
-    /// Go back to the last backup up to this time, as `weir backup list` prints it; by default the newest.
+    /// Restore the last backup up to this time, as `weir backup list` prints it; by default the newest.
     #[arg(long, value_name = "TIME", requires = "restore")]
     restore_at: Option<String>,
     /// Write nothing to the bucket, for a trial beside the running cluster. Later starts need it too.

@@ -20,7 +20,7 @@ use crate::output::{self, Format, numbers, words};
 /// Most partitions of a transaction that the table names.
 const MAX_NAMED_PARTITIONS: usize = 4;
 
-/// Show the transactions that keep readers waiting, and abort them.
+/// Show the transactions that block consumers, and abort them.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir transaction list", "weir transaction abort payments-1"])]
 pub(crate) struct Arguments {
@@ -32,7 +32,7 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// List the unfinished transactions: whose they are, since when, and in which partitions.
+    /// List the unfinished transactions: their ids, their age and their partitions.
     #[command(alias = "ls", after_help = examples!["weir transaction list", "weir transaction list '^payments-' --all"])]
     List {
         /// Only transactional ids that match this regular expression.

@@ -37,7 +37,7 @@ pub(crate) struct LoginOptions {
     #[arg(conflicts_with_all = ["token_file", "sasl_config"])]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) password_file: Option<PathBuf>,
-    /// How the password is proved [default: SCRAM-SHA-512].
+    /// The SASL mechanism for the password [default: SCRAM-SHA-512].
     #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "NAME", value_enum, ignore_case = true)]
     #[arg(conflicts_with_all = ["token_file", "sasl_config"])]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -255,7 +255,7 @@ pub(super) fn aws_region() -> Option<String> {
 
 fn jaas_line_error(error: JaasError) -> String {
     let is_cut = matches!(error, JaasError::NotTerminated | JaasError::NoControlFlag);
-    let more = if is_cut { "; in a file, a line that goes on needs a backslash as its last character" } else { "" };
+    let more = if is_cut { "; in a file, a continued line needs a backslash as its last character" } else { "" };
     format!("sasl.jaas.config: {error}{more}")
 }
 

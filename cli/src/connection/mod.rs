@@ -43,7 +43,7 @@ pub(crate) const HELP_HEADING: &str = "Connection";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Connection {
-    /// Brokers to ask first: host:port, with commas between several [env: WEIR_BOOTSTRAP] [default: 127.0.0.1:9092].
+    /// Bootstrap brokers: host:port, with commas between several [env: WEIR_BOOTSTRAP] [default: 127.0.0.1:9092].
     #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "HOST:PORT", alias = "bootstrap-server")]
     pub(crate) bootstrap: Option<Bootstrap>,
     /// Encrypt, and trust brokers whose certificate a CA of this PEM file has signed.
@@ -52,7 +52,7 @@ pub(crate) struct Connection {
     /// Encrypt, and trust any certificate: no protection against an attacker in between.
     #[arg(long, global = true, help_heading = HELP_HEADING)]
     pub(crate) tls_insecure: bool,
-    /// Our own certificate chain (PEM), for brokers that ask for one.
+    /// The client's certificate chain (PEM), for brokers that require one.
     #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "FILE", requires = "tls_key", requires = "tls_ca")]
     pub(crate) tls_cert: Option<PathBuf>,
     /// The private key (PEM) of --tls-cert.

@@ -229,7 +229,7 @@ fn fixed_hint(error: &ClientError) -> Option<&'static str> {
         ),
         ClientError::Tls { .. } => Some("--tls-ca FILE names the CA that signed the broker's certificate"),
         ClientError::Login { .. } => {
-            Some("check --user, --password-file and --mechanism, or the token; `weir context show` tells those in use")
+            Some("check --user, --password-file and --mechanism, or the token; `weir context show` shows those in use")
         }
         // The broker has answered ApiVersions on this connection, so TLS is not the cause.
         ClientError::Disconnected { api: ApiKey::Metadata, .. } => Some(
@@ -245,7 +245,7 @@ fn fixed_hint(error: &ClientError) -> Option<&'static str> {
             Some("a topic that a link copies is read-only: trim it at the source, or see `weir link list`")
         }
         ClientError::Refused { code, .. } => match code {
-            ErrorCode::TopicAlreadyExists => Some("--if-not-exists takes an existing topic as success"),
+            ErrorCode::TopicAlreadyExists => Some("--if-not-exists treats an existing topic as success"),
             ErrorCode::InvalidReplicationFactor => Some("`weir cluster describe` lists the brokers"),
             ErrorCode::InvalidConfig => Some("`weir config get` lists names and values, with --all also the defaults"),
             ErrorCode::MessageTooLarge => {

@@ -27,7 +27,7 @@ impl Failure for Declined {}
 
 /// No person could be asked.
 #[derive(Debug, thiserror::Error)]
-#[error("nothing was given up: add --yes to {0}")]
+#[error("nothing was changed: add --yes to {0}")]
 struct Unconfirmed(String);
 
 impl Failure for Unconfirmed {}

@@ -16,7 +16,7 @@ const TOLD_AFTER: Duration = Duration::from_secs(1);
 /// Least time between two remarks: several requests wait for the same broker.
 const TOLD_EVERY: Duration = Duration::from_secs(30);
 
-/// How long to wait for a cluster that is away.
+/// How long to wait for a cluster that is unavailable.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Patience {
     /// Longest wait for a cluster that does not answer, as while a broker restarts.
@@ -56,7 +56,7 @@ impl Patience {
 fn cause(error: &ClientError) -> String {
     match error {
         // The connection has worked before, so the text does not blame its settings.
-        ClientError::Disconnected { address, .. } => format!("the broker at {address} is away"),
+        ClientError::Disconnected { address, .. } => format!("the broker at {address} is unreachable"),
         _ => reason(error),
     }
 }

@@ -30,7 +30,7 @@ pub(crate) fn remedy(error: &StartError, settings: &Settings) -> String {
     } else {
         SocketAddr::new(address.ip(), port).to_string()
     };
-    format!("; `-o listeners={listeners}` takes another, and WEIR_BOOTSTRAP={bootstrap} tells it to the other commands")
+    format!("; `-o listeners={listeners}` uses another, and WEIR_BOOTSTRAP={bootstrap} points the other commands to it")
 }
 
 /// The listeners, with another port for the one of this name.

@@ -20,7 +20,7 @@ pub(crate) mod code {
 pub(crate) enum RegistryError {
     #[error("no answer from {url}: {source}")]
     Unreachable { url: String, source: HttpError },
-    #[error("{url} {}", if *.was_sent { "refuses the login" } else { "needs a login" })]
+    #[error("{url} {}", if *.was_sent { "rejects the login" } else { "needs a login" })]
     Login { url: String, was_sent: bool, withheld: Option<&'static str> },
     #[error("{message} (error {code})")]
     Refused { status: StatusCode, code: u32, message: String },

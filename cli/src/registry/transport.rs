@@ -68,7 +68,7 @@ impl Route {
         // A URL drops these, and `config/.` would be the config of all subjects.
         let is_lost = |name: &&String| matches!(name.as_str(), "" | "." | "..") || name.contains(char::is_control);
         if let Some(name) = self.segments.iter().find(is_lost) {
-            return Err(RegistryError::Impossible(format!("{name:?} is no name of a subject")));
+            return Err(RegistryError::Impossible(format!("{name:?} is not a valid subject name")));
         }
         let mut url = base.clone();
         url.path_segments_mut().expect("a URL of HTTP has a path").pop_if_empty().extend(&self.segments);

@@ -186,7 +186,7 @@ fn a_move_between_directories_is_taken_back_by_cancel_and_by_move_dir() {
     let move_dir = |to: &str| format!("partition move-dir orders-0 --broker {id} --to {to}/");
     let ways_back = [
         ("partition cancel orders-0".to_owned(), "orders-0 stays where it was\n".to_owned()),
-        (move_dir(from), format!("orders-0 stays in {from} on broker {id}: its move is taken back\n")),
+        (move_dir(from), format!("orders-0 stays in {from} on broker {id}: its move is cancelled\n")),
     ];
     for (command, said) in ways_back {
         broker.weir(&move_dir(to)).printed(&format!("orders-0 is moving to {to} on broker {id}\n"));

@@ -95,7 +95,7 @@ fn a_format_has_kcats_tokens() {
     broker.produce("t --value v --key k --timestamp 5 -H a=1", b"").printed("");
     broker.weir(r"consume t --from 2 -e --format %t[%p]@%o:%T:%k:%s(%S,%K)%h%%\n").printed("t[0]@2:5:k:v(1,1)a=1%\n");
     broker.weir("consume t --from earliest -e --format %s,").printed("0,1,v,");
-    broker.weir("consume t --format %x").failed(2, &["%x is no token", "%t topic", "%s value"]);
+    broker.weir("consume t --format %x").failed(2, &["%x is not a token", "%t topic", "%s value"]);
     broker.weir("consume t --format %s -o json").failed(2, &["--format and -o json"]);
 }
 

@@ -184,7 +184,7 @@ fn a_group_is_described_with_its_lag_in_records_and_time() {
     assert_eq!((&group["partitions"][1]["lag"], &group["partitions"][1]["lag_ms"]), (&json!(0), &json!(0)));
     let table = broker.group(&["describe", "--all"]);
     assert!(table.out.starts_with("group app\nStable, type classic, assignor range, coordinator "), "{table:?}");
-    assert!(table.out.contains("BEHIND") && table.out.contains("0s"), "{table:?}");
+    assert!(table.out.contains("TIME LAG") && table.out.contains("0s"), "{table:?}");
 }
 
 #[test]

@@ -293,7 +293,7 @@ fn a_member_of_a_group_is_told_where_it_begins() {
         )
     };
     assert_eq!(read("consume t --group g --from earliest -n 1"), told("g", "", "a\n"));
-    let stopped = ", which goes on where it stopped; `weir group reset` goes back";
+    let stopped = ", which continues where it stopped; `weir group reset` goes back";
     assert_eq!(read("consume t --group g --from earliest -n 1"), told("g", stopped, "b\n"));
     let new = ", which begins with new records; `weir group reset` goes back";
     assert_eq!(read("consume t --group new -e"), told("new", new, ""));

@@ -100,7 +100,7 @@ fn a_member_that_commits_nothing_is_told_after_it_was_watched() {
     assert!(is("well"), "it may just have been started");
     let watched = broker.weir("health --watch-groups 6s");
     let expected =
-        "1 consumer group with a member at a standstill: billing (app at 127.0.0.1, 2 records waiting)\n  Records wait";
+        "1 consumer group with a stuck member: billing (app at 127.0.0.1, 2 records waiting)\n  Records wait";
     assert!(watched.code == Some(1) && watched.out.contains(expected), "{watched:?}");
     broker.weir("health --watch-groups 1s").failed(2, &["watch them for longer"]);
 

@@ -81,7 +81,7 @@ fn damage_is_named_with_its_place_and_fails_both_commands() {
     let verified = log(home, "verify data");
     assert_eq!(verified.code, Some(1), "{verified:?}");
     let place = format!("damage: {SEGMENT} at byte {second}: the batch of offsets 1 to 1 does not match its CRC");
-    for words in [&place, "`weir partition move`", "1 fault in data/orders-0"] {
+    for words in [&place, "`weir partition move`", "1 error in data/orders-0"] {
         assert!(verified.out.contains(words), "{words:?} is not in {verified:?}");
     }
     let verified: Value = serde_json::from_str(&log(home, "verify data -o json").out).expect("JSON");
@@ -115,5 +115,5 @@ fn wrong_paths_and_ranges_are_refused() {
     log(home.path(), "dump copy.log").failed(1, &["copy.log is not named like", "00000000000000000000.log"]);
     log(home.path(), "verify absent").failed(1, &["cannot read absent", "log.dirs"]);
     log(home.path(), "verify .").failed(1, &["neither a log directory nor"]);
-    log(home.path(), "dump . --from 2 --to 1").failed(2, &["--from 2 lies after --to 1"]);
+    log(home.path(), "dump . --from 2 --to 1").failed(2, &["--from 2 is after --to 1"]);
 }

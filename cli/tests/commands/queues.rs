@@ -84,8 +84,8 @@ fn a_queue_is_created_in_one_line_and_a_repetition_changes_only_what_it_names() 
     });
     assert_eq!(broker.until_queue_has("jobs", [1, 0, 0, 0])["settings"], settings);
 
-    assert!(broker.weir("queue create jobs --no-dead-letters").out.contains("given up are dropped"));
-    assert!(broker.weir("queue create jobs --lock 2m").out.contains("given up are dropped"));
+    assert!(broker.weir("queue create jobs --no-dead-letters").out.contains("reach the delivery limit are dropped"));
+    assert!(broker.weir("queue create jobs --lock 2m").out.contains("reach the delivery limit are dropped"));
     broker.weir("queue redrive jobs").failed(1, &["has no dead-letter topic", "--dead-letter-topic"]);
 
     broker.weir("group delete jobs -o json").json();
@@ -151,7 +151,7 @@ fn waiting_held_delayed_and_dead_records_are_told_apart() {
     }
     // A member that commits nothing is at no standstill here.
     let health = broker.weir("health --watch-groups 1ms -o json");
-    assert!(!health.out.contains("standstill") && !health.out.contains("unanswered"), "{health:?}");
+    assert!(!health.out.contains("stuck member") && !health.out.contains("unanswered"), "{health:?}");
     holder.interrupt().printed("");
 }
 
@@ -190,14 +190,14 @@ fn dead_letters_go_back_to_their_partition_once_and_without_the_brokers_headers(
     broker.produce("jobs --partition 1 --key k -H trace=7", b"a\nb\nc\n").printed("");
     broker.exec("--queue jobs -n 3", REJECT).printed("a\nb\nc\n");
     broker.until_queue_has("jobs", [0, 0, 0, 3]);
-    broker.weir("queue redrive jobs --dry-run").printed("would send 3 dead letters back to jobs\n");
+    broker.weir("queue redrive jobs --dry-run").printed("would redrive 3 dead letters to jobs\n");
     broker.until_queue_has("jobs", [0, 0, 0, 3]);
     let first = broker.weir("queue redrive jobs --max 1");
-    first.printed("sent 1 dead letter back to jobs\n");
+    first.printed("redrove 1 dead letter to jobs\n");
     assert!(first.err.contains("every other group that reads jobs"), "{first:?}");
     broker.restart_after(Duration::ZERO);
-    broker.weir("queue redrive jobs").printed("sent 2 dead letters back to jobs\n");
-    broker.weir("queue redrive jobs").printed("sent no dead letters of queue jobs\n");
+    broker.weir("queue redrive jobs").printed("redrove 2 dead letters to jobs\n");
+    broker.weir("queue redrive jobs").printed("redrove no dead letters of queue jobs\n");
     broker.until_queue_has("jobs", [3, 0, 0, 0]);
     broker
         .weir(r"consume --queue jobs -e --format %p:%k:%h:%s\n")
@@ -224,7 +224,7 @@ fn a_letter_whose_record_is_not_written_stays_for_the_next_run() {
     let refused = broker.weir("queue redrive jobs");
     assert!(refused.code == Some(1) && refused.err.contains("MESSAGE_TOO_LARGE"), "{refused:?}");
     broker.weir("config unset topic jobs max.message.bytes -o json").json();
-    broker.weir("queue redrive jobs").printed("sent 1 dead letter back to jobs\n");
+    broker.weir("queue redrive jobs").printed("redrove 1 dead letter to jobs\n");
 }
 
 #[test]

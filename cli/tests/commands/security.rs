@@ -264,6 +264,6 @@ fn the_registry_is_reached_with_the_tls_and_the_login_of_the_context() {
     fs::write(secured.home.path().join("text.avsc"), r#""string""#).unwrap();
     let register = format!("schema register t-value text.avsc --registry {}", secured.broker.web_url());
     secured.alice(&register).failed(1, &["weir acl"]);
-    secured.admin(&format!("{register} --password-file alice")).failed(1, &["refuses the login"]);
+    secured.admin(&format!("{register} --password-file alice")).failed(1, &["rejects the login"]);
     secured.admin(&register).printed("registered version 1 of t-value with id 1\n");
 }

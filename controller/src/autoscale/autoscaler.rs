@@ -198,7 +198,7 @@ impl Autoscaler {
             safe: staffing::fewest_safe(census),
             roomy: Target::new(for_replicas, format!("{replicas} replicas need {for_replicas}"))
                 .at_least(self.disks.fewest_brokers(policy))
-                .at_least(Target::new(for_topic, format!("a new topic asks for {wanted} replicas")))
+                .at_least(Target::new(for_topic, format!("a new topic requests {wanted} replicas")))
                 .at_least(staffing::fewest_to_restore(census)),
             useful: useful.max(1),
             hold: hold(census, reports),
@@ -259,7 +259,7 @@ fn hold(census: &Census<'_>, reports: &Reports) -> Option<String> {
 fn weakness(census: &Census<'_>, reports: &Reports) -> Option<String> {
     let mut counted_on = census.staff().filter(|id| census.replicas.on(*id) > 0 || census.fleet.stage(*id).is_none());
     if let Some(id) = counted_on.find(|id| !reports.contains_key(id)) {
-        return Some(format!("broker {id} reports no load: it is away, or does not run with --mode serverless"));
+        return Some(format!("broker {id} reports no load: it is unreachable, or does not run with --mode serverless"));
     }
     if let Some(partition) = &census.replicas.ailing {
         return Some(format!("{partition} lacks a replica in sync"));

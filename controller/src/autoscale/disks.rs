@@ -133,7 +133,7 @@ impl Disks {
             let remedy = if self.short_ms.contains_key(id) {
                 "it keeps only serverless.retention.min.ms of the topics that set it"
             } else {
-                "free some space, or let topics give way with serverless.retention.min.ms"
+                "free some space, or shorten the retention of topics with serverless.retention.min.ms"
             };
             Some(format!("the disk of broker {id} {state}: {remedy}"))
         };

@@ -43,7 +43,7 @@ impl KeptDisks {
                 "broker {id} is kept: its disk has records that the metadata do not know. `weir health` names their folders"
             )),
             None => self.is_on_hold.then(|| {
-                format!("broker {id} is kept while deletions are on hold. `weir health` tells why, and for how long")
+                format!("broker {id} is kept while deletions are on hold. `weir health` shows why, and for how long")
             }),
         };
         fleet.in_stage(Stage::Leaving).chain(fleet.in_stage(Stage::Retired)).filter_map(problem).collect()

@@ -71,7 +71,7 @@ pub(super) fn next_fleet(
 pub(super) fn changes(census: &Census<'_>, after: &Fleet, target: &Target) -> Vec<(String, String)> {
     let explained = |(id, stage): (&BrokerId, &Stage)| {
         let (verb, reason) = match (census.fleet.stage(*id), stage) {
-            (None, Stage::Leaving) => ("leaves", "the provisioner has it, and the cluster did not ask for it".into()),
+            (None, Stage::Leaving) => ("leaves", "the provisioner has it, and the cluster did not request it".into()),
             (Some(Stage::Serving), Stage::Leaving) if census.is_lost(*id) => {
                 ("leaves", format!("it has not been in service for {}", span(census.policy.lost_after_ms)))
             }

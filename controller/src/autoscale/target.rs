@@ -176,7 +176,7 @@ impl History {
         let state = if policy.floor > bounds.present { "" } else { state };
         let scheduled = policy.schedule.floor_at(now.wall_ms);
         let floor = Target::new(policy.floor, format!("{state}the floor is {}", policy.floor))
-            .at_least(Target::new(scheduled, format!("the schedule asks for {scheduled}")));
+            .at_least(Target::new(scheduled, format!("the schedule requires {scheduled}")));
         if floor.brokers <= bounds.present || bounds.awaited == 0 {
             return floor;
         }

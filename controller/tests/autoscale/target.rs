@@ -74,7 +74,7 @@ fn a_schedule_raises_the_floor_for_its_time() {
     let mut rig = Rig::single();
     rig.policy.schedule = "thu 00:01-00:03=3".parse().unwrap();
     assert_eq!(rig.run(60).target(), 1);
-    assert_eq!((rig.run(1).target(), rig.reason()), (3, "the schedule asks for 3"));
+    assert_eq!((rig.run(1).target(), rig.reason()), (3, "the schedule requires 3"));
     assert_eq!(rig.run(119).target(), 3);
     assert_eq!(rig.run(1).target(), 1);
 }
@@ -143,7 +143,7 @@ fn the_floor_counts_on_the_operators_nodes_until_they_are_lost() {
 fn a_new_topic_gets_the_brokers_that_it_asks_for_up_to_the_ceiling() {
     let mut rig = Rig::single();
     rig.reports.entry(1).or_default().wanted_replicas = 3;
-    assert_eq!((rig.run(1).target(), rig.reason()), (3, "a new topic asks for 3 replicas"));
+    assert_eq!((rig.run(1).target(), rig.reason()), (3, "a new topic requests 3 replicas"));
     rig.reports.entry(1).or_default().wanted_replicas = 99;
     assert_eq!(rig.run(1).target(), 8);
 }

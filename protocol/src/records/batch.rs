@@ -60,7 +60,7 @@ pub enum TimestampType {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     /// The bytes end before the batch, or its header, does. At the end of a fetch response that is no error (KIP-74).
-    #[error("record batch of {needed} bytes is cut off after {available}")]
+    #[error("record batch of {needed} bytes is truncated after {available}")]
     Truncated {
         /// Bytes that the batch takes.
         needed: usize,

@@ -74,7 +74,7 @@ pub fn reason(cause: &Cause) -> String {
             Some(Standing::Missing) => "no ACL allows it".to_owned(),
             Some(Standing::DeniedBy(acl)) => format!("an ACL denies it: {}", sentence(acl)),
             Some(Standing::Reserved) => "only nodes may do this".to_owned(),
-            Some(Standing::Allowed) => "it is allowed by now".to_owned(),
+            Some(Standing::Allowed) => "it is allowed now".to_owned(),
         },
     }
 }

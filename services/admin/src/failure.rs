@@ -46,7 +46,7 @@ fn changing_hands(code: ErrorCode) -> Option<&'static str> {
             Some("the broker is stopping, or another takes over from it")
         }
         ErrorCode::CoordinatorLoadInProgress => Some("the broker has just started, and still reads the groups"),
-        ErrorCode::CoordinatorNotAvailable => Some("no broker is there for the group yet"),
+        ErrorCode::CoordinatorNotAvailable => Some("the group has no coordinator yet"),
         _ => None,
     }
 }

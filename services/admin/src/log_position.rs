@@ -86,7 +86,7 @@ pub async fn resolve(
     let list = async |spec: OffsetSpec| -> Result<HashMap<TopicPartition, Option<i64>>, PositionError> {
         let wanted: Vec<_> = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
         let listed = client.list_offsets(&wanted, isolation).await;
-        let listed = listed.map_err(|error| Failed::new("find the place in the log", error))?;
+        let listed = listed.map_err(|error| Failed::new("find the position in the log", error))?;
         Ok(listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).collect())
     };
     let (mut starts, mut ends, mut times) = (HashMap::new(), HashMap::new(), HashMap::new());

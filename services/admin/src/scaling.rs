@@ -16,7 +16,7 @@ pub enum Unexplained {
     #[error(transparent)]
     Failed(Failed),
     /// No active controller has answered.
-    #[error("cannot ask how the cluster scales: {0}")]
+    #[error("cannot get the scaling status: {0}")]
     Unanswered(String),
     /// The cluster runs in another mode.
     #[error("the cluster does not scale by itself: {0}")]
@@ -25,7 +25,7 @@ pub enum Unexplained {
 
 /// The state of scaling, as the active controller tells it.
 pub async fn ask(client: &Client) -> Result<Status, Unexplained> {
-    const DOING: &str = "ask how the cluster scales";
+    const DOING: &str = "get the scaling status";
     let ask = || client.ask_private(PrivateApi::Autoscale, 0, &[]);
     let answer = match ask().await {
         // A broker that is being removed closes the connection too.
@@ -34,7 +34,7 @@ pub async fn ask(client: &Client) -> Result<Status, Unexplained> {
     };
     let (address, answer) = answer.map_err(|error| match error {
         PrivateApiError::Client(error) => Unexplained::Failed(Failed::new(DOING, error)),
-        PrivateApiError::Closed => Unexplained::NotServerless("its brokers do not know the question".to_owned()),
+        PrivateApiError::Closed => Unexplained::NotServerless("its brokers do not support the request".to_owned()),
         PrivateApiError::Unanswered(reason) => Unexplained::Unanswered(reason),
     })?;
     let answer: Result<Status, ApiError> =

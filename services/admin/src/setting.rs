@@ -114,7 +114,7 @@ impl From<&DescribeConfigsResourceResult> for Setting {
 
 /// The settings of a resource.
 pub async fn settings(admin: &Admin, resource: &ConfigResource) -> Result<Vec<Setting>, Failed> {
-    let failed = |error| Failed::new(format!("ask for the settings of {resource}"), error);
+    let failed = |error| Failed::new(format!("get the settings of {resource}"), error);
     let described = admin.describe_configs(slice::from_ref(resource)).await.map_err(failed)?;
     let configs = described.into_iter().next().map(|(_, configs)| configs.map_err(failed)).transpose()?;
     Ok(configs.unwrap_or_default().iter().map(Setting::from).collect())

@@ -37,7 +37,7 @@ impl Tokens {
             return guest.log_in(head, HTTP_CLIENT_ID).await.map_err(|refusal| Failure::no_login(refusal.message));
         };
         let caller = self.sessions.catalog_caller(&guest.peer, token).inspect(|_| guest.note_login());
-        caller.ok_or_else(|| Failure::no_login("The token has ended: ask for a new one"))
+        caller.ok_or_else(|| Failure::no_login("The token has expired: request a new one"))
     }
 
     pub(super) async fn grant(&self, guest: &Guest<'_>, head: Head, body: Body) -> Response {

@@ -60,7 +60,7 @@ impl Problem {
     }
 
     pub(super) fn wrong_method(method: &Method) -> Self {
-        Self::new(StatusCode::METHOD_NOT_ALLOWED, format_args!("This page does not take {method}."))
+        Self::new(StatusCode::METHOD_NOT_ALLOWED, format_args!("This page does not accept {method}."))
     }
 
     pub(super) fn is_denial(&self) -> bool {
@@ -76,7 +76,7 @@ impl From<ClientError> for Problem {
                 Self::coded(Some(*code), message)
             }
             ClientError::Refused { code, subject, .. } => {
-                Self::coded(Some(*code), format_args!("The cluster refused {subject}: {}", code.message()))
+                Self::coded(Some(*code), format_args!("The cluster rejected {subject}: {}", code.message()))
             }
             _ if error.is_unknown_topic() => Self::not_found(error),
             _ => Self::coded(error.code(), &error),
@@ -107,7 +107,7 @@ impl From<Unanswered> for Problem {
     fn from(cause: Unanswered) -> Self {
         match cause {
             Unanswered::Refused(refused) => Self::coded(Some(refused.code), refused),
-            _ => Self::coded(None, format_args!("The broker that knows this is missing: {cause}.")),
+            _ => Self::coded(None, format_args!("The broker that has this information is unavailable: {cause}.")),
         }
     }
 }

@@ -115,5 +115,5 @@ pub(super) fn timed_out(reason: impl Display) -> Refusal {
 }
 
 pub(super) fn no_leader(reason: impl Display) -> Refusal {
-    Refusal::coded(50004, format!("The leader of _schemas cannot be asked, try again: {reason}"))
+    Refusal::coded(50004, format!("The leader of _schemas cannot be reached, try again: {reason}"))
 }

@@ -214,7 +214,7 @@ fn string(text: &str, out: &mut Vec<u8>) {
 
 /// Copies JSON with its numbers as they are. Valid JSON has line breaks only between its tokens.
 fn json_line(data: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-    serde_json::from_str::<IgnoredAny>(utf8(data)?).map_err(|_| "It is not JSON: ask for another format".to_owned())?;
+    serde_json::from_str::<IgnoredAny>(utf8(data)?).map_err(|_| "It is not JSON: request another format".to_owned())?;
     out.extend(data.iter().map(|&byte| if matches!(byte, b'\n' | b'\r') { b' ' } else { byte }));
     Ok(())
 }

@@ -67,7 +67,7 @@ pub(super) fn refuse(path: &[&str]) -> Response {
     if methods.is_empty() {
         return Refusal::coded(404, "No route has this path: GET /openapi.json lists them").response(JSON);
     }
-    let mut response = Refusal::coded(405, format!("This path takes {}", methods.join(" or "))).response(JSON);
+    let mut response = Refusal::coded(405, format!("This path accepts {}", methods.join(" or "))).response(JSON);
     response.headers_mut().insert(ALLOW, HeaderValue::try_from(methods.join(", ")).expect("methods are ASCII"));
     response
 }

@@ -75,7 +75,7 @@ impl Body {
 
     async fn next_chunk(&mut self) -> Result<Option<Bytes>, Refusal> {
         let frame = self.source.frame().await.transpose();
-        let frame = frame.map_err(|_| Refusal::new(StatusCode::BAD_REQUEST, "The body broke off"))?;
+        let frame = frame.map_err(|_| Refusal::new(StatusCode::BAD_REQUEST, "The body was interrupted"))?;
         // Trailers end a body.
         Ok(frame.and_then(|frame| frame.into_data().ok()))
     }

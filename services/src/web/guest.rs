@@ -48,7 +48,7 @@ impl<'a> Guest<'a> {
             return Ok(login.caller.clone());
         }
         let Some(caller) = self.entrance.log_in(&self.peer, header, client_id).await else {
-            let cause = if header.is_some() { "The credentials were refused" } else { "This listener needs a login" };
+            let cause = if header.is_some() { "The credentials were rejected" } else { "This listener needs a login" };
             let way_out = match self.schemes {
                 [] => "set web.security.listener.name to a listener with passwords, tokens or certificates".to_owned(),
                 schemes => format!("send a Kafka user's credentials as Authorization: {}", schemes.join(" or ")),

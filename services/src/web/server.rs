@@ -90,10 +90,10 @@ impl<R: Routes> Acceptor<R> {
         self.threads.runtime()?.spawn(async move {
             let served = tokio::select! {
                 served = async { site.serve(TcpStream::from_std(stream)?, &place, stop).await } => served,
-                () = place.lost() => Err(io::Error::other("it makes way for another (web.max.connections)")),
+                () = place.lost() => Err(io::Error::other("it is closed to make room for another (web.max.connections)")),
             };
             if let Err(error) = served {
-                tracing::debug!(%error, "a connection to the web listener broke off");
+                tracing::debug!(%error, "a connection to the web listener was interrupted");
             }
         });
         Ok(())

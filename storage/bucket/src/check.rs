@@ -100,7 +100,7 @@ async fn read_ranges(bucket: &Bucket, name: &str, content: &Bytes) -> Result<Dur
         let (end, start) = (turn * TRIAL_BYTES / RANGE_READS, Instant::now());
         let read = bucket.get_range(name, (end - RANGE_BYTES) as u64..end as u64).await?;
         times.push(start.elapsed());
-        expect(bucket, read == content[end - RANGE_BYTES..end], "another range than was asked for")?;
+        expect(bucket, read == content[end - RANGE_BYTES..end], "another range than was requested")?;
     }
     times.sort_unstable();
     Ok(times[RANGE_READS / 2])

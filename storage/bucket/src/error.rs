@@ -5,7 +5,7 @@
 pub enum BucketError {
     /// The store says that it has no such object.
     #[error(
-        "the object {name} is missing from the bucket; bring it back from an earlier version or a copy, and let no \
+        "the object {name} is missing from the bucket; restore it from an earlier version or a copy, and let no \
          lifecycle rule expire objects under bucket.url"
     )]
     Missing {
@@ -13,7 +13,7 @@ pub enum BucketError {
         name: String,
     },
     /// The object is not as it was written.
-    #[error("the object {name} is damaged: {reason}; bring it back from an earlier version or a copy of the bucket")]
+    #[error("the object {name} is damaged: {reason}; restore it from an earlier version or a copy of the bucket")]
     Damaged {
         /// The object.
         name: String,
@@ -118,7 +118,7 @@ impl Fault {
             Self::Away => "check that the store runs, and bucket.endpoint, the network and the proxies",
             Self::Busy => "wait for the store to recover; if this lasts, check its health and its limits on requests",
             Self::CutBody => "if this lasts, check the network and the proxies between this node and the store",
-            Self::NoCredentials => "mend that source, or choose another in bucket.credentials",
+            Self::NoCredentials => "fix that source, or choose another in bucket.credentials",
             Self::WrongCredentials => {
                 "check bucket.access.key.id, bucket.secret.access.key and bucket.session.token, or the source in \
                  bucket.credentials"
@@ -131,16 +131,14 @@ impl Fault {
             Self::WrongRegion => "set bucket.region to the bucket's region",
             Self::Clock => "set the clocks of this machine and of the store, as by NTP",
             Self::NoBucket => "create the bucket, or correct bucket.url",
-            Self::Tls => {
-                "name the store's authority in bucket.ca.location, or correct scheme and host in bucket.endpoint"
-            }
+            Self::Tls => "name the store's CA in bucket.ca.location, or correct scheme and host in bucket.endpoint",
             Self::Archived => "restore the object, and let no lifecycle rule move objects to an archive class",
             Self::Unexpected => {
                 "check that bucket.endpoint is the address of the store's S3 API, and bucket.path.style and \
                  bucket.payload.check"
             }
             Self::Stale => "use a store whose reads and listings follow every write, without a cache before it",
-            Self::LostKey => "bring the folder keys/ back from an earlier version or a copy of the bucket",
+            Self::LostKey => "restore the folder keys/ from an earlier version or a copy of the bucket",
             Self::Directory => "check that the directory is mounted, has room, and belongs to the node's user",
         }
     }

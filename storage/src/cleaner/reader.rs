@@ -68,7 +68,7 @@ impl Batches<'_, '_> {
         let size = header.size_bytes();
         // The CRC does not cover the length, so the length is checked before memory is allocated for the batch.
         if size > self.left() {
-            return Err(self.corrupt(&format_args!("the batch at offset {} is cut off", header.base_offset)));
+            return Err(self.corrupt(&format_args!("the batch at offset {} is truncated", header.base_offset)));
         }
         self.fill(size)?;
         let place = self.at..self.at + size;

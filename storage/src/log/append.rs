@@ -300,7 +300,7 @@ impl Log {
             // A part of the records may be in the file.
             active.has_fresh_key = false;
             if let Err(rollback) = cut_data_file(&file, active.size, &self.context) {
-                self.context.take_offline(&format!("taking back an append of {}", self.topic_partition), &rollback);
+                self.context.take_offline(&format!("rolling back an append of {}", self.topic_partition), &rollback);
             }
             return Err(self.fail("append", error).into());
         }

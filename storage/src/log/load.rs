@@ -317,7 +317,7 @@ impl Loader<'_> {
             if has_indexes(found, segment) && !doubtful {
                 continue;
             }
-            tracing::warn!(partition = %self.how.topic_partition, segment = %segment.base_offset(), "making indexes again");
+            tracing::warn!(partition = %self.how.topic_partition, segment = %segment.base_offset(), "rebuilding indexes");
             if doubtful {
                 for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex] {
                     remove(&kind.path(dir, segment.base_offset()))?;

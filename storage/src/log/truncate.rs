@@ -58,7 +58,7 @@ impl Log {
         self.tell_of_truncation(state.log_end, offset);
         if offset < self.compacted_to() {
             let start = offset.min(state.log_start);
-            tracing::warn!(partition = %self.topic_partition, %start, "compaction has removed older values of what is truncated: the replica is copied anew");
+            tracing::warn!(partition = %self.topic_partition, %start, "compaction has removed older values of what is truncated: the replica is copied again");
             self.start_over(&mut state, start, &config, now_ms)?;
             return Ok(start);
         }
@@ -168,7 +168,7 @@ impl Log {
             state.torn = Some(torn);
             return Err(error);
         }
-        tracing::warn!(partition = %self.topic_partition, log_end = %state.log_end, "read a log again after a change of its segments that was cut short");
+        tracing::warn!(partition = %self.topic_partition, log_end = %state.log_end, "read a log again after a change of its segments that was interrupted");
         Ok(())
     }
 

@@ -57,7 +57,7 @@ pub(super) fn settle<'a>(
 fn rename(directory: &Directory, partition: &TopicPartition, name: &str) -> Option<PathBuf> {
     let renamed = directory.path.join(name);
     if let Err(error) = fs::rename(directory.path.join(partition_dir::name(partition)), &renamed) {
-        directory.context.take_offline("taking the second folder of a partition away", &error);
+        directory.context.take_offline("removing the second folder of a partition", &error);
         return None;
     }
     directory.forget(partition);

@@ -65,7 +65,7 @@ pub(super) fn encrypt_all(shared: &Shared, pause: &dyn Fn() -> bool) -> bool {
             DiskSpace::of(log.context().path()).is_ok_and(|space| space.headroom(reserve) >= u64::from(bytes))
         };
         if let Err(error) = log.encrypt_plain_segments(shared.now_ms(), &|left| has_room(left) && pause()) {
-            tracing::warn!(partition = %log.topic_partition(), %error, "cannot encrypt a segment; it is tried again");
+            tracing::warn!(partition = %log.topic_partition(), %error, "cannot encrypt a segment; it is retried");
         }
     }
     unfinished(shared).is_empty()

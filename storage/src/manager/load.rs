@@ -291,7 +291,7 @@ pub(super) fn load_one(
     let may_open = Shortage::of(&error).is_some();
     if may_open {
         directory.context.fail("opening a partition", &error);
-        tracing::warn!(%partition, %error, "cannot open a partition yet; it is tried again when it is needed");
+        tracing::warn!(%partition, %error, "cannot open a partition yet; it is retried when it is needed");
     } else {
         tracing::error!(%partition, %error, "cannot open a partition");
         shared.metrics.partitions_failed.add(1);

@@ -157,7 +157,7 @@ pub(super) fn look_at_disk(shared: &Shared, directory: &Directory) -> u64 {
     let space = match DiskSpace::of(&directory.path) {
         Ok(space) => space,
         Err(error) => {
-            directory.context.fail("asking for the free space", &error);
+            directory.context.fail("checking the free space", &error);
             return 0;
         }
     };
@@ -216,7 +216,7 @@ fn report_disk(shared: &Shared, directory: &Directory, is_full: bool, space: &Di
     let dir = directory.path.display();
     if is_full {
         shared.metrics.disk_full_events.add(1);
-        tracing::warn!(%dir, usable_bytes = space.usable, "the disk is at its reserve mark: produce is refused until there is room");
+        tracing::warn!(%dir, usable_bytes = space.usable, "the disk is at its reserve mark: produce is rejected until there is room");
     } else {
         tracing::info!(%dir, usable_bytes = space.usable, "the disk has room again: produce is accepted");
     }

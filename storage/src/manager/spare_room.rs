@@ -72,7 +72,7 @@ impl SpareRoom {
         };
         match freed {
             Ok(()) => {
-                tracing::warn!(%path, bytes = SPARE_BYTES, "the disk is full: the space kept for that is given up")
+                tracing::warn!(%path, bytes = SPARE_BYTES, "the disk is full: the space kept for that is released")
             }
             Err(error) => {
                 tracing::warn!(%path, %error, "the disk is full, and the space kept for that cannot be freed")

@@ -125,7 +125,7 @@ impl LogManager {
         let remark = |directory: &Arc<Directory>| {
             let (path, left) = (directory.path.display(), directory.full_in()?);
             Some(if left.0.is_zero() {
-                format!("log directory {path} is full: it takes no records of clients until there is room")
+                format!("log directory {path} is full: it accepts no records from clients until there is room")
             } else {
                 format!("log directory {path} is full in {left} at the present rate")
             })

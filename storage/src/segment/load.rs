@@ -126,7 +126,7 @@ pub(crate) fn load(
         tracing::warn!(
             file = %active.segment.path(dir, SegmentFile::Log).display(),
             position = valid, removed_bytes = size - valid, %next_offset,
-            "removing the end of a log that a crash left incomplete"
+            "truncating the end of a log that a crash left incomplete"
         );
         cut_data_file(&file, valid, context)?;
     }
@@ -153,7 +153,7 @@ fn adopt_indexes(
         return Ok(None);
     };
     let Some(mut len) = offset_index::believable_entries(&offsets, extent.size, all)? else {
-        tracing::warn!(dir = %dir.display(), %base_offset, "offset index is not plausible, making it again");
+        tracing::warn!(dir = %dir.display(), %base_offset, "offset index is not plausible, rebuilding it");
         return Ok(None);
     };
     if all {
@@ -171,12 +171,12 @@ fn adopt_indexes(
     if !leads_to_batch {
         // The index is dropped, and the walk begins at the start of the segment. A walk that began within a batch would
         // mistake the rest of the file for a torn tail, and cut off good batches.
-        tracing::warn!(dir = %dir.display(), %base_offset, "offset index does not lead to a batch, making it again");
+        tracing::warn!(dir = %dir.display(), %base_offset, "offset index does not lead to a batch, rebuilding it");
         return Ok(None);
     }
     let end = base_offset + i64::from(last.relative_offset) + 1;
     let Some(times_len) = time_index::believable_entries(&times, base_offset, end, all)? else {
-        tracing::warn!(dir = %dir.display(), %base_offset, "time index is not plausible, making it again");
+        tracing::warn!(dir = %dir.display(), %base_offset, "time index is not plausible, rebuilding it");
         return Ok(None);
     };
     if all && times_len == 0 {
@@ -253,7 +253,7 @@ impl Walk<'_> {
                 }
                 Ok(None) => break None,
                 Err(ScanError::Io(error)) => return Err(error.into()),
-                Err(ScanError::Torn { position }) => break Some((position, "a batch is cut off".to_owned())),
+                Err(ScanError::Torn { position }) => break Some((position, "a batch is truncated".to_owned())),
                 Err(ScanError::Corrupt { position, error }) => break Some((position, error.to_string())),
             }
         };
@@ -370,7 +370,7 @@ pub(crate) fn check_batches(
             Ok(None) => return Ok(Checked { next_offset, bad: None }),
             Err(ScanError::Io(error)) => return Err(error.into()),
             Err(ScanError::Torn { position }) => {
-                return Ok(Checked { next_offset, bad: Some((position, "a batch is cut off".to_owned())) });
+                return Ok(Checked { next_offset, bad: Some((position, "a batch is truncated".to_owned())) });
             }
             Err(ScanError::Corrupt { position, error }) => {
                 return Ok(Checked { next_offset, bad: Some((position, error.to_string())) });
@@ -381,7 +381,7 @@ pub(crate) fn check_batches(
             Some(format!("offset {base_offset} repeats"))
         } else if base_offset - next_offset.0 > i64::from(i32::MAX) {
             // No CRC covers the offset. A lost page leaves zeros in its first bytes, or noise if the file is encrypted.
-            Some(format!("offset {base_offset} lies beyond any in this segment"))
+            Some(format!("offset {base_offset} is beyond any in this segment"))
         } else if gapless && next_offset >= from && base_offset > next_offset.0 {
             Some(format!("offsets {next_offset} to {} are missing", base_offset - 1))
         } else if scanned.header.last_offset() >= from.0 {

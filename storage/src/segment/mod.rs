@@ -221,7 +221,7 @@ pub(crate) fn cut_data_file(file: &DataFile, size: u32, context: &StorageContext
         return Ok(());
     }
     let synced = faults::meet(Operation::Sync).and_then(|()| file.sync_data());
-    synced.inspect_err(|error| context.take_offline("fsync of a segment that was cut", error))
+    synced.inspect_err(|error| context.take_offline("fsync of a segment that was truncated", error))
 }
 
 /// Makes the deletion of a log's last segments durable, in an encrypted directory. A later segment with the same base

@@ -32,7 +32,7 @@ impl Scanned {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ScanError {
     /// The file ends within the batch at this position.
-    #[error("the batch at position {position} is cut off")]
+    #[error("the batch at position {position} is truncated")]
     Torn { position: u32 },
     /// There is no valid batch at this position.
     #[error("no batch at position {position}: {error}")]

@@ -110,7 +110,7 @@ def _replace(node):
     try:
         node.start()
     except Refused as refusal:
-        if "has the same node.id and lives" not in str(refusal):
+        if "has the same node.id and is running" not in str(refusal):
             raise
     return node.runs
 

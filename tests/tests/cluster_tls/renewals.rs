@@ -90,10 +90,10 @@ impl Nodes {
         vec![
             ("keystore", only(ExtendedKeyUsagePurpose::ServerAuth), "clientAuth is not among them"),
             ("keystore", only(ExtendedKeyUsagePurpose::ClientAuth), "serverAuth is not among them"),
-            ("keystore", self.successor.issue("node").unwrap().pem, "does not lead to an authority"),
-            ("keystore", of_other_host, "nodes dial this one as 127.0.0.1"),
+            ("keystore", self.successor.issue("node").unwrap().pem, "does not lead to a CA"),
+            ("keystore", of_other_host, "nodes connect to this node as 127.0.0.1"),
             ("keystore", self.authority.issue("renamed").unwrap().pem, "User:CN=renamed, which lacks the rights"),
-            ("truststore", self.successor.pem(), "does not lead to an authority"),
+            ("truststore", self.successor.pem(), "does not lead to a CA"),
             ("crl", self.authority.revoke(&[&self.own[place].serial_number]).unwrap(), "ssl.crl.location revokes it"),
         ]
     }
@@ -157,13 +157,13 @@ fn files_that_nodes_would_refuse_are_taken_by_no_listener_and_reported_until_the
         nodes.write(0, name, &content);
         nodes.wait_for_report(reason);
         assert!(nodes.shows(0, &nodes.own[0], &nodes.authority), "{reason}");
-        assert!(nodes.ask(&["security", "check"]).contains("certificates are refused"), "{reason}");
+        assert!(nodes.ask(&["security", "check"]).contains("certificates are rejected"), "{reason}");
         let metrics = nodes.cluster.node(0).http("/metrics").unwrap();
         assert!(metrics.contains("weir_tls_reload_failed{listener=\"CLIENTS\"} 1"), "{reason}");
         nodes.restore(0);
         nodes.wait_until_well();
     }
-    assert!(!nodes.ask(&["security", "check"]).contains("certificates are refused"));
+    assert!(!nodes.ask(&["security", "check"]).contains("certificates are rejected"));
 
     // A start has no older certificate. It says what is wrong, and goes on once that is mended.
     let (name, content, reason) = nodes.refused_files(0).remove(0);
@@ -216,7 +216,7 @@ fn settings_that_nodes_would_refuse_are_not_stored() {
     let resource = alter_configs_request::AlterConfigsResource::default().with_resource_type(BROKER);
     let resources = vec![resource.with_resource_name(text(&nodes.options[0].id.to_string()))];
     let answer = wire.call(&AlterConfigsRequest::default().with_resources(resources), 1).unwrap().responses.remove(0);
-    assert!(answer.error_message.unwrap().contains("does not lead to an authority"));
+    assert!(answer.error_message.unwrap().contains("does not lead to a CA"));
 }
 
 /// Changes the authority in the documented order. The first node takes the second and third step too early.
@@ -229,10 +229,10 @@ fn change_the_authority(client_auth: &str) {
 
     renew(0);
     trust(0, old.pem() + &new.pem());
-    nodes.wait_for_report("to change the authority, first add");
+    nodes.wait_for_report("to change the CA, first add");
     assert!(nodes.shows(0, &nodes.own[0], old));
     trust(0, new.pem());
-    nodes.wait_for_report("they refuse the certificate of the node at");
+    nodes.wait_for_report("they reject the certificate of the node at");
     assert!(nodes.shows(0, &nodes.own[0], old));
     nodes.restore(0);
 
@@ -274,7 +274,7 @@ fn a_node_that_is_only_a_controller_refuses_the_same_and_brokers_report_it() {
     let nodes = Nodes::start(&[Roles::Controller, Roles::Broker], &[]);
     let foreign = nodes.successor.issue("node").unwrap();
     nodes.write(0, "keystore", &foreign.pem);
-    nodes.wait_for_report(&format!("are not taken on controller {}", nodes.options[0].id));
+    nodes.wait_for_report(&format!("are not applied on controller {}", nodes.options[0].id));
     assert!(nodes.shows(0, &nodes.own[0], &nodes.authority));
     nodes.restore(0);
     nodes.wait_until_well();
@@ -283,7 +283,7 @@ fn a_node_that_is_only_a_controller_refuses_the_same_and_brokers_report_it() {
     let request = nodes.change(0, ("listener.name.controller.ssl.keystore.location", SET, path.to_str().unwrap()));
     let mut connection = nodes.connect(nodes.tls_ports[0][0], &nodes.authority).unwrap();
     let answer = connection.call(&request, 1).unwrap().responses.remove(0);
-    assert!(answer.error_message.unwrap().contains("does not lead to an authority"));
+    assert!(answer.error_message.unwrap().contains("does not lead to a CA"));
 
     let renewed = nodes.authority.issue("node").unwrap();
     nodes.write(0, "keystore", &renewed.pem);

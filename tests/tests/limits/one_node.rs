@@ -109,7 +109,7 @@ fn a_hot_partition_makes_its_clients_wait_until_its_limit_is_lifted() {
         node.run("cluster usage").contains("serverless.limit.partition.bytes.in,serverless.limit.partition.bytes.out")
     );
     assert!(node.weir.metric("weir_limit_principal_throttle_seconds_total").unwrap() >= 1.9);
-    let note = "the limit serverless.limit.partition.bytes.in=100000 holds clients back";
+    let note = "the limit serverless.limit.partition.bytes.in=100000 throttles clients";
     wait_until("health names the limit", || node.run("health").contains(note));
 
     node.run("config set brokers serverless.limit.partition.bytes.in=-1 serverless.limit.partition.bytes.out=-1");

@@ -184,8 +184,8 @@ fn a_node_says_which_key_it_leaves_out_and_that_it_takes_any_issuer() {
     fs::write(home.join("token"), provider.token("alice", "weir")).unwrap();
     let health = weir(home, &format!("health --bootstrap {} --token-file token", node.address)).unwrap();
     let log = node.weir.process().log_tail(100);
-    assert!([&health, &log].iter().all(|it| it.contains("takes tokens of any issuer")), "{health}\n{log}");
-    assert_eq!(log.matches(r#"key "two" is left out: its curve "Ed448" is not supported"#).count(), 1, "{log}");
+    assert!([&health, &log].iter().all(|it| it.contains("accepts tokens of any issuer")), "{health}\n{log}");
+    assert_eq!(log.matches(r#"key "two" is skipped: its curve "Ed448" is not supported"#).count(), 1, "{log}");
 }
 
 #[test]

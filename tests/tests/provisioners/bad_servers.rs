@@ -51,7 +51,7 @@ async fn a_bad_answer_fails_every_call_with_a_short_sentence() {
             (raw("HTTP/1.1 502 Bad Gateway\r\nContent-Length: 6\r\n\r\n<html>"), "502"),
             (raw("SSH-2.0-OpenSSH\r\n"), "no usable answer"),
             (raw(""), "no usable answer"),
-            (raw("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n[]"), "breaks off"),
+            (raw("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n[]"), "is incomplete"),
         ] {
             setup.server.interfere(move |_, _| Some(reply.clone()));
             fails(provisioner.list().await, &[words]);

@@ -177,5 +177,5 @@ async fn the_zone_is_the_label_of_the_node() {
     assert_eq!(zone("labelled").await.unwrap().as_deref(), Some("west"));
     assert_eq!(zone("plain").await.unwrap(), None);
     fails(zone("hidden").await, &["403", "get nodes"]);
-    fails(zone("../secrets").await, &["small letters"]);
+    fails(zone("../secrets").await, &["lower-case letters"]);
 }

@@ -58,5 +58,5 @@ fn every_schema_gets_one_id_that_all_nodes_show_at_once() {
         }
         assert_eq!(get(web, "/subjects/s/versions"), json!(ids));
     }
-    assert_eq!(cluster.complaints(&["reads it anew", "has skipped"]).unwrap(), [""; 0]);
+    assert_eq!(cluster.complaints(&["reads it again", "has skipped"]).unwrap(), [""; 0]);
 }

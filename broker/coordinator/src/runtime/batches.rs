@@ -19,7 +19,7 @@ pub(super) enum EncodeError {
     Build(#[from] BuildError),
     #[error("a record of unknown type cannot be written")]
     UnknownType,
-    #[error("a record takes a batch of {size_bytes} bytes, and the topic takes {max_batch_bytes} at most")]
+    #[error("a record needs a batch of {size_bytes} bytes, and the topic accepts {max_batch_bytes} at most")]
     TooLarge { size_bytes: usize, max_batch_bytes: usize },
 }
 

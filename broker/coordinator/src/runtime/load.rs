@@ -125,7 +125,7 @@ impl<S: CoordinatorShard> CoordinatorRuntime<S> {
                 tracing::warn!(
                     topic, %partition, keys,
                     "partitions were added to this topic: clients no longer reach the groups or transactional ids that \
-                     lie here, and their open transactions are aborted"
+                     are stored here, and their open transactions are aborted"
                 );
             }
         };

@@ -85,7 +85,7 @@ impl<'a, S: CoordinatorShard> Replayer<'a, S> {
         };
         if let Some(key_type) = record.unknown_type().filter(|key_type| self.unknown_types.insert(*key_type)) {
             let (topic, partition) = (S::TOPIC.name, self.partition.0);
-            tracing::warn!(topic, partition, key_type, offset, "records of an unknown type are left alone");
+            tracing::warn!(topic, partition, key_type, offset, "records of an unknown type are skipped");
         }
         self.core.replay(Offset(offset), producer, record);
     }
@@ -96,7 +96,7 @@ impl<'a, S: CoordinatorShard> Replayer<'a, S> {
         let (topic, partition) = (S::TOPIC.name, self.partition.0);
         tracing::error!(
             topic, partition, offset, records, %error,
-            "records of an internal topic cannot be read and are left out; all others are loaded"
+            "records of an internal topic cannot be read and are skipped; all others are loaded"
         );
     }
 }

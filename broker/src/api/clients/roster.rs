@@ -95,7 +95,7 @@ pub(super) async fn gather(broker: &Arc<Broker>, mut take: impl FnMut(Vec<Client
             };
             let described = timeout(ERRAND_TIMEOUT, exchange).await.map_err(|_| Refused {
                 code: ErrorCode::RequestTimedOut,
-                message: format!("its thread {name} does not answer; `weir health` tells whether a disk holds it"),
+                message: format!("its thread {name} does not answer; `weir health` shows whether a disk blocks it"),
             })?;
             // A thread that has ended has no connections.
             let clients;

@@ -47,7 +47,7 @@ pub(super) fn partition_answer(
             .with_log_start_offset(info.log_start_offset.get()),
         Err(Refused { error, log_start_offset }) => {
             let answer = answer.with_base_offset(-1).with_log_append_time_ms(-1);
-            tracing::debug!(peer = %call.connection.peer_address, code = ?error.code, reason = error.message, "produce refused");
+            tracing::debug!(peer = %call.connection.peer_address, code = ?error.code, reason = error.message, "produce rejected");
             let record_errors = error.refused_records.into_iter().map(|record| {
                 BatchIndexAndErrorMessage::default()
                     .with_batch_index(record.batch_index)

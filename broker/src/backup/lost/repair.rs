@@ -96,7 +96,7 @@ impl Losses {
             tracing::warn!("records were recovered from elsewhere: {}", in_words(&offsets));
         }
         for offsets in name(&repaired.skipped) {
-            tracing::warn!("lost records are skipped, as an operator has asked: {}", in_words(&offsets));
+            tracing::warn!("lost records are skipped, as an operator has requested: {}", in_words(&offsets));
         }
         self.note(partition, repaired.lost.clone());
         Ok(repaired)

@@ -55,7 +55,7 @@ impl Losses {
         let safe_step = if self.tiering.store.is_superseded() {
             "first settle which cluster owns the bucket, because this one repairs nothing until then"
         } else {
-            "bring the objects back from a version or a copy of the bucket, and the broker uses them again"
+            "restore the objects from an earlier version or a copy of the bucket, and the broker uses them again"
         };
         Some(Trouble {
             severity: Severity::Problem,
@@ -64,8 +64,8 @@ impl Losses {
                      records are kept."
                 .to_owned(),
             next: format!(
-                "{safe_step}. If they are gone for good, `weir topic skip-lost {topic}` names the lost offsets and gives \
-                 up only those"
+                "{safe_step}. If they are gone for good, `weir topic skip-lost {topic}` names the lost offsets and \
+                 skips only those"
             ),
         })
     }

@@ -78,7 +78,7 @@ pub(super) async fn run(losses: Arc<Losses>, interval: Duration) {
         sleep(LOOK_INTERVAL.min(interval / 4)).await;
         if let Err(error) = watch.look().await {
             // The store has reported its failure.
-            tracing::debug!(%error, "the check for lost objects is repeated");
+            tracing::debug!(%error, "the check for lost objects is retried");
             sleep(interval).await;
         }
     }
@@ -274,7 +274,7 @@ impl Watch {
                 }
                 Ok(_) => {}
                 Err(error) => {
-                    tracing::debug!(partition = %partition.topic_partition(), %error, "a repair is repeated");
+                    tracing::debug!(partition = %partition.topic_partition(), %error, "a repair is retried");
                     suspects.truncate(suspects.len() - known.len());
                     self.due.insert(key, suspects);
                 }

@@ -78,9 +78,9 @@ impl Backups {
         self.node.troubles.clear(TROUBLE);
         if look.heads.last().is_some_and(|newest| self.may_be_a_clone(*newest)) {
             store.set_standing(Standing::Unconfirmed);
-            return Err(
-                "after a start from a copy of its disk, it waits whether the original still makes backups".to_owned()
-            );
+            return Err("after a start from a copy of its disk, it waits to see whether the original still makes \
+                 backups"
+                .to_owned());
         }
         let generation = look.lineage.generation;
         if let Some(newest) = look.heads.last().filter(|newest| newest.generation == generation) {

@@ -19,15 +19,15 @@ pub(in crate::backup) fn of(verdict: Verdict, found: Found, cluster_id: &str) ->
         ),
         Verdict::TakenOver => (
             "Another cluster has taken the bucket over, by a restore or a reclaim".to_owned(),
-            "Its disks fill up, and its old records may go from the bucket. Its writes since the other cluster's backup, and \
-             its topics without a copy, exist only here.",
+            "Its disks fill up, and its old records may be deleted from the bucket. Its writes since the other \
+             cluster's backup, and its topics without a copy, exist only here.",
             "if the takeover was a mistake, stop that cluster and run `weir backup reclaim` here. Otherwise move the clients \
              there, and copy out the records that only this cluster has before you delete it",
         ),
         Verdict::Diverged => (
             format!("The bucket has a backup of {newest} that this cluster does not know"),
-            "Either its metadata have gone back in time, as after a disk snapshot or recover-quorum, and it may lack records \
-             and topics that the backup has; or a copy of it runs on the same bucket.",
+            "Either its metadata has been rolled back, as after a disk snapshot or recover-quorum, and it may lack \
+             records and topics that the backup has; or a copy of it runs on the same bucket.",
             "if this is a copy, stop it. Otherwise `weir backup reclaim` keeps all that this cluster has, and names what only \
              the backup has, which can then be copied in. A start with --restore on new, empty directories gives only the \
              backup: it lacks the topics without a copy and all later writes, so keep the old directories",

@@ -91,8 +91,8 @@ enum RestoreError {
     )]
     NotEmpty,
     #[error(
-        "cannot restore: this node is of the cluster {0}, which was begun without --restore; to bring back an earlier one, \
-         stop all nodes and give them empty directories, and to keep this one, start without --restore"
+        "cannot restore: this node is of the cluster {0}, which was begun without --restore; to restore an earlier \
+         one, stop all nodes and give them empty directories, and to keep this one, start without --restore"
     )]
     NeverRestored(Arc<str>),
     #[error(
@@ -103,13 +103,13 @@ enum RestoreError {
     #[error("cannot restore: the backup has {name} at level {level}, from a newer release; upgrade this node")]
     NewerFeature { name: Arc<str>, level: i16 },
     #[error(
-        "cannot restore: no backup is as old as {at}; the oldest is that of {oldest}. Without --restore-at or restore.at, the newest is taken"
+        "cannot restore: no backup is as old as {at}; the oldest is that of {oldest}. Without --restore-at or restore.at, the newest is used"
     )]
     TooEarly { at: String, oldest: String },
     #[error(
-        "cannot restore: the cluster was restored to the backup of {cut} before, and has made backups up to {newest} since. If \
-         --restore-at or restore.at is left from then, remove it to get the newest backup. To go back again and give up the \
-         later writes, add --take-over"
+        "cannot restore: the cluster was restored to the backup of {cut} before, and has made backups up to {newest} \
+         since. If --restore-at or restore.at is left from then, remove it to get the newest backup. To go back again \
+         and discard the later writes, add --take-over"
     )]
     RestoredBefore { cut: String, newest: String },
     #[error(
@@ -123,8 +123,8 @@ enum RestoreError {
     )]
     ReadOnlyCluster,
     #[error(
-        "restore.read.only is set, but this node's cluster is no read-only restore: remove the setting, or start all nodes on \
-         empty directories with --restore --read-only"
+        "restore.read.only is set, but this node's cluster is not a read-only restore: remove the setting, or start \
+         all nodes on empty directories with --restore --read-only"
     )]
     WritingCluster,
     #[error("cannot restore: {path} cannot be written: {source}")]

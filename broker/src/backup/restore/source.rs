@@ -62,8 +62,9 @@ pub(crate) fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError
         }
         if config.metadata_log_dir.join(CLUSTER_METADATA_FOLDER).exists() {
             tracing::info!(
-                "this node has metadata of the cluster already, and goes on with them. A new restore needs empty directories on \
-                 every node; `weir recover-quorum` instead keeps the records that the remaining nodes have"
+                "this node has metadata of the cluster already, and continues with them. A new restore needs empty \
+                 directories on every node; `weir recover-quorum` instead keeps the records that the remaining nodes \
+                 have"
             );
         } else if let Some(dir) = config.directories().into_iter().find(|dir| has_partitions(dir)) {
             return Err(RestoreError::FormerRecords(dir).into());
@@ -219,7 +220,7 @@ impl Source {
         let later = heads.iter().filter(|head| self.at_ms.is_some_and(|at_ms| head.cut_ms > at_ms));
         if let Some(newest_ms) = later.map(|head| head.cut_ms).max() {
             tracing::warn!(
-                "restore.at passes over later backups, up to that of {}: their writes are lost once they expire",
+                "restore.at skips later backups, up to that of {}: their writes are lost once they expire",
                 time(newest_ms)
             );
         }

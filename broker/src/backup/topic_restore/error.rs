@@ -13,7 +13,7 @@ use weir_protocol::ids::{Offset, PartitionIndex};
 /// The reason why a topic is not restored.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RestoreError {
-    #[error("{0} is an internal topic; only the restore of a whole cluster brings it back")]
+    #[error("{0} is an internal topic; only the restore of a whole cluster recovers it")]
     Internal(String),
     #[error(
         "the feature {BUCKET_VERSION_FEATURE} is below {BUCKET_VERSION_WITH_HISTORY}; finish the upgrade of all nodes first"
@@ -21,9 +21,9 @@ pub(super) enum RestoreError {
     FeatureLevel,
     #[error("the cluster is a read-only restore, which writes nothing to the bucket")]
     ReadOnly,
-    #[error("this cluster does not own its bucket, or has not reached it yet; `weir health` tells the cause")]
+    #[error("this cluster does not own its bucket, or has not reached it yet; `weir health` shows the cause")]
     NotOwner,
-    #[error("the bucket has no readable backup of this cluster; `weir health` tells the cause")]
+    #[error("the bucket has no readable backup of this cluster; `weir health` shows the cause")]
     NoBackup,
     #[error("no kept backup has a topic of this name; the backups are {}", span(.0))]
     NotInBackups(RangeInclusive<i64>),
@@ -95,9 +95,9 @@ pub(super) enum Obstacle {
         "partition {partition} starts at {start} and ends at {end} in the backup, so the offsets between would be missing"
     )]
     Gap { partition: PartitionIndex, end: Offset, start: Offset },
-    #[error("partition {0} had an open transaction at the backup, whose outcome was deleted or lies later")]
+    #[error("partition {0} had an open transaction at the backup, whose outcome was deleted or comes later")]
     OpenTransaction(PartitionIndex),
-    #[error("the batches of partition {0} in the backup do not join its present ones")]
+    #[error("the batches of partition {0} in the backup are not contiguous with its present ones")]
     Mismatch(PartitionIndex),
 }
 

@@ -21,15 +21,16 @@ pub(super) fn warning(registered: &[Uuid], present: &[(PathBuf, Uuid)]) -> Optio
     let (are_all_missing, missing, new) = (missing.len() == registered.len(), missing.join(", "), new.join(", "));
     if are_all_missing {
         return Some(format!(
-            "none of the log directories that this broker had is here (directory.id {missing}): what lay in them is copied from other \
-             brokers, to {new}; if the disks are there and log.dirs is wrong, stop this broker and set it right"
+            "none of the log directories that this broker had is here (directory.id {missing}): their replicas are \
+             copied from other brokers, to {new}; if the disks are there and log.dirs is wrong, stop this broker and \
+             correct it"
         ));
     }
     let new = if new.is_empty() { new } else { format!("; {new} is new") };
     Some(format!(
-        "log directories that this broker had are not here (directory.id {missing}){new}: what lay in them is left to other brokers until \
-         they are back; if a disk is not mounted or log.dirs is wrong, stop this broker and set it right; if a disk was replaced, take each \
-         of its replicas from this broker and give it back with `weir partition move`"
+        "log directories that this broker had are not here (directory.id {missing}){new}: other brokers serve their \
+         partitions until they are back; if a disk is not mounted or log.dirs is wrong, stop this broker and correct \
+         it; if a disk was replaced, move each of its replicas off this broker and back with `weir partition move`"
     ))
 }
 
@@ -56,7 +57,10 @@ mod tests {
             let present: Vec<_> = present.iter().map(|id| (PathBuf::from("/a"), *id)).collect();
             warning(&[one, two], &present).unwrap()
         };
-        assert!(said(&[three]).contains("is copied from other brokers, to /a"));
-        assert!(said(&[one, three]).contains("is left to other brokers") && !said(&[one, three]).contains("copied"));
+        assert!(said(&[three]).contains("are copied from other brokers, to /a"));
+        assert!(
+            said(&[one, three]).contains("other brokers serve their partitions")
+                && !said(&[one, three]).contains("copied")
+        );
     }
 }

@@ -155,7 +155,7 @@ impl Runner {
 
     fn on_registration_failed(&mut self, now: Instant, refusal: &Refusal) {
         if self.unanswered_since.replace(self.unanswered_since.unwrap_or(now)).is_none() {
-            tracing::warn!(error = %refusal.message, "the broker could not register yet; it goes on trying");
+            tracing::warn!(error = %refusal.message, "the broker could not register yet; retrying");
         }
         self.life.on_registration_failed(now);
     }
@@ -187,7 +187,9 @@ impl Runner {
                     self.shared.replicas.until_roles_taken().await;
                     presence.on_heard(sent_ms);
                     presence.on_confirmed();
-                    tracing::info!("this process has been heard again and goes on with what it leads now");
+                    tracing::info!(
+                        "this process has reached the cluster again and serves the partitions that it now leads"
+                    );
                 } else if answer.is_ok() && presence.is_heard() {
                     presence.on_heard(sent_ms);
                 }
@@ -235,7 +237,7 @@ impl Runner {
         if !was_cut_off && partitions > 0 {
             tracing::warn!(
                 partitions,
-                "neither the controller nor followers have been heard for too long: others may lead by now, and clients are refused"
+                "neither the controller nor followers have been reachable for too long: other brokers may lead by now, so client requests are rejected"
             );
         }
     }
@@ -257,13 +259,13 @@ impl Runner {
                     }
                 }
             }
-            Err(error) => tracing::warn!(%error, "the active controller did not take a heartbeat"),
+            Err(error) => tracing::warn!(%error, "the active controller did not accept a heartbeat"),
         }
     }
 
     fn on_unanswered(&mut self, now: Instant, error: &str) {
         if self.unanswered_since.is_none() {
-            tracing::warn!(error, "a heartbeat was not answered; this broker goes on trying");
+            tracing::warn!(error, "a heartbeat was not answered; retrying");
             self.unanswered_since = Some(now);
         }
         self.life.on_heartbeat_lost(now);
@@ -303,7 +305,7 @@ impl Runner {
             self.offline = failed;
             self.has_disks = !online.is_empty();
             if !self.has_disks {
-                tracing::error!("no log directory works and answers: this broker asks to be out of service");
+                tracing::error!("no log directory works and answers: this broker requests to be taken out of service");
             }
             self.life.on_news(now);
         }

@@ -82,7 +82,7 @@ fn ask_other(
             match peers.ask(questions[0].leader, Purpose::Lag, &request, ANSWER_TIMEOUT).await {
                 Ok(response) => answered.extend(questions.into_iter().zip(answers(&response))),
                 Err(error) => {
-                    tracing::debug!(%error, "a leader did not tell where its partitions end; its last answer counts");
+                    tracing::debug!(%error, "a leader did not report its end offsets; its last answer is used");
                     break;
                 }
             }

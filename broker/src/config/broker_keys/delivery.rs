@@ -8,7 +8,7 @@ use super::row::{MAX_LONG, key};
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
     key("delivery.allow.link.local", Boolean, Some("false"), ReadOnly,
-        "Whether deliveries may call link-local addresses, where clouds hand out the credentials of a machine."),
+        "Whether deliveries may call link-local addresses, where clouds serve the credentials of a machine."),
     key("delivery.directories", List, Some(""), ReadOnly,
         "Absolute paths of the directories below which deliveries may write tables and files. All brokers must share them."),
     key("delivery.memory.bytes", Long(1_048_576, MAX_LONG), Some("268435456"), ReadOnly,

@@ -11,7 +11,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("group.consumer.assignment.interval.ms", Int(0, MAX_INT), Some("1000"), ClusterWide,
         "Minimum time between two assignments of a group, in milliseconds."),
     key("group.consumer.assignors", List, Some("uniform,range"), ReadOnly,
-        "Assignors that the broker offers to groups of the consumer protocol, the default first: uniform, range. Others are left out."),
+        "Assignors that the broker offers to groups of the consumer protocol, the default first: uniform, range. Others are ignored."),
     key("group.consumer.heartbeat.interval.ms", Int(1, MAX_INT), Some("5000"), ReadOnly,
         "Interval between a member's heartbeats, in milliseconds."),
     key("group.consumer.max.assignment.interval.ms", Int(0, MAX_INT), Some("15000"), ReadOnly,

@@ -8,6 +8,6 @@ use super::row::key;
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
     key("broker.rack.kubernetes.node", String, None, ReadOnly,
-        "Kubernetes node whose label topology.kubernetes.io/zone is this broker's zone, unless broker.rack is set. The start \
-         asks the API server of serverless.kubernetes.url for it."),
+        "Kubernetes node whose label topology.kubernetes.io/zone is this broker's zone, unless broker.rack is set. The \
+         start reads it from the API server at serverless.kubernetes.url."),
 ];

@@ -9,8 +9,9 @@ use super::why::{DEADLINES, JVM, METRICS};
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
     key("advertised.address.per.client", Boolean, Some("false"), ReadOnly,
-        "Whether a listener on all addresses tells each client an address that fits its connection, if advertised.listeners names no host \
-         for it: localhost behind a published port of a container, else the address that the client used. Otherwise it tells this host's name."),
+        "Whether a listener on all addresses advertises to each client an address that fits its connection, if \
+         advertised.listeners names no host for it: localhost behind a published port of a container, else the address \
+         that the client used. Otherwise it advertises this host's name."),
     key("advertised.listeners", List, None, ReadOnly,
         "Addresses that clients are given, if they differ from those in listeners. Without a host, as in PLAINTEXT://:9092, only the port is set."),
     key("alter.config.policy.class.name", Class, None, ReadOnly,
@@ -44,7 +45,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("http.client.https.proxy", String, None, ReadOnly,
         "Proxy for this node's requests to https URLs, as host:port; by default that of HTTPS_PROXY."),
     key("http.client.non.proxy.hosts", String, None, ReadOnly,
-        "Hosts that are dialled without a proxy, in the form of Java's http.nonProxyHosts."),
+        "Hosts that are reached without a proxy, in the form of Java's http.nonProxyHosts."),
     key("http.listener", String, Some("127.0.0.1:9644"), ReadOnly,
         "Address of metrics and health, as host:port; empty means none."),
     key("inter.broker.listener.name", String, None, ReadOnly,

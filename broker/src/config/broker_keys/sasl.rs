@@ -109,7 +109,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", ANY_LONG, Some("100"), ReadOnly,
         "Initial delay between two attempts to read these keys, in milliseconds."),
     key("sasl.oauthbearer.jwks.endpoint.truststore.location", String, None, ReadOnly,
-        "Authorities of the token provider's certificate, unless the JAAS line names a store; by default those of the system."),
+        "CA certificates that verify the token provider's certificate, unless the JAAS line names a store; by default those of the system."),
     key("sasl.oauthbearer.jwks.endpoint.truststore.password", Password, None, ReadOnly,
         "Password of the trust store for the token provider."),
     key("sasl.oauthbearer.jwks.endpoint.url", String, None, ReadOnly,

@@ -22,7 +22,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("encryption.key", Password, None, ReadOnly,
         "The master keys of encryption at rest, with commas between, in place of encryption.key.file."),
     key("encryption.key.command", Password, None, ReadOnly,
-        "Command of the shell that prints the master keys, in place of encryption.key.file. It runs once at each start."),
+        "Shell command that prints the master keys, in place of encryption.key.file. It runs once at each start."),
     key("encryption.key.command.timeout.ms", Int(1, MAX_INT), Some("30000"), ReadOnly,
         "Time after which encryption.key.command is ended and the start fails, in milliseconds."),
     key("encryption.key.file", String, None, ReadOnly,

@@ -5,9 +5,9 @@ use super::super::definition::Kind::{Boolean, Int, Short};
 use super::super::definition::Update::{ClusterWide, ReadOnly};
 use super::row::{MAX_INT, MAX_SHORT, key};
 
-const ALWAYS_VERIFIED: &str = "the coordinator is always asked";
+const ALWAYS_VERIFIED: &str = "the coordinator is always consulted";
 const LOAD_BUFFER: &str = "the log is loaded 5 MiB at a time";
-const MARKER_WAIT: &str = "the coordinator waits for the last transaction's markers instead of refusing";
+const MARKER_WAIT: &str = "the coordinator waits for the last transaction's markers instead of rejecting the request";
 const OWN_TIMER: &str = "each transaction is aborted at its timeout";
 const TWO_PHASES: &str = "two-phase commit is not built";
 

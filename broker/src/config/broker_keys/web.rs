@@ -8,7 +8,7 @@ use super::row::{MAX_INT, MAX_LONG, key};
 #[rustfmt::skip]
 pub(super) static KEYS: &[Definition] = &[
     key("console.history.interval.ms", IntOr(0, 100, 3_600_000), Some("10000"), ReadOnly,
-        "Time between the samples behind the console's charts, which span 4,320 samples; 0 takes none. Use one value on all brokers."),
+        "Time between the samples behind the console's charts, which span 4,320 samples; 0 turns sampling off. Use one value on all brokers."),
     key("console.mode", OneOf(&["auto", "read-write", "read-only", "off"]), Some("auto"), ReadOnly,
         "Use of the console. auto means read-write, but off if other machines reach web.listener without a login."),
     key("console.oauth.authorization.endpoint.url", String, None, ReadOnly,
@@ -18,7 +18,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("console.oauth.client.secret", Password, None, ReadOnly,
         "Secret of the console at the OAuth provider; none for a public client."),
     key("console.oauth.scope", String, Some("openid"), ReadOnly,
-        "Scopes that the console asks the OAuth provider for, with blanks between them."),
+        "Scopes that the console requests from the OAuth provider, separated by spaces."),
     key("console.oauth.token.endpoint.url", String, None, ReadOnly,
         "Address at which the OAuth provider exchanges a code for an access token."),
     key("console.session.idle.ms", Long(1000, MAX_LONG), Some("1800000"), ReadOnly,
@@ -34,11 +34,11 @@ pub(super) static KEYS: &[Definition] = &[
     key("web.listener", String, Some("127.0.0.1:9080"), ReadOnly,
         "Address of the console, the schema registry, the catalog of tables and records over HTTP, as host:port; empty means none."),
     key("web.max.connections", Int(1, MAX_INT), Some("4096"), ReadOnly,
-        "Maximum number of connections to web.listener. A further one takes the place of the least active."),
+        "Maximum number of connections to web.listener. At the limit, a new connection replaces the least active one."),
     key("web.memory.bytes", Long(1_048_576, MAX_LONG), Some("268435456"), ReadOnly,
         "Maximum memory for the bodies of requests to web.listener and for records that wait to be sent, in bytes."),
     key("web.public.url", String, None, ReadOnly,
         "Address at which browsers reach web.listener through a proxy, with the proxy's path prefix if it has one."),
     key("web.security.listener.name", String, None, ReadOnly,
-        "Listener whose TLS settings and logins web.listener has too; by default the best secured one."),
+        "Listener from which web.listener inherits its TLS settings and logins; by default the most secure listener."),
 ];

@@ -23,7 +23,7 @@ const SAME: [(&str, Key<Text>); 6] = [
 ];
 const MASTER_KEYS: [Key<Text>; 3] =
     [key!("encryption.key"), key!("encryption.key.file"), key!("encryption.key.command")];
-const LACKS_MASTER_KEY: &str = "rsm.config.encryption.enabled asks for encrypted objects, and the plug-in's RSA keys are not used: set encryption.key.file";
+const LACKS_MASTER_KEY: &str = "rsm.config.encryption.enabled requests encrypted objects, and the plug-in's RSA keys are not used: set encryption.key.file";
 
 /// Completes the settings of the bucket. Removes from `plugin` the keys that it has used.
 pub(in crate::config) fn adopt(

@@ -22,8 +22,8 @@ const DISABLED: &str =
     "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.";
 const ONLY_DELETE: &str =
     "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list.";
-const TIERED_BY_DEFAULT: &str = " In serverless mode a topic is tiered unless it is created otherwise. To give up its records \
-    in the bucket, also set `remote.storage.enable=false,remote.log.delete.on.disable=true`.";
+const TIERED_BY_DEFAULT: &str = " In serverless mode a topic is tiered unless it is created otherwise. To discard its \
+    records in the bucket, also set `remote.storage.enable=false,remote.log.delete.on.disable=true`.";
 const KEEP_OR_DELETE: &str = "It is invalid to disable remote storage without deleting remote data. If you want to keep the \
     remote data and turn to read only, please set `remote.storage.enable=true,remote.log.copy.disable=true`. If you want to \
     disable remote storage and delete all remote data, please set \

@@ -163,7 +163,7 @@ fn parse(text: &[u8]) -> Result<MasterKeys, String> {
     if text.len() as u64 > MAX_TEXT_BYTES {
         return Err(format!("there are more than {MAX_TEXT_BYTES} bytes"));
     }
-    let text = str::from_utf8(text).map_err(|_| "these bytes are no text in UTF-8")?;
+    let text = str::from_utf8(text).map_err(|_| "these bytes are not UTF-8 text")?;
     let lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']).filter_map(|line| line.split('#').next());
     let words = lines.flat_map(|line| line.split(',')).map(str::trim).filter(|word| !word.is_empty());
     let key = |(word, number): (&str, u32)| {

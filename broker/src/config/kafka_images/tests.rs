@@ -174,8 +174,8 @@ fn variables_without_effect_are_named_in_one_line_with_the_reasons() {
     assert_eq!(
         said,
         "these variables of Kafka's images have no effect: \
-         KAFKA_LOG4J_ROOT_LOGLEVEL (WEIR_LOG filters the log); KAFKA_HEAP_OPTS, KAFKA_JMX_PORT (there is no Java \
-         machine); KAFKA_CFG_ZOOKEEPER_CONNECT (there is no ZooKeeper: nodes find each other by \
+         KAFKA_LOG4J_ROOT_LOGLEVEL (WEIR_LOG filters the log); KAFKA_HEAP_OPTS, KAFKA_JMX_PORT (there is no JVM); \
+         KAFKA_CFG_ZOOKEEPER_CONNECT (there is no ZooKeeper: nodes find each other by \
          controller.quorum.voters); KAFKA_CLIENT_PASSWORDS (users are set in sasl.scram.first.credentials or in a \
          JAAS line or file)"
     );

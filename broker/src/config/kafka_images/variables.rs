@@ -32,7 +32,7 @@ pub(super) enum Meaning {
     Nothing(&'static str),
 }
 
-pub(super) const NO_JAVA: &str = "there is no Java machine";
+pub(super) const NO_JAVA: &str = "there is no JVM";
 const NO_ZOOKEEPER: &str = "there is no ZooKeeper: nodes find each other by controller.quorum.voters";
 const NO_LOG4J: &str = "WEIR_LOG filters the log";
 const NO_SASL: &str = "users are set in sasl.scram.first.credentials or in a JAAS line or file";

@@ -134,7 +134,7 @@ impl Finisher {
         if Instant::now() >= self.warn_at {
             self.warn_at += WARNING_INTERVAL;
             let id = self.decision.id.as_str();
-            tracing::warn!(id, partition, error = ?code, "a transaction cannot be finished yet; it is tried again");
+            tracing::warn!(id, partition, error = ?code, "a transaction cannot be finished yet; it is retried");
         }
         let _ = tokio::time::timeout(self.delay, other_metadata_than(&self.node.controller, &self.node.image())).await;
         self.delay = (self.delay * 2).min(LAST_RETRY);

@@ -62,7 +62,7 @@ impl Copying<'_> {
                 acls.len().saturating_sub(self.change("ACLs", LinkChange::Acls(acls.clone()), acls.len()).await);
         } else if !acls.is_empty() {
             let next = "`weir security init` secures this cluster, and the link then copies them";
-            self.leave(format!("{} ACLs", acls.len()), "this cluster has no authoriser, and allows everything", next);
+            self.leave(format!("{} ACLs", acls.len()), "this cluster has no authorizer, and allows everything", next);
         }
     }
 
@@ -93,7 +93,7 @@ impl Copying<'_> {
                 for name in users.keys().filter(|name| !is_here(name)) {
                     self.leave(
                         format!("user {name}"),
-                        "no cluster hands out passwords",
+                        "no cluster exports passwords",
                         format!("`weir user create {}`", quoted(name)),
                     );
                 }
@@ -124,7 +124,7 @@ impl Copying<'_> {
             Err(error) => (vec![(subject.to_owned(), error)], count),
         };
         for (subject, error) in refused {
-            let reason = format!("this cluster does not take it: {}", error.message.trim_end_matches('.'));
+            let reason = format!("this cluster does not accept it: {}", error.message.trim_end_matches('.'));
             self.leave(subject, reason, "none, unless it needs another: see `weir acl` and `weir quota`");
         }
         count
@@ -132,7 +132,7 @@ impl Copying<'_> {
 
     fn unread(&mut self, subject: &str, error: &ClientError, right: &str, command: &str) {
         let next = format!("allow the link's login {right} on the cluster there, or use `weir {command}`");
-        self.leave(subject, format!("the source does not tell them: {}", explain(error)), next);
+        self.leave(subject, format!("the source does not report them: {}", explain(error)), next);
     }
 
     fn leave(&mut self, subject: impl Into<String>, reason: impl Into<String>, next: impl Into<String>) {

@@ -72,7 +72,7 @@ fn older_records(topic: &Topic, view: &View) -> impl Iterator<Item = Remark> {
         let name = &topic.name;
         let lacking = view.pair(name, (topic.id, index)).back_at_source()?;
         let reason = format!("it lacks offsets {} to {}, which the source has", lacking.start, lacking.end + -1);
-        let next = format!("`weir topic delete {name}` deletes all its records here, and has the link copy it anew");
+        let next = format!("`weir topic delete {name}` deletes all its records here, and makes the link copy it again");
         Some(Remark::new(format!("partition {name}-{index}"), reason, next))
     })
 }
@@ -109,13 +109,13 @@ fn summary(name: &str, link: &Link, view: &View, topics: Vec<LinkedTopic>, of_to
     let is_resting = is_promoted || link.settings.paused;
     let unreached = view.unreached.as_ref().filter(|_| !is_resting).map(|cause| {
         let next = format!(
-            "the link tries again by itself; after a change of address or login, name the source as for `create` in `weir \
-             link alter {name}`; if it is lost, `weir link promote {name} --force` gives it up"
+            "the link retries by itself; after a change of address or login, name the source as for `create` in `weir \
+             link alter {name}`; if it is lost, `weir link promote {name} --force` promotes the copy as it is"
         );
         Remark::new("the source", format!("it does not answer the link: {cause}"), next)
     });
     let failure = view.groups.failure.as_ref().filter(|_| view.unreached.is_none() && !is_resting);
-    let failure = failure.map(|cause| Remark::new("the offsets of groups", cause, "the link tries again by itself"));
+    let failure = failure.map(|cause| Remark::new("the offsets of groups", cause, "the link retries by itself"));
     let uncopied = view.topic_problems.iter().map(|(_, remark)| remark.clone());
     let problems = limited(unreached.iter().cloned().chain(uncopied).chain(of_topics).chain(failure));
     let state = match (link.settings.paused, unreached, problems.is_empty()) {
@@ -177,7 +177,7 @@ fn partition(index: PartitionIndex, pair: Pair<'_>, usual: CopyState) -> LinkedP
 /// problem share a remark.
 pub(super) fn problems_of(link: &str, topic: &Topic, view: &View) -> Vec<(bool, Remark)> {
     let (name, mut halts, mut problems) = (&topic.name, Vec::<(&Halt, Vec<PartitionIndex>)>::new(), Vec::new());
-    let again = format!("`weir topic delete {name}` deletes all its records here, and has the link copy it anew");
+    let again = format!("`weir topic delete {name}` deletes all its records here, and makes the link copy it again");
     let is_quiet = view.topics.get(name).is_some_and(|it| it.is_current && it.quiet_for >= MARKERS_WRITTEN);
     for (index, _) in topic.partitions() {
         let pair = view.pair(name, (topic.id, index));
@@ -229,14 +229,14 @@ fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String
         none if none.is_empty() => format!("{resync} drops no record here"),
         offsets => format!("{resync} drops offsets {offsets} here"),
     };
-    let by_itself = "it goes on by itself";
+    let by_itself = "it continues by itself";
     match halt {
-        Halt::Source(cause) => (format!("the source gives no records: {cause}"), by_itself.to_owned()),
+        Halt::Source(cause) => (format!("the source returns no records: {cause}"), by_itself.to_owned()),
         Halt::Here(cause) => {
-            (format!("this cluster takes no records: {cause}"), format!("see `weir health`; {by_itself}"))
+            (format!("this cluster accepts no records: {cause}"), format!("see `weir health`; {by_itself}"))
         }
         Halt::Denied => (
-            "the source refuses the topic to the link's login".to_owned(),
+            "the source denies the link's login access to the topic".to_owned(),
             format!("allow it Read and DescribeConfigs there; {by_itself}"),
         ),
         Halt::Deleted => (
@@ -267,17 +267,17 @@ fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String
                 format!("{save}; or save the records that you need: they are in the bucket, so only {again}")
             } else if *is_compacted {
                 format!(
-                    "{save}; or save the records that you need, then {drops}, and copies the partition anew, because compaction \
-                     has removed earlier values of their keys"
+                    "{save}; or save the records that you need, then {drops}, and copies the partition again, because \
+                     compaction has removed earlier values of their keys"
                 )
             } else {
-                format!("{save}; or save the records that you need, then {drops}, and goes on")
+                format!("{save}; or save the records that you need, then {drops}, and continues")
             };
             (reason, next)
         }
         Halt::Overtaken { end, start, .. } => (
             format!("the source has deleted offsets {end} to {} before they were copied", *start + -1),
-            format!("{keep}; {drops}, and goes on at {start}"),
+            format!("{keep}; {drops}, and continues at {start}"),
         ),
         Halt::Incomplete { starts, is_in_bucket, .. } => (
             format!(
@@ -296,7 +296,7 @@ fn explain(halt: &Halt, link: &str, topic: &str, again: &str) -> (String, String
                 "the source has compacted records from offset {offset} on while the copy was behind for longer than \
                  delete.retention.ms, so tombstones or markers may be gone"
             ),
-            format!("{again}; {resync} goes on, and may keep keys that the source has deleted"),
+            format!("{again}; {resync} continues, and may keep keys that the source has deleted"),
         ),
         Halt::Unreadable { offset, reason } => (
             format!("the batch at offset {offset} cannot be copied: {reason}"),

@@ -45,14 +45,16 @@ pub(super) struct SourceGroups {
 
 pub(super) async fn read(source: &Source, selection: &Selection) -> Result<SourceGroups, Groups> {
     let (admin, mut outcome) = (Admin::new(source.client.clone()), Groups::default());
-    let unread = |error: &ClientError| Some(format!("the source does not tell them: {}", explain(error)));
+    let unread = |error: &ClientError| Some(format!("the source does not report them: {}", explain(error)));
     let mut listed =
         admin.list_groups().await.map_err(|error| Groups { failure: unread(&error), ..Groups::default() })?;
     listed.retain(|name, group| {
         let (is_chosen, is_share) = (selection.has_group(name), group.group_type.as_deref() == Some("share"));
         if is_chosen && is_share {
-            let next =
-                format!("work it off at the source, or set its start here with `weir group reset {}`", quoted(name));
+            let next = format!(
+                "let it finish its records at the source, or set its start here with `weir group reset {}`",
+                quoted(name)
+            );
             outcome.left_behind.push(Remark::new(
                 format!("share group {name}"),
                 "its progress and settings are not copied",
@@ -78,7 +80,7 @@ pub(super) async fn read(source: &Source, selection: &Selection) -> Result<Sourc
             }
             Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => {
                 let (reason, next) =
-                    ("the source does not tell its offsets", "allow the link's login Describe on it there");
+                    ("the source does not report its offsets", "allow the link's login Describe on it there");
                 outcome.left_behind.push(Remark::new(format!("group {name}"), reason, next));
             }
             // It was deleted meanwhile.
@@ -136,7 +138,7 @@ impl SourceGroups {
                         |it: &TopicPartition| image.topic_link(&it.topic).is_some_and(|it| !it.is_promoted());
                     outcome.left_behind.extend(changed.keys().any(is_copied).then(|| runs_here(name)));
                 }
-                Ok(code) => outcome.failure = Some(format!("this cluster refuses those of {name}: {code}")),
+                Ok(code) => outcome.failure = Some(format!("this cluster rejects those of {name}: {code}")),
                 Err(error) => outcome.failure = Some(format!("this cluster has not stored those of {name}: {error}")),
             }
             outcome.copied -= 1;

@@ -156,8 +156,8 @@ pub(super) async fn preview(
     let (view, plan) = Rounds::preview(links.clone(), name.clone(), link, source).await.map_err(refused)?;
     if let Some(topic) = plan.circles.first().filter(|_| plan.topics.is_empty()) {
         return Err(refused(format!(
-            "the link would run in a circle: the source copies {topic} from this cluster. To turn round, promote it there \
-             first, and then add --reverse"
+            "the link would form a cycle: the source copies {topic} from this cluster. To reverse the direction, \
+             promote it there first, and then add --reverse"
         )));
     }
     Ok(describe::preview(&links.image(), &name.name, link, &view, &plan.topics))

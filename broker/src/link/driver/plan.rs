@@ -87,7 +87,7 @@ pub(super) fn plan(facts: &Facts<'_>, concerned: &[Arc<str>]) -> Plan {
         }
         let problem = |reason: String, next: String| (name.clone(), Remark::new(format!("topic {name}"), reason, next));
         let Some(id) = topic.id.filter(|id| !id.is_nil()) else {
-            let reason = "it has no id at the source, so another topic of its name could be taken for it";
+            let reason = "it has no id at the source, so another topic of its name could be mistaken for it";
             plan.problems.push(problem(reason.into(), "raise inter.broker.protocol.version there to 2.8".into()));
             continue;
         };
@@ -95,7 +95,7 @@ pub(super) fn plan(facts: &Facts<'_>, concerned: &[Arc<str>]) -> Plan {
             Ok(described) => described,
             Err(code) => {
                 let reason =
-                    format!("the source does not tell its settings ({code}), and a copy must keep the same records");
+                    format!("the source does not report its settings ({code}), and a copy must keep the same records");
                 plan.problems.push(problem(reason, "allow the link's login DescribeConfigs on it there".to_owned()));
                 continue;
             }
@@ -105,7 +105,7 @@ pub(super) fn plan(facts: &Facts<'_>, concerned: &[Arc<str>]) -> Plan {
         if from_here.is_some_and(|it| !it.is_promoted) {
             plan.circles.push(name.clone());
             let (subject, reason) = (format!("topic {name}"), "the source copies it from this cluster");
-            plan.left_behind.push(Remark::new(subject, reason, "none: a copy of it would run in a circle"));
+            plan.left_behind.push(Remark::new(subject, reason, "none: a copy of it would form a cycle"));
             continue;
         }
         let is_original = here.zip(from_here).is_some_and(|(here, it)| it.source_topic_id == here.id);
@@ -175,7 +175,7 @@ fn clash(facts: &Facts<'_>, name: &str, is_original: bool) -> (String, String) {
     // The option replaces the link's list.
     let excluded =
         Vec::from_iter(facts.link.settings.exclude_topics.iter().map(String::as_str).chain([name])).join(",");
-    let exclude = format!("`weir link alter {} --exclude-topics {}` leaves it out", facts.name, quoted(&excluded));
+    let exclude = format!("`weir link alter {} --exclude-topics {}` excludes it", facts.name, quoted(&excluded));
     match facts.image.topic_link(name).filter(|origin| !origin.is_promoted()) {
         Some(other) => (format!("link {} copies a topic of this name", other.link), exclude),
         None if is_original => (

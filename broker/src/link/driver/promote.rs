@@ -112,7 +112,7 @@ fn judge(request: &Promote, link: &Link, topics: &[Arc<Topic>], view: &View) -> 
     }
     if let Some(cause) = &view.unreached {
         return Err(refused(format!(
-            "the source does not answer the link ({cause}): mend that, or if it is lost, --force promotes the copy as it is"
+            "the source does not answer the link ({cause}): fix that, or if it is lost, --force promotes the copy as it is"
         )));
     }
     let is_chosen = |topic: &str| request.topics.is_empty() || request.topics.iter().any(|it| it == topic);
@@ -127,7 +127,7 @@ fn judge(request: &Promote, link: &Link, topics: &[Arc<Topic>], view: &View) -> 
     let ends = |topic: &Topic| view.topics.get(&topic.name);
     let written = topics.iter().filter(|topic| ends(topic).is_some_and(|ends| ends.has_moved_within(waited)));
     if let Some(written) = some_names(written.map(|topic| &*topic.name)) {
-        return Err(refused(format!("the source still takes records for {written}: stop their producers first")));
+        return Err(refused(format!("the source still accepts records for {written}: stop their producers first")));
     }
     let pairs = || {
         let partitions = topics.iter().flat_map(|topic| topic.partitions().map(move |(index, _)| (topic, index)));
@@ -137,7 +137,7 @@ fn judge(request: &Promote, link: &Link, topics: &[Arc<Topic>], view: &View) -> 
         |topic: &Topic| ends(topic).is_some_and(|it| it.is_current && it.partitions.len() <= topic.partition_count());
     let is_quiet = |topic: &Topic| ends(topic).is_some_and(|it| it.quiet_for.as_millis() >= request.quiet_ms.into());
     let reason = if let Some(topic) = topics.iter().find(|topic| !is_seen(topic)) {
-        format!("the source does not tell the ends of {}", topic.name)
+        format!("the source does not report the end offsets of {}", topic.name)
     } else if let Some((topic, index, _)) = pairs().find(|(.., pair)| !pair.is_whole() || pair.lost_marker().is_some())
     {
         let waits = problems.first().map(|(_, it)| format!("{}: {}", it.subject, it.reason));
@@ -145,7 +145,7 @@ fn judge(request: &Promote, link: &Link, topics: &[Arc<Topic>], view: &View) -> 
     } else if let Some(cause) = &view.groups.failure {
         format!("the offsets of groups: {cause}")
     } else if !topics.iter().all(|topic| is_quiet(topic)) {
-        format!("the source must take no record for {:?}", Duration::from_millis(request.quiet_ms))
+        format!("the source must receive no record for {:?}", Duration::from_millis(request.quiet_ms))
     } else {
         return Ok(None);
     };
@@ -198,7 +198,7 @@ fn outcome(
         let reason =
             last.unwrap_or_else(|| "this broker has never reached it, so an unknown number of records and".to_owned());
         let next =
-            format!("if it comes back, keep its producers stopped: `weir link describe {link}` then tells what it has");
+            format!("if it comes back, keep its producers stopped: `weir link describe {link}` then shows what it has");
         remarks.push(Remark::new("the source", format!("{reason} offsets of groups are missing"), next));
     } else {
         let reads = |theirs: &[Arc<str>]| theirs.iter().any(|name| topics.iter().any(|topic| topic.name == *name));
@@ -212,8 +212,12 @@ fn outcome(
     let is_unseen = |topic: &&Arc<Topic>| view.topics.get(&topic.name).is_some_and(|ends| !ends.is_current);
     let unseen = some_names(topics.iter().filter(is_unseen).map(|topic| &*topic.name));
     remarks.extend(unseen.filter(|_| request.force && view.unreached.is_none()).map(|topics| {
-        let next = format!("once they have leaders there, `weir link describe {link}` tells what they have");
-        Remark::new(format!("topics {topics}"), "the source does not tell all their ends, so more may be missing", next)
+        let next = format!("once they have leaders there, `weir link describe {link}` shows what they have");
+        Remark::new(
+            format!("topics {topics}"),
+            "the source does not report all their end offsets, so more may be missing",
+            next,
+        )
     }));
     if request.topics.is_empty() {
         remarks.extend(view.topic_problems.iter().map(|(_, remark)| remark.clone()));

@@ -187,12 +187,12 @@ impl Rounds {
         let is_put_off =
             |name: &&Arc<str>| image.topic_link(name).is_none() && refused.iter().all(|(it, _)| it != *name);
         let put_off: Vec<_> =
-            names.iter().filter(is_put_off).map(|name| (name.clone(), "its turn is to come".to_owned())).collect();
+            names.iter().filter(is_put_off).map(|name| (name.clone(), "it is queued".to_owned())).collect();
         self.view.topic_problems.extend(refused.into_iter().chain(put_off).map(|(name, reason)| {
             let reason = format!("this cluster has not made it like the source's: {}", reason.trim_end_matches('.'));
             (
                 name.clone(),
-                Remark::new(format!("topic {name}"), reason, "remove that cause: the link tries again by itself"),
+                Remark::new(format!("topic {name}"), reason, "remove that cause: the link retries by itself"),
             )
         }));
     }

@@ -65,7 +65,7 @@ fn matches(patterns: &[(String, Regex)], name: &str) -> bool {
 
 fn compile(patterns: &[String]) -> Result<Vec<(String, Regex)>, String> {
     if patterns.len() > MAX_PATTERNS {
-        return Err(format!("an option takes at most {MAX_PATTERNS} patterns"));
+        return Err(format!("an option accepts at most {MAX_PATTERNS} patterns"));
     }
     let build = |text: &str| RegexBuilder::new(text).unicode(false).size_limit(MAX_PATTERN_BYTES).build();
     let compile = |text: &String| {
@@ -73,7 +73,7 @@ fn compile(patterns: &[String]) -> Result<Vec<(String, Regex)>, String> {
         let regex = build(text).and_then(|_| build(&format!("^(?:{text})$"))).map_err(|error| {
             let cause = error.to_string();
             let cause = cause.lines().last().unwrap_or_default().trim_start_matches("error: ");
-            format!("the pattern {text} is no regular expression ({cause}): .* stands for any letters")
+            format!("the pattern {text} is not a regular expression ({cause}): .* stands for any characters")
         });
         Ok((text.clone(), regex?))
     };

@@ -101,10 +101,10 @@ fn is_of_tiering(name: &str) -> bool {
 fn obstacle(name: &str, value: &str, here: Here<'_>) -> Option<String> {
     let Some(key) = topic_key(name) else { return Some("Weir has no such setting".to_owned()) };
     if let Err(error) = key.definition.check(value) {
-        return Some(format!("Weir refuses the value ({})", error.reason.trim_end_matches('.')));
+        return Some(format!("Weir rejects the value ({})", error.reason.trim_end_matches('.')));
     }
     if is_of_tiering(name) && !here.has_bucket {
-        return Some("this cluster has no bucket, so all of the topic's records lie on its disks".to_owned());
+        return Some("this cluster has no bucket, so all of the topic's records are stored on its disks".to_owned());
     }
     let is_too_many = name == "min.insync.replicas" && value.parse().is_ok_and(|count: usize| count > here.replicas);
     is_too_many.then(|| format!("the topic has only {} replicas here", here.replicas))

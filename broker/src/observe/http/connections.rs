@@ -60,6 +60,6 @@ async fn serve_connection(stream: TcpStream, routes: Router) {
         .max_buf_size(MAX_HEADER_BYTES)
         .serve_connection(TokioIo::new(stream), TowerToHyperService::new(routes));
     if let Err(error) = connection.await {
-        tracing::debug!(%error, "an HTTP connection broke off");
+        tracing::debug!(%error, "an HTTP connection was interrupted");
     }
 }

@@ -52,7 +52,8 @@ pub fn bind(config: &BrokerConfig) -> Result<Option<std::net::TcpListener>, Star
             tracing::warn!(
                 %error,
                 address,
-                "metrics and health are not served, because their default address is taken: http.listener names another"
+                "metrics and health are not served, because their default address is in use: http.listener names \
+                 another"
             );
             Ok(None)
         }

@@ -90,7 +90,7 @@ fn move_replica(shared: &Shared, partition: &Arc<Partition>, to: Uuid) {
             // The move was cancelled, which is no failure.
             Err(_) if matches!(copy_here(), Ok(None)) => return,
             Err(error) => {
-                tracing::warn!(partition = %partition.topic_partition(), %error, "a replica cannot be moved yet; trying again");
+                tracing::warn!(partition = %partition.topic_partition(), %error, "a replica cannot be moved yet; retrying");
                 shared.pause(retry);
                 retry = (retry * 2).min(LONGEST_RETRY);
             }

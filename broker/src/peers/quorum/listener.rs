@@ -123,7 +123,7 @@ impl<A: Handler<State: WithSession>> ControllerListener<A> {
             ));
         }
         if request.version != VERSION {
-            return Err(format!("version {} of {:?} is not spoken here", request.version, request.api));
+            return Err(format!("version {} of {:?} is not supported here", request.version, request.api));
         }
         let correlation_id = request.correlation_id;
         match request.api {
@@ -155,7 +155,7 @@ impl<A: Handler<State: WithSession>> ControllerListener<A> {
                 Ok(Dispatch::Ready(Response::private(correlation_id, status.into())))
             }
             PrivateApi::Usage => Err("only brokers answer questions about usage".to_owned()),
-            PrivateApi::ActFor => Err("only brokers take requests for a user".to_owned()),
+            PrivateApi::ActFor => Err("only brokers accept requests for a user".to_owned()),
             PrivateApi::Quorum => {
                 let outcome = self.ask(&request.body);
                 Ok(Dispatch::Waiting(Box::pin(
@@ -251,7 +251,7 @@ impl<A: Handler<State: WithSession>> Handler for ControllerListener<A> {
             (false, None) => Err("this node is not ready for administration requests".to_owned()),
         };
         answered.unwrap_or_else(|reason| {
-            tracing::warn!(peer = %connection.peer_address, %reason, "a request to the controller was refused; the connection is closed");
+            tracing::warn!(peer = %connection.peer_address, %reason, "a request to the controller was rejected; the connection is closed");
             Dispatch::Close
         })
     }

@@ -43,7 +43,7 @@ where
             }
             Verdict::Write { left_out, is_last } => {
                 if left_out > 0 {
-                    self.remark(&mut writer, metadata, &format!("{left_out} lines like the next were left out"))?;
+                    self.remark(&mut writer, metadata, &format!("{left_out} lines like the next were suppressed"))?;
                 }
                 self.inner.format_event(context, writer.by_ref(), event)?;
                 if is_last && left_out == 0 {

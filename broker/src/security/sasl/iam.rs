@@ -57,7 +57,7 @@ pub(super) fn check_message(attempt: &Attempt<'_>, message: &str) -> Result<Step
 /// Checks a token of OAUTHBEARER. Its host is a name of Amazon's service, so it is valid at every broker.
 pub(super) fn check_token(attempt: &Attempt<'_>, token: &str) -> Result<Identity, Refusal> {
     let url = BASE64_URL_SAFE_NO_PAD.decode(token.trim_end_matches('=')).ok().and_then(|it| String::from_utf8(it).ok());
-    let fields = url.as_deref().and_then(url_fields).ok_or_else(|| Refusal::new("the token is no signed URL"))?;
+    let fields = url.as_deref().and_then(url_fields).ok_or_else(|| Refusal::new("the token is not a signed URL"))?;
     let host = field(&fields, "host");
     // Otherwise a signature for one broker would open all others.
     if host.starts_with("kafka.") && (host.ends_with(".amazonaws.com") || host.ends_with(".amazonaws.com.cn")) {

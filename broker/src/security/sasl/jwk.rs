@@ -74,7 +74,7 @@ pub(super) enum Reason {
     Exponent,
     #[error("a shared secret needs at least {MIN_SECRET_BYTES} bytes")]
     ShortSecret,
-    #[error("a shared secret is taken only from a file: every reader of the URL could sign tokens with it")]
+    #[error("a shared secret is accepted only from a file: every reader of the URL could sign tokens with it")]
     PublishedSecret,
 }
 
@@ -254,7 +254,7 @@ mod tests {
             (json!({"kty": "AKP"}), "one: its type \"AKP\""),
             (json!({"kty": "OKP", "crv": "Ed448", "x": "AA"}), "one: its curve \"Ed448\""),
             (json!({"kty": "EC", "crv": "P-256", "x": encoded(&[1; 33]), "y": "AQ"}), "one: its member x"),
-            (json!({"kty": "oct", "k": encoded(&[1; 32])}), "one: a shared secret is taken only from a file"),
+            (json!({"kty": "oct", "k": encoded(&[1; 32])}), "one: a shared secret is accepted only from a file"),
         ] {
             let Keys { usable, left_out } = read(&changes);
             let told = format!("{}: {}", left_out[0].name, left_out[0].reason);

@@ -88,7 +88,7 @@ pub(super) struct Token<'a> {
 
 impl<'a> Token<'a> {
     pub(super) fn parse(text: &'a str) -> Result<Self, Refusal> {
-        let malformed = || Refusal::new("the token is no JSON Web Token");
+        let malformed = || Refusal::new("the token is not a JSON Web Token");
         let (signed, signature) = text.rsplit_once('.').ok_or_else(malformed)?;
         let (header, claims) = signed.split_once('.').ok_or_else(malformed)?;
         let header: Header = json(header).ok_or_else(malformed)?;

@@ -183,8 +183,8 @@ fn read_file(path: &Path) -> Result<Keys, String> {
 
 fn explain(LeftOut { name, reason }: &LeftOut) {
     if matches!(reason, Reason::OtherPurpose(_)) {
-        tracing::info!("the token provider's key {name:?} is left out: {reason}");
+        tracing::info!("the token provider's key {name:?} is skipped: {reason}");
     } else {
-        tracing::warn!("the token provider's key {name:?} is left out: {reason}");
+        tracing::warn!("the token provider's key {name:?} is skipped: {reason}");
     }
 }

@@ -184,7 +184,7 @@ impl Refusal {
     /// The refusal of a client that wants to act as another user than its own.
     fn other_identity() -> Self {
         let told = "Authentication failed: Client requested an authorization id that is different from username";
-        Self::new("the client asked to act as another user").telling(told)
+        Self::new("the client tried to act as another user").telling(told)
     }
 }
 

@@ -29,7 +29,9 @@ pub(super) async fn identify(attempt: &Attempt<'_>, token: &str) -> Result<Ident
     if !token.contains('.') && attempt.listener.offers(Mechanism::AwsMskIam) {
         return iam::check_token(attempt, token);
     }
-    let no_keys = || Refusal::new("the token is no access key's, and sasl.oauthbearer.jwks.endpoint.url is not set");
+    let no_keys = || {
+        Refusal::new("the token does not belong to an access key, and sasl.oauthbearer.jwks.endpoint.url is not set")
+    };
     let (key_set, rules) = attempt.listener.tokens.as_ref().ok_or_else(no_keys)?;
     let token = jwt::Token::parse(token)?;
     let keys = key_set.keys(|keys| token.has_key_among(keys)).await;

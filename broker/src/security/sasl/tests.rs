@@ -108,7 +108,7 @@ fn plain_takes_the_password_of_the_jaas_line_or_else_of_the_credential() {
     assert_eq!([plain(&world, "\0alice\0pencil"), plain(&world, "alice\0alice\0pencil")], ["User:alice"; 2]);
     assert_eq!(plain(&world, "\0alice\0pencil "), "wrong password");
     assert_eq!(plain(&world, "\0bob\0pencil"), "no such user");
-    assert_eq!(plain(&world, "admin\0alice\0pencil"), "the client asked to act as another user");
+    assert_eq!(plain(&world, "admin\0alice\0pencil"), "the client tried to act as another user");
     assert!(plain(&world, "alice\0pencil").ends_with("expected 3 tokens, got 2"));
     world.listener.add_plain_user("alice", "pen");
     assert_eq!([plain(&world, "\0alice\0pen"), plain(&world, "\0alice\0pencil")], ["User:alice", "wrong password"]);

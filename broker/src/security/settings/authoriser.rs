@@ -173,7 +173,7 @@ fn check(
     }
     let line: Vec<&str> = super_users(settings).chain([principal.as_str()]).collect();
     let mut reason = format!(
-        "Nodes reach each other on the listener {listener} as {principal}, which the authoriser would refuse: set {SUPER_USERS}={}",
+        "Nodes reach each other on the listener {listener} as {principal}, which the authorizer would reject: set {SUPER_USERS}={}",
         line.join(";")
     );
     if image.is_none() && settings.flag(ALLOW_EVERYONE) {

@@ -68,7 +68,7 @@ pub(super) fn logins(
                 if logins.plain_users.is_empty() {
                     let line = keys.own_name(JAAS);
                     tracing::info!(
-                        "PLAIN on the listener {name} takes only SCRAM's users: neither {line} nor a JAAS file names one"
+                        "PLAIN on the listener {name} accepts only SCRAM's users: neither {line} nor a JAAS file names one"
                     );
                 }
             }
@@ -155,7 +155,7 @@ fn mechanism(name: &str) -> Result<Mechanism, String> {
         "GSSAPI" => Err(format!(
             "Kerberos (GSSAPI, the default) is not supported: use {ALTERNATIVES}, or certificates of clients"
         )),
-        name => Mechanism::from_name(name).ok_or_else(|| format!("{name} is no mechanism: use {ALTERNATIVES}")),
+        name => Mechanism::from_name(name).ok_or_else(|| format!("{name} is not a mechanism: use {ALTERNATIVES}")),
     }
 }
 

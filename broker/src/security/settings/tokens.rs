@@ -42,13 +42,13 @@ pub(super) fn read(keys: &Keys<'_>, troubles: &Troubles) -> Result<(Arc<KeySet>,
 fn issuer(keys: &Keys<'_>, troubles: &Troubles) -> Option<String> {
     let (issuer, listener) = (keys.text(ISSUER), keys.listener);
     if issuer.is_none() && keys.flag(ANY_ISSUER) {
-        tracing::warn!("the listener {listener} takes tokens of any issuer, as {ANY_ISSUER} allows");
+        tracing::warn!("the listener {listener} accepts tokens of any issuer, as {ANY_ISSUER} allows");
     } else if issuer.is_none() {
         let effect = "Every token that the provider's keys have signed logs in. Where tenants share these keys, that \
                       includes the tokens of other tenants, under user names of their choice.";
         let trouble = Trouble {
             severity: Severity::Note,
-            what: format!("the listener {listener} takes tokens of any issuer"),
+            what: format!("the listener {listener} accepts tokens of any issuer"),
             effect: effect.to_owned(),
             next: format!("set {ISSUER}, or {ANY_ISSUER}=true if this is meant"),
         };
@@ -64,16 +64,16 @@ fn audience(keys: &Keys<'_>, troubles: &Troubles) -> Audience {
         return Audience::OneOf(expected);
     }
     if keys.flag(ANY_AUDIENCE) {
-        tracing::warn!("the listener {listener} takes tokens for any audience, as {ANY_AUDIENCE} allows");
+        tracing::warn!("the listener {listener} accepts tokens for any audience, as {ANY_AUDIENCE} allows");
         return Audience::Any;
     }
-    let effect = "A token that names an audience is refused. One that names none logs in, also if it was made for \
+    let effect = "A token that names an audience is rejected. One that names none logs in, also if it was made for \
                   another service.";
     let trouble = Trouble {
         severity: Severity::Note,
         what: format!("the listener {listener} expects no audience in tokens"),
         effect: effect.to_owned(),
-        next: format!("set {AUDIENCE}, or {ANY_AUDIENCE}=true to take every audience"),
+        next: format!("set {AUDIENCE}, or {ANY_AUDIENCE}=true to accept every audience"),
     };
     troubles.raise(&format!("token-audience-{listener}"), trouble);
     Audience::Absent
@@ -135,6 +135,6 @@ pub(super) fn provider_tls(keys: &Keys<'_>) -> Result<TlsConfig, ConfigError> {
         keys.wrong(&KEYS_URL, reason)
     };
     let store = ssl.trust_store().map_err(|error| failed(&error))?;
-    let store = store.ok_or_else(|| failed(&"this system has no list of authorities"))?;
+    let store = store.ok_or_else(|| failed(&"this system has no trusted CA certificates"))?;
     ssl.identity().and_then(|identity| ssl.dialling(store, identity.as_ref())).map_err(|error| failed(&error))
 }

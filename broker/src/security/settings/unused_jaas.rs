@@ -46,8 +46,8 @@ fn of_line(key: &str, line: &str, readers: &[Keys<'_>]) -> Option<String> {
     }
     let read: BTreeSet<_> = readers.iter().map(|reader| reader.own_name(JAAS)).collect();
     Some(format!(
-        "{key} has no effect: a JAAS line needs the prefix of a SASL listener and of one of its mechanisms, in small \
-         letters; this node reads {}",
+        "{key} has no effect: a JAAS line needs the prefix of a SASL listener and of one of its mechanisms, in lower \
+         case; this node reads {}",
         Vec::from_iter(read).join(", ")
     ))
 }

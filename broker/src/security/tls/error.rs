@@ -34,7 +34,7 @@ pub(super) enum Fault {
     NoSubject,
     #[error("TLS needs ssl.keystore.location, or ssl.keystore.key and ssl.keystore.certificate.chain")]
     NoKeyStore,
-    #[error("dialling other nodes needs ssl.truststore.location or ssl.truststore.certificates, to know them by")]
+    #[error("connecting to other nodes needs ssl.truststore.location or ssl.truststore.certificates, to verify them")]
     NoTrustStore,
     #[error("the new certificate {0} is expired or not valid yet")]
     NotValid(String),
@@ -45,8 +45,8 @@ pub(super) enum Fault {
     Refused(String),
     /// Another node does not fit these settings.
     #[error(
-        "{0}; to change the authority, first add the new one to the trust store of every node, then replace every key \
-         store, then remove the old one"
+        "{0}; to change the CA, first add the new one to the trust store of every node, then replace every key store, \
+         then remove the old one"
     )]
     Objection(String),
     #[error("cannot start the thread that watches its files: {0}")]

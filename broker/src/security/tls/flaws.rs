@@ -47,7 +47,11 @@ impl<'a> Trial<'a> {
         self.loaded.accepting.as_ref()?;
         let (identity, trust_store) = self.stores()?;
         let error = verify_as_server(identity, trust_store).err()?;
-        Some(format!("nodes that dial this one would refuse its certificate {}: {}", subject(identity), why(&error)))
+        Some(format!(
+            "nodes that connect to this node would reject its certificate {}: {}",
+            subject(identity),
+            why(&error)
+        ))
     }
 
     fn as_client(self) -> Option<String> {
@@ -55,11 +59,15 @@ impl<'a> Trial<'a> {
             return None;
         }
         let Some((identity, trust_store)) = self.stores() else {
-            return Some("nodes ask each other for a certificate, and this one would have none".to_owned());
+            return Some("nodes require certificates from each other, and this node would have none".to_owned());
         };
         let (own, issuers) = identity.chain().split_first()?;
         let error = trust_store.verify_client(own, issuers, UnixTime::now()).err()?;
-        Some(format!("nodes that this one dials would refuse its certificate {}: {}", subject(identity), why(&error)))
+        Some(format!(
+            "nodes that this node connects to would reject its certificate {}: {}",
+            subject(identity),
+            why(&error)
+        ))
     }
 
     fn host(self) -> Option<String> {
@@ -67,7 +75,7 @@ impl<'a> Trial<'a> {
         let host = self.own_host()?;
         let error = identity.verify_host(&host).err()?;
         Some(format!(
-            "nodes dial this one as {}, and would refuse {}: {}",
+            "nodes connect to this node as {}, and would reject {}: {}",
             host.to_str(),
             subject(identity),
             why(&error)
@@ -96,7 +104,7 @@ impl<'a> Trial<'a> {
         };
         (!self.nodes.has_rights(self.listener, &principal)).then(|| {
             format!(
-                "other nodes would know this one as {principal}, which lacks the rights of a node: keep the subject, \
+                "other nodes would know this node as {principal}, which lacks the rights of a node: keep the subject, \
                  or first add the new one to super.users on every node"
             )
         })
@@ -121,7 +129,7 @@ pub(super) fn why(error: &Error) -> String {
     use CertificateError::{BadSignature, ExpiredContext, NotValidYetContext, Revoked, UnknownIssuer};
     match error {
         Error::InvalidCertificate(UnknownIssuer | BadSignature) => {
-            "it does not lead to an authority of the trust store".to_owned()
+            "it does not lead to a CA in the trust store".to_owned()
         }
         Error::InvalidCertificate(Revoked) => "ssl.crl.location revokes it or its issuer".to_owned(),
         Error::InvalidCertificate(ExpiredContext { .. }) => "it or its issuer has expired".to_owned(),

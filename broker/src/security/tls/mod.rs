@@ -285,7 +285,8 @@ impl MetadataPublisher for Follower {
         for setting in sealed_settings::in_clear(layers.broker) {
             tracing::warn!(
                 setting,
-                "a password lies readable in the metadata; with secrets.key.file on all nodes, a new one is encrypted"
+                "a password is stored unencrypted in the metadata; with secrets.key.file on all nodes, a new one is \
+                 encrypted"
             );
         }
         let changed = Changed { own: certificates.opened(layers.broker), cluster: layers.cluster.clone() };

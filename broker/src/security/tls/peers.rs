@@ -49,9 +49,9 @@ pub(super) fn objection(peers: &[Address], in_use: &Loaded, new: &Loaded) -> Opt
     let objection = |peer: &Address| {
         let reason = match shake_hands(&new_config, peer)?.refusal {
             Some(Error::InvalidCertificate(CertificateError::Revoked)) => return None,
-            Some(Error::AlertReceived(alert)) => format!("the node at {peer} refuses them ({alert:?})"),
-            Some(error) => format!("they refuse the certificate of the node at {peer}: {}", why(&error)),
-            None if is_doubtful => format!("the node at {peer} may not trust the new certificate's authority yet"),
+            Some(Error::AlertReceived(alert)) => format!("the node at {peer} rejects them ({alert:?})"),
+            Some(error) => format!("they reject the certificate of the node at {peer}: {}", why(&error)),
+            None if is_doubtful => format!("the node at {peer} may not trust the new certificate's CA yet"),
             None => return None,
         };
         let present = shake_hands(&old_config, peer).filter(|it| it.refusal.is_none())?.certificate;

@@ -32,12 +32,12 @@ fn shared<'a>(in_use: &'a [InUse], used: &'a InUse, of: fn(&InUse) -> Option<&st
 fn not_taken(listeners: &str, reason: &str) -> Trouble {
     Trouble {
         severity: Severity::Problem,
-        what: format!("{ABOUT_TLS} of {listeners} have changed and are not taken"),
+        what: format!("{ABOUT_TLS} of {listeners} have changed and are not applied"),
         effect: format!(
             "The reason: {reason}. The old certificates and revocation lists stay in use, but a restart would lose them."
         ),
         next:
-            "mend the files or settings, or put the old ones back, before this node restarts; it takes them by itself"
+            "fix the files or settings, or put the old ones back, before this node restarts; it reloads them by itself"
                 .to_owned(),
     }
 }
@@ -52,6 +52,6 @@ fn flawed(listeners: &str, flaw: &str, is_alone: bool) -> Trouble {
         severity,
         what: format!("{ABOUT_TLS} of {listeners} do not let nodes connect"),
         effect: format!("The reason: {flaw}. {effect}"),
-        next: "mend the files; the node takes them without a restart".to_owned(),
+        next: "fix the files; the node reloads them without a restart".to_owned(),
     }
 }

@@ -165,7 +165,7 @@ impl Source {
         let offer = self.keys.offer()?;
         if !offer.passed_over().is_empty() {
             let suites = offer.passed_over().join(",");
-            tracing::warn!(suites, "these of ssl.cipher.suites are not implemented, and are passed over");
+            tracing::warn!(suites, "these of ssl.cipher.suites are not implemented, and are skipped");
         }
         let accepting = own.map(|identity| {
             let (trust_store, rules) = (trust_store.clone(), Some(Arc::new(rules.clone()) as Arc<dyn NameMapping>));
@@ -216,7 +216,7 @@ impl Source {
             other => other?,
         };
         if let Some(unusable @ 1..) = store.as_ref().map(TrustStore::unusable) {
-            tracing::warn!(unusable, "certificates of the trust store cannot be read and are passed over");
+            tracing::warn!(unusable, "certificates of the trust store cannot be read and are skipped");
         }
         Ok(store.filter(|_| is_used).map(Arc::new))
     }

@@ -82,7 +82,7 @@ pub(super) fn tend_bucket(
             Ok(0) => Vec::new(),
             Ok(1) => vec![in_the_clear("1 object in the bucket", by_retention)],
             Ok(count) => vec![in_the_clear(&format!("{count} objects in the bucket"), by_retention)],
-            Err(reason) => vec![in_the_clear("whatever the bucket holds", &format!("ask again later: {reason}"))],
+            Err(reason) => vec![in_the_clear("whatever the bucket holds", &format!("try again later: {reason}"))],
         }
     });
     Ok(())

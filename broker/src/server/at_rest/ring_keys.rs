@@ -69,7 +69,7 @@ impl Wrapping {
             let mut delay = FIRST_RETRY;
             while let Err(reason) = runtime.block_on(wrap(&bucket, &keys, &tenant)) {
                 if noted.lock().replace(reason.clone()).as_ref() != Some(&reason) {
-                    tracing::warn!(%reason, "cannot wrap the bucket's keys under the current master key; it is tried again");
+                    tracing::warn!(%reason, "cannot wrap the bucket's keys under the current master key; it is retried");
                 }
                 if stopped.recv_timeout(delay) != Err(mpsc::RecvTimeoutError::Timeout) {
                     return;

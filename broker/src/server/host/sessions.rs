@@ -81,7 +81,7 @@ impl WebSessions {
                 let provider = self.provider.as_ref().ok_or_else(|| refused(NOT_OFFERED))?;
                 let token = provider.token(code, verifier, redirect_uri).await?;
                 Scheme::Bearer.check(&attempt?, &token).await.map_err(|logged| Failure {
-                    told: refused(&format!("The cluster does not take the provider's token: {}.", logged.reason)),
+                    told: refused(&format!("The cluster does not accept the provider's token: {}.", logged.reason)),
                     logged,
                 })?
             }

@@ -107,7 +107,7 @@ impl Engine<'_> {
     async fn log_driver(&self) -> Result<Option<String>, String> {
         let (major, minor) = self.version;
         let answer = self.api.send(Method::GET, &format!("/v{major}.{minor}/info"), None).await?;
-        let info: Value = answer.read("tell its log driver").unwrap_or_default();
+        let info: Value = answer.read("report its log driver").unwrap_or_default();
         Ok(info["LoggingDriver"].as_str().map(str::to_owned))
     }
 
@@ -154,7 +154,7 @@ impl Docker {
     }
 
     async fn engine(&self) -> Result<Engine<'_>, String> {
-        let answer: Value = self.api.send(Method::GET, "/version", None).await?.read("tell its version")?;
+        let answer: Value = self.api.send(Method::GET, "/version", None).await?.read("report its version")?;
         let oldest = answer["MinAPIVersion"].as_str().and_then(|version| {
             let (major, minor) = version.split_once('.')?;
             Some((major.parse().ok()?, minor.parse().ok()?))
@@ -291,7 +291,7 @@ impl Provisioner for Docker {
             self.run(&engine, order, &id).await.map_err(|error| format!("{error}; check {NETWORK} and {MOUNTS}"))?;
             failure.map_or(Ok(()), |status| {
                 Err(format!(
-                    "container {name} ended with status {status} and was started again; `docker logs {name}` tells \
+                    "container {name} ended with status {status} and was started again; `docker logs {name}` shows \
                      why. Files that settings name must be in {MOUNTS}, and new settings reach only new containers"
                 ))
             })

@@ -150,7 +150,7 @@ impl Answer<'_> {
             _ => String::new(),
         };
         let message = self.message().map(|message| format!(" ({message})")).unwrap_or_default();
-        Err(format!("asked to {action}, {name} answers {}{message}{way_out}", self.status))
+        Err(format!("on the request to {action}, {name} answers {}{message}{way_out}", self.status))
     }
 
     /// The body of a request that succeeded.
@@ -161,7 +161,7 @@ impl Answer<'_> {
         serde_json::from_slice(&self.body).map_err(|error| {
             let (line, column) = (error.line(), error.column());
             format!(
-                "asked to {action}, {name} does not answer with the JSON of its protocol (line {line}, column \
+                "on the request to {action}, {name} does not answer with the JSON of its protocol (line {line}, column \
                  {column}); check {address_key}"
             )
         })
@@ -183,7 +183,8 @@ impl Answer<'_> {
 
 fn tls(settings: &Settings, key: &str) -> Result<TlsConfig, ConfigError> {
     let file = settings.value(key).map(str::to_owned).filter(|file| !file.is_empty()).or_else(system_authorities);
-    let file = file.ok_or_else(|| wrong(settings, key, "This system has no list of authorities: name a PEM file"))?;
+    let file =
+        file.ok_or_else(|| wrong(settings, key, "This system has no trusted CA certificates: name a PEM file"))?;
     let pem = std::fs::read(&file).map_err(|error| wrong(settings, key, format!("Cannot read {file}: {error}")))?;
     TlsConfig::with_ca_pem(&pem).map_err(|error| wrong(settings, key, error.to_string()))
 }

@@ -194,14 +194,14 @@ impl Kubernetes {
         let with_replicas = self.ordinals(&self.roster.lock().with_replicas);
         if let Some(claim) = between.filter(|it| with_replicas.contains(it)).find_map(|it| view.missing_claim(it)) {
             return Err(format!(
-                "its pod comes only with that of a broker which has replicas, and whose claim {claim} is gone; make that \
-                 claim anew for its old volume, or for an empty one if the volume is lost for good"
+                "its pod comes only with that of a broker which has replicas, and whose claim {claim} is gone; \
+                 recreate that claim for its old volume, or for an empty one if the volume is lost for good"
             ));
         }
         if order.has_replicas {
             // Others have lowered the scale. The broker gets its pod back at once, even while the old one still ends.
             return view.missing_claim(ordinal).map_or(Ok(Step::Scale(ordinal + 1)), |claim| {
-                Err(format!("it has replicas, and its claim {claim} is gone; make that claim anew for its old volume"))
+                Err(format!("it has replicas, and its claim {claim} is gone; recreate that claim for its old volume"))
             });
         }
         view.check_release()?;
@@ -220,7 +220,7 @@ impl Kubernetes {
         } else {
             Err(format!(
                 "pod {name}-{ordinal} stays until those above it are removed, for a StatefulSet loses only its highest \
-                 pod; if it is broken, delete it and its volume claim, and Kubernetes makes both anew"
+                 pod; if it is broken, delete it and its volume claim, and Kubernetes recreates both"
             ))
         }
     }
@@ -375,6 +375,6 @@ fn object_name(name: String) -> Result<String, String> {
     if name.starts_with(|letter: char| letter.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
         Ok(name)
     } else {
-        Err("A name in Kubernetes has small letters, digits, hyphens and dots".to_owned())
+        Err("A name in Kubernetes has lower-case letters, digits, hyphens and dots".to_owned())
     }
 }

@@ -125,9 +125,11 @@ impl Task {
         }
         let file = self.file.display();
         match self.unsent.save(&self.file) {
-            Ok(()) => tracing::info!(%file, "{USAGE_TOPIC} takes no records now; the next start writes the last usage"),
+            Ok(()) => {
+                tracing::info!(%file, "{USAGE_TOPIC} accepts no records now; the next start writes the last usage")
+            }
             Err(error) => {
-                tracing::error!(%file, %error, "the last usage is lost: neither {USAGE_TOPIC} nor the file took it")
+                tracing::error!(%file, %error, "the last usage is lost: neither {USAGE_TOPIC} nor the file accepted it")
             }
         }
     }
@@ -156,7 +158,7 @@ impl Task {
             let Err(error) = self.send_batch().await else { continue };
             attempts += 1;
             if attempts == ATTEMPTS_BEFORE_WARNING {
-                tracing::warn!(%error, "{USAGE_TOPIC} takes no records; the usage is kept until it does");
+                tracing::warn!(%error, "{USAGE_TOPIC} accepts no records; the usage is kept until it does");
             }
             sleep(pause).await;
             pause = (pause * 2).min(self.interval());

@@ -197,7 +197,7 @@ impl Sweeper {
                     }
                     // An object stays unless it is known to be garbage.
                     Err(error) if is_of_object(&error) => {
-                        tracing::warn!(%object, %error, "the sweep leaves an object alone");
+                        tracing::warn!(%object, %error, "the sweep skips an object");
                     }
                     Err(error) => return Err(error),
                 }

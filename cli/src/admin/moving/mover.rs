@@ -27,7 +27,7 @@ pub(crate) struct Mover<'a> {
 
 /// The command was interrupted before the moves that it watches had ended.
 #[derive(Debug, thiserror::Error)]
-#[error("interrupted: moves that were begun go on{}", if *.is_throttled { ", and stay throttled" } else { "" })]
+#[error("interrupted: moves that were begun continue{}", if *.is_throttled { ", and stay throttled" } else { "" })]
 struct Interrupted {
     is_throttled: bool,
 }
@@ -35,11 +35,11 @@ struct Interrupted {
 impl Failure for Interrupted {
     fn hint(&self) -> Option<String> {
         let unthrottle = if self.is_throttled {
-            "; `weir partition unthrottle` takes the throttle away, when they have ended or before"
+            "; `weir partition unthrottle` removes the throttle, when they have ended or before"
         } else {
             ""
         };
-        Some(format!("`weir partition moves` shows them, `weir partition cancel` calls them off{unthrottle}"))
+        Some(format!("`weir partition moves` shows them, `weir partition cancel` cancels them{unthrottle}"))
     }
 }
 

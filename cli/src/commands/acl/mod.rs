@@ -20,7 +20,7 @@ use crate::terminal;
 /// Most ACLs that the question before a deletion spells out.
 const SHOWN_IN_QUESTION: usize = 20;
 
-/// Say who may do what with topics, groups and the cluster.
+/// Manage the ACLs of topics, groups and the cluster.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir acl allow alice --producer --topic orders", "weir acl list"])]
 pub(crate) struct Arguments {
@@ -156,7 +156,7 @@ impl Existing {
 }
 
 fn failed(doing: &str, error: ClientError) -> CommandError {
-    let hint = "ACLs need authorizer.class.name on every node; `weir security check` tells what is open";
+    let hint = "ACLs need authorizer.class.name on every node; `weir security check` shows what is open";
     let hint = (error.code() == Some(ErrorCode::SecurityDisabled)).then(|| hint.to_owned());
     CommandError::client(doing, error).with_hint(hint)
 }

@@ -34,10 +34,10 @@ pub(super) struct Options {
     /// cluster-action, idempotent-write, two-phase-commit, create-tokens, describe-tokens, all.
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = operation)]
     operation: Vec<Operation>,
-    /// The right of a producer: write, on the topics and transactional ids.
+    /// The operations of a producer: write, on the topics and transactional ids.
     #[arg(long)]
     producer: bool,
-    /// The right of a consumer: read, on the topics and groups.
+    /// The operations of a consumer: read, on the topics and groups.
     #[arg(long)]
     consumer: bool,
     /// The client's IP address, or a range such as 10.0.0.0/8; without it, every address.
@@ -105,7 +105,7 @@ mod tests {
             ("--producer --topic * --prefix", "only without --prefix"),
             ("--producer --group g", "operations of --group"),
             ("--operation read,cluster-action --topic t", "cluster-action"),
-            ("--producer --topic t --host example.com", "no IP address"),
+            ("--producer --topic t --host example.com", "not an IP address"),
             ("--producer --topic t --host 10.0.0.0/33", "from 0 to 32"),
         ] {
             assert!(allowed(line).unwrap_err().contains(words), "{line}");

@@ -33,7 +33,7 @@ struct NotMade(String);
 
 impl Failure for NotMade {
     fn hint(&self) -> Option<String> {
-        Some("see `weir health`; the cluster goes on trying".to_owned())
+        Some("see `weir health`; the cluster keeps retrying".to_owned())
     }
 }
 

@@ -29,7 +29,7 @@ enum Action {
     /// Make a backup now, and return when everything acknowledged before is in the bucket.
     Create(create::Arguments),
     Verify(verify::Arguments),
-    /// Give the bucket back to this cluster: after a mistaken restore, a disk snapshot or recover-quorum.
+    /// Make this cluster the owner of the bucket again: after a mistaken restore, a disk snapshot or recover-quorum.
     Reclaim(reclaim::Arguments),
 }
 

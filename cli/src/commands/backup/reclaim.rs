@@ -23,7 +23,7 @@ const MAX_NAMED_PARTITIONS: usize = 100;
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir backup reclaim --dry-run", "weir backup reclaim"])]
 pub(super) struct Arguments {
-    /// Only say what would be given up.
+    /// Only show what would be lost.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]

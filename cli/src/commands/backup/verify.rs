@@ -20,7 +20,7 @@ use crate::output::{self, Format};
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir backup verify"])]
 pub(super) struct Arguments {
-    /// Take the newest backup of this time or before: a time such as 2026-01-02T03:04:05Z, or an age such as 2h.
+    /// Use the newest backup of this time or before: a time such as 2026-01-02T03:04:05Z, or an age such as 2h.
     #[arg(long, value_name = "TIME", value_parser = backup_time::parse)]
     at: Option<i64>,
 }
@@ -43,12 +43,12 @@ pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) 
             "recoverable": recovered,
         }))?,
         Format::Table if is_whole => {
-            output::print(&format!("the backup of {time} is whole: {read_bytes} bytes were read"))?
+            output::print(&format!("the backup of {time} is intact: {read_bytes} bytes were read"))?
         }
         Format::Table => output::print(&format!(
-            "the backup of {time} needs objects that are missing or corrupt: a restore would lack {} offsets\n\n{}\n\n\
-             Bring these objects back from a version or a copy of the bucket. If they are gone for good, `weir topic \
-             skip-lost TOPIC` repairs what it can, and asks before it gives up the rest.",
+            "the backup of {time} needs objects that are missing or corrupt: a restore would lack {} \
+             offsets\n\n{}\n\nRestore these objects from an earlier version or a copy of the bucket. If they are gone \
+             for good, `weir topic skip-lost TOPIC` repairs what it can, and asks before it skips the rest.",
             lost::count(&lost),
             lost::table(&[("lost", &lost), ("recoverable", &recovered)]),
         ))?,

@@ -32,7 +32,7 @@ use topic::BenchTopic;
 /// Silence after which the missing records count as lost, which can happen to writes without an acknowledgement.
 const LOST_AFTER: Duration = Duration::from_secs(10);
 
-/// Measure how fast the cluster takes and gives records.
+/// Measure the throughput and latency of producers and consumers.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir bench produce", "weir bench consume --rate 10000 --duration 30s"])]
 pub(crate) struct Arguments {

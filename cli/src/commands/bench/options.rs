@@ -59,7 +59,7 @@ pub(super) struct LoadOptions {
     /// How long a record waits for others to fill its batch (linger.ms).
     #[arg(long, value_name = "DURATION", default_value = "0ms", value_parser = quantity::duration)]
     linger: Duration,
-    /// Batches of one producer that may be on their way at once.
+    /// Batches of one producer that may be in flight at once.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
     in_flight: u16,
     /// How many producers share the load, each with its own connections and thread.

@@ -184,7 +184,7 @@ fn clock(ahead_s: i64) -> Outcome {
         return Outcome::Well;
     }
     let what = format!("the clocks of this machine and of the store differ by {} s", ahead_s.abs());
-    found(Severity::Note, what, "At 15 minutes, S3 refuses every request.", "set both clocks, as by NTP")
+    found(Severity::Note, what, "At 15 minutes, S3 rejects every request.", "set both clocks, as by NTP")
 }
 
 fn order(is_sorted: bool) -> Outcome {

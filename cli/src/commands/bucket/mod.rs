@@ -9,7 +9,7 @@ use crate::connection::ClusterOptions;
 use crate::error::CommandError;
 use crate::input::help::examples;
 
-/// Show the size of the bucket with tiered topics and backups, or try it.
+/// Show the size of the bucket with tiered topics and backups, or test it.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir bucket usage", "weir bucket check --config server.properties"])]
 // `check` talks to no cluster, and has a `-o` of its own.

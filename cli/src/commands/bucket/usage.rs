@@ -28,7 +28,7 @@ struct Report {
 
 #[derive(Debug, thiserror::Error)]
 enum Unmeasured {
-    #[error("cannot ask broker {0} for the size of the bucket: {1}")]
+    #[error("cannot get the size of the bucket from broker {0}: {1}")]
     Broker(BrokerId, Unanswered),
     #[error("no broker has measured the bucket")]
     Nowhere,
@@ -37,7 +37,7 @@ enum Unmeasured {
 impl Failure for Unmeasured {
     fn hint(&self) -> Option<String> {
         let is_unreached = !matches!(self, Self::Broker(_, Unanswered::Closed | Unanswered::Refused(_)));
-        is_unreached.then(|| "`weir health` tells the state of the brokers".to_owned())
+        is_unreached.then(|| "`weir health` shows the state of the brokers".to_owned())
     }
 }
 

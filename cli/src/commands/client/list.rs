@@ -39,7 +39,7 @@ pub(super) fn print(answers: Vec<Clients>, format: Format) -> Result<(), Command
         output::remark(OWN_ONLY);
     }
     if other_connections > 0 {
-        output::remark(&format!("{other_connections} connections of quieter clients are left out; a WORD finds them"));
+        output::remark(&format!("{other_connections} connections of quieter clients are not shown; a WORD finds them"));
     }
     let columns = [
         words("CLIENT ID"),

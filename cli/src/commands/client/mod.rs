@@ -12,7 +12,7 @@ use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 
-/// Show who is connected, and which requests were refused.
+/// Show the connected clients, and which requests were rejected.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir client list", "weir client refusals"])]
 pub(crate) struct Arguments {
@@ -27,19 +27,19 @@ enum Action {
     /// List the clients with their libraries, rates, topics and throttles.
     #[command(alias = "ls", after_help = examples!["weir client list", "weir client list --topic orders -o json"])]
     List(list::Arguments),
-    /// List the last refusals: by an ACL, at a login, or by a schema.
+    /// List the latest rejected requests: by an ACL, at a login, or by a schema.
     #[command(after_help = examples!["weir client refusals"])]
     Refusals,
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("cannot ask broker {0}: {1}")]
+#[error("cannot query broker {0}: {1}")]
 struct Missing(BrokerId, Unanswered);
 
 impl Failure for Missing {
     fn hint(&self) -> Option<String> {
         let is_unreached = !matches!(self.1, Unanswered::Closed | Unanswered::Refused(_));
-        is_unreached.then(|| "`weir health` tells the state of the brokers".to_owned())
+        is_unreached.then(|| "`weir health` shows the state of the brokers".to_owned())
     }
 }
 

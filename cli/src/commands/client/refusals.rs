@@ -16,12 +16,12 @@ pub(super) fn print(answers: Vec<Refusals>, format: Format) -> Result<(), Comman
         return output::print_json(&refusals);
     }
     let columns = [
-        words("LAST"),
-        numbers("TIMES"),
+        words("LAST SEEN"),
+        numbers("COUNT"),
         words("USER"),
         words("CLIENT ID"),
         words("HOST"),
-        words("REFUSED"),
+        words("REJECTED"),
         words("CAUSE"),
     ];
     output::print(&output::table(columns, refusals.iter().map(row)))?;

@@ -90,12 +90,12 @@ pub(super) fn show(plan: &Plan, format: Format) -> Result<(), CommandError> {
 
 fn text(plan: &Plan) -> String {
     let text = if plan.is_empty() {
-        format!("{}\n\nnothing is to be moved", brokers(plan))
+        format!("{}\n\nnothing needs to move", brokers(plan))
     } else {
         format!("{}\n\n{}", steps(plan), brokers(plan))
     };
     let nowhere = "no other broker can take them";
-    let later = "their partitions move already, and a later plan can take them";
+    let later = "their partitions are already moving, and a later plan can include them";
     let left = [(false, nowhere), (true, later)].into_iter().filter_map(|(is_moving, why)| {
         let mut stuck = plan.stuck.iter().filter(|it| it.is_moving == is_moving);
         let first = stuck.next()?;
@@ -117,7 +117,7 @@ fn steps(plan: &Plan) -> String {
         let (from, to) = (joined(&ids(&step.from)), joined(&ids(&step.to)));
         [step.partition.to_string(), from, to, copied, step.reason.to_string()]
     };
-    let columns = [words("PARTITION"), words("REPLICAS"), words("BECOME"), numbers("COPIED"), words("BECAUSE")];
+    let columns = [words("PARTITION"), words("REPLICAS"), words("NEW REPLICAS"), numbers("COPIED"), words("REASON")];
     output::table(columns, plan.steps.iter().map(row))
 }
 
@@ -193,12 +193,12 @@ mod tests {
             Stuck { partition, broker: BrokerId(2), is_moving }
         };
         let text = |stuck| text(&Plan { stuck, ..Plan::default() });
-        assert!(text(Vec::new()).ends_with("nothing is to be moved"));
+        assert!(text(Vec::new()).ends_with("nothing needs to move"));
         assert!(text(vec![stuck(0, true), stuck(1, false), stuck(2, true)]).ends_with(
-            "nothing is to be moved\n\n\
+            "nothing needs to move\n\n\
              1 replicas stay, that of orders-1 on broker 2 among them: no other broker can take them\n\n\
-             2 replicas stay, that of orders-0 on broker 2 among them: their partitions move already, and a later plan \
-             can take them"
+             2 replicas stay, that of orders-0 on broker 2 among them: their partitions are already moving, and a \
+             later plan can include them"
         ));
     }
 }

@@ -85,8 +85,8 @@ impl Cluster {
         let id = &self.cluster_id;
         match (self.is_leaderless, self.active_controller) {
             (true, _) => format!(
-                "cluster {id}\nno controller is active: nothing of the cluster can be changed, and this list may be out of date; \
-                 `weir cluster quorum` tells more\n\n{table}"
+                "cluster {id}\nno controller is active: no metadata can be changed, and this list may be out of date; \
+                 `weir cluster quorum` shows more\n\n{table}"
             ),
             (false, Some(node)) => format!("cluster {id}, node {node} is the active controller\n\n{table}"),
             (false, None) => format!("cluster {id}\n\n{table}"),

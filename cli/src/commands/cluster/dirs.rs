@@ -15,7 +15,7 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
 
-/// Show each broker's log directories, their disks, and which replicas lie in them.
+/// Show each broker's log directories, their disks, and which replicas they contain.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir cluster dirs", "weir cluster dirs --topic orders --replicas"])]
 pub(super) struct Arguments {

@@ -28,7 +28,7 @@ const GROWTH_PATIENCE: Duration = Duration::from_secs(120);
 /// Most moves in a hint.
 const HINTED_MOVES: usize = 10;
 
-/// Move everything off a broker and keep new replicas from it.
+/// Move everything off a broker and stop placing new replicas on it.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir cluster drain 4 --dry-run", "weir cluster drain 4"])]
 pub(super) struct DrainArguments {
@@ -41,7 +41,7 @@ pub(super) struct DrainArguments {
     moving: MoveOptions,
 }
 
-/// Let a drained broker take replicas again.
+/// Let a drained broker accept replicas again.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir cluster undrain 4"])]
 pub(super) struct UndrainArguments {
@@ -65,7 +65,7 @@ impl Failure for UnknownBroker {
 /// Some replicas of the drained broker can go to no other one.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "broker {broker} keeps {count} of its replicas, that of {first} among them: there is no other broker that takes \
+    "broker {broker} keeps {count} of its replicas, that of {first} among them: there is no other broker that accepts \
      replicas, has room and has none of the partition yet"
 )]
 struct NowhereToGo {
@@ -123,7 +123,7 @@ pub(super) async fn drain(admin: &Admin, arguments: &DrainArguments, format: For
             if let Err(stuck) = check_empty(broker, &load, &plan) {
                 if is_cordoned && growth_deadline.is_none() && will_grow(admin, broker, &load).await {
                     output::remark(
-                        "waiting for the cluster to add a broker; `weir cluster autoscale` tells how far it is",
+                        "waiting for the cluster to add a broker; `weir cluster autoscale` shows the progress",
                     );
                     growth_deadline = Some(Instant::now() + GROWTH_PATIENCE);
                 }
@@ -167,7 +167,7 @@ fn is_moving(broker: BrokerId, load: &ClusterLoad) -> bool {
 /// Fails for a broker that is neither registered nor has a replica: its id may be a typing error.
 async fn check_known(admin: &Admin, broker: BrokerId) -> Result<(), CommandError> {
     let described = admin.describe_cluster().await;
-    let described = described.map_err(|error| CommandError::client("ask for the brokers", error))?;
+    let described = described.map_err(|error| CommandError::client("get the brokers", error))?;
     if described.brokers.iter().any(|known| known.broker_id.0 == broker.get()) {
         return Ok(());
     }
@@ -181,7 +181,7 @@ fn tell_leaderless(metadata: &Metadata, broker: BrokerId) {
     let all = metadata.topics.iter().flat_map(|(name, topic)| topic.partitions.iter().map(move |it| (name, it)));
     let mut leaderless = all.filter(|(_, (_, it))| it.leader.is_none() && it.replicas.contains(&broker));
     if let Some((name, (index, _))) = leaderless.next() {
-        output::remark(&format!("{name}-{index} cannot move without a leader: `weir health` tells how it gets one"));
+        output::remark(&format!("{name}-{index} cannot move without a leader: `weir health` shows how it gets one"));
     }
 }
 
@@ -214,14 +214,14 @@ fn emptied(broker: BrokerId, is_cordoned: bool) -> String {
 /// none.
 async fn cordon(admin: &Admin, broker: BrokerId) -> Result<bool, CommandError> {
     let metadata = admin.client().refresh(Some(&[]), false).await;
-    let metadata = metadata.map_err(|error| CommandError::client("ask for the brokers", error))?;
+    let metadata = metadata.map_err(|error| CommandError::client("get the brokers", error))?;
     if !metadata.brokers.contains_key(&broker) {
         output::remark(&format!("broker {broker} is not in service: its replicas are moved, and it is not cordoned"));
         return Ok(false);
     }
     let change = [(CORDONED.to_owned(), ConfigChange::Set(ALL_DIRECTORIES.to_owned()))];
     let done = admin.alter_configs(&ConfigResource::Broker(broker), &change, false).await;
-    done.map_err(|error| CommandError::client(format!("keep new replicas from broker {broker}"), error))?;
+    done.map_err(|error| CommandError::client(format!("stop placing replicas on broker {broker}"), error))?;
     Ok(true)
 }
 
@@ -229,8 +229,8 @@ pub(super) async fn undrain(admin: &Admin, arguments: &UndrainArguments, format:
     let broker = BrokerId(arguments.broker);
     let change = [(CORDONED.to_owned(), ConfigChange::Delete)];
     let done = admin.alter_configs(&ConfigResource::Broker(broker), &change, false).await;
-    done.map_err(|error| CommandError::client(format!("let broker {broker} take replicas again"), error))?;
-    let sentence = format!("broker {broker} takes replicas again; `weir cluster balance` gives it its share");
+    done.map_err(|error| CommandError::client(format!("let broker {broker} accept replicas again"), error))?;
+    let sentence = format!("broker {broker} accepts replicas again; `weir cluster balance` gives it its share");
     output::done(format, &sentence)
 }
 

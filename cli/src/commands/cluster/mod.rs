@@ -33,24 +33,24 @@ enum Action {
     /// Show the cluster's id, its controller and its brokers.
     #[command(aliases = ["list", "ls", "get"], after_help = examples!["weir cluster describe"])]
     Describe,
-    /// Show each broker's log directories, their disks, and which replicas lie in them.
+    /// Show each broker's log directories, their disks, and which replicas they contain.
     Dirs(dirs::Arguments),
-    /// Show the voters and observers of the metadata quorum, and how far each is.
+    /// Show the voters and observers of the metadata quorum, and the lag of each.
     #[command(after_help = examples!["weir cluster quorum"])]
     Quorum,
-    /// Give a running controller a vote in the metadata quorum.
+    /// Add a running controller as a voter of the metadata quorum.
     AddVoter(voter::AddArguments),
-    /// Take away a controller's vote.
+    /// Remove a controller from the voters of the metadata quorum.
     RemoveVoter(voter::RemoveArguments),
     /// Show how many brokers a serverless cluster wants, why, and what would change that.
     Autoscale(autoscale::Arguments),
     /// Spread replicas, leaders, disk and throughput evenly over brokers, without crowding zones.
     Balance(balance::Arguments),
-    /// Move everything off a broker and keep new replicas from it.
+    /// Move everything off a broker and stop placing new replicas on it.
     Drain(drain::DrainArguments),
-    /// Let a drained broker take replicas again.
+    /// Let a drained broker accept replicas again.
     Undrain(drain::UndrainArguments),
-    /// Forget a broker that will not come back; its replicas stay where they are until they are moved.
+    /// Unregister a broker that will not come back; its replicas stay where they are until they are moved.
     Unregister(unregister::Arguments),
     /// End the hold on deletions that follows a restore, a disk snapshot or recover-quorum.
     ResumeDeletions(resume_deletions::Arguments),

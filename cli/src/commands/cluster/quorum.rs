@@ -17,7 +17,7 @@ pub(super) async fn run(admin: &Admin, format: Format) -> Result<(), CommandErro
 
 fn table(quorum: &Quorum) -> String {
     let columns =
-        [numbers("NODE"), words("ROLE"), numbers("LOG END"), numbers("LAG"), numbers("HEARD"), words("DIRECTORY")];
+        [numbers("NODE"), words("ROLE"), numbers("LOG END"), numbers("LAG"), numbers("LAST SEEN"), words("DIRECTORY")];
     let rows = quorum.members.iter().map(|member| {
         [
             member.node.to_string(),
@@ -36,8 +36,8 @@ fn summary(quorum: &Quorum) -> String {
     let (voters, majority) = (quorum.voters, quorum.voters / 2 + 1);
     let (Some(leader), Some(away)) = (quorum.leader, quorum.voters_away) else {
         return format!(
-            "nobody leads: {majority} of the {voters} voters must run and reach each other; until then nothing of the cluster \
-             can be changed"
+            "no leader: {majority} of the {voters} voters must run and reach each other; until then no metadata can be \
+             changed"
         );
     };
     let state = format!(
@@ -48,9 +48,7 @@ fn summary(quorum: &Quorum) -> String {
     match away {
         0 => state,
         _ if answering > majority => format!("{state}\n{answering} of {voters} voters answer"),
-        _ => format!(
-            "{state}\n{answering} of {voters} voters answer: if one more is lost, nothing of the cluster can be changed"
-        ),
+        _ => format!("{state}\n{answering} of {voters} voters answer: if one more is lost, no metadata can be changed"),
     }
 }
 
@@ -84,8 +82,10 @@ mod tests {
             .with_current_voters(vec![state(1, 38, 99_000), state(2, 41, 99_800)])
             .with_observers(vec![state(9, -1, -1)]);
         let expected = "node 2 leads in epoch 7, committed below offset 40\n\n\
-                        NODE  ROLE      LOG END  LAG  HEARD  DIRECTORY\n   1  voter          38    3    now  -\n   \
-                        2  leader         41    0    now  -\n   9  observer        -    -      -  -";
+                        NODE  ROLE      LOG END  LAG  LAST SEEN  DIRECTORY\n   \
+                        1  voter          38    3        now  -\n   \
+                        2  leader         41    0        now  -\n   \
+                        9  observer        -    -          -  -";
         assert_eq!(table(&Quorum::from(&described)), expected);
     }
 
@@ -101,6 +101,6 @@ mod tests {
         assert!(table(&one_away).contains("40 s ago"), "{}", table(&one_away));
         let lost = quorum(-1, [500_000, -1, -1]);
         assert_eq!(lost.voters_away, None);
-        assert!(table(&lost).starts_with("nobody leads: 2 of the 3 voters must run"), "{}", table(&lost));
+        assert!(table(&lost).starts_with("no leader: 2 of the 3 voters must run"), "{}", table(&lost));
     }
 }

@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// Interval between requests to the cluster during [`PATIENCE`].
 const POLL: Duration = Duration::from_millis(50);
 
-/// Forget a broker that will not come back; its replicas stay where they are until they are moved.
+/// Unregister a broker that will not come back; its replicas stay where they are until they are moved.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir cluster unregister 4"])]
 pub(super) struct Arguments {
@@ -56,14 +56,14 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let quorum = admin.describe_quorum().await.ok();
     if quorum.is_some_and(|quorum| quorum.current_voters.iter().any(|voter| voter.replica_id.0 == broker)) {
         output::remark(&format!(
-            "node {broker} still has a vote in the metadata quorum, and counts there as away: `weir cluster remove-voter {broker}` takes it"
+            "node {broker} is still a voter of the metadata quorum, and counts there as unreachable: `weir cluster remove-voter {broker}` removes it"
         ));
     }
-    output::done(format, &format!("broker {broker} is forgotten"))
+    output::done(format, &format!("broker {broker} is unregistered"))
 }
 
 async fn is_in_service(admin: &Admin, broker: i32) -> Result<bool, CommandError> {
     let described = admin.describe_cluster().await;
-    let described = described.map_err(|error| CommandError::client("ask for the brokers", error))?;
+    let described = described.map_err(|error| CommandError::client("get the brokers", error))?;
     Ok(described.brokers.iter().any(|known| known.broker_id.0 == broker && !known.is_fenced))
 }

@@ -17,7 +17,7 @@ use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format};
 
-/// Give a running controller a vote in the metadata quorum.
+/// Add a running controller as a voter of the metadata quorum.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir cluster add-voter 4"])]
 pub(super) struct AddArguments {
@@ -26,7 +26,7 @@ pub(super) struct AddArguments {
     /// The id of its metadata log's directory, as `weir cluster quorum` shows it; needed where the node has several.
     #[arg(long, value_name = "ID")]
     directory: Option<DirectoryId>,
-    /// Where it listens for controllers; Apache Kafka needs to be told, Weir knows.
+    /// The address of its controller listener. Only Apache Kafka needs this option.
     #[arg(long, value_name = "NAME=HOST:PORT")]
     listener: Vec<Listener>,
 }
@@ -50,7 +50,7 @@ impl FromStr for DirectoryId {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let id = parse_uuid(text).map(Self);
-        id.ok_or_else(|| "it is no id: write it as `weir cluster quorum` and meta.properties show it".to_owned())
+        id.ok_or_else(|| "it is not an id: write it as `weir cluster quorum` and meta.properties show it".to_owned())
     }
 }
 
@@ -78,19 +78,16 @@ pub(super) async fn add(admin: &Admin, arguments: AddArguments, format: Format) 
     let directory = directory_of(admin, voter, arguments.directory, Role::Observer).await?;
     let listeners: Vec<_> = arguments.listener.into_iter().map(|Listener(name, address)| (name, address)).collect();
     let done = admin.add_voter(BrokerId(voter), directory, &listeners).await;
-    done.map_err(|error| CommandError::client(format!("give node {voter} a vote"), error))?;
-    output::done(format, &format!("node {voter} votes"))
+    done.map_err(|error| CommandError::client(format!("add node {voter} as a voter"), error))?;
+    output::done(format, &format!("node {voter} is a voter"))
 }
 
 pub(super) async fn remove(admin: &Admin, arguments: &RemoveArguments, format: Format) -> Result<(), CommandError> {
     let voter = arguments.voter;
     let directory = directory_of(admin, voter, arguments.directory, Role::Voter).await?;
     let done = admin.remove_voter(BrokerId(voter), directory).await;
-    done.map_err(|error| CommandError::client(format!("take the vote of node {voter}"), error))?;
-    output::done(
-        format,
-        &format!("node {voter} has no vote any more, until `weir cluster add-voter {voter}` gives it one"),
-    )
+    done.map_err(|error| CommandError::client(format!("remove node {voter} as a voter"), error))?;
+    output::done(format, &format!("node {voter} is no longer a voter; `weir cluster add-voter {voter}` adds it again"))
 }
 
 /// Why a node's directory cannot be told from the node alone.

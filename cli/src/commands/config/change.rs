@@ -20,7 +20,7 @@ pub(super) struct SetArguments {
     /// Settings and their values; durations and sizes take units: retention.ms=7d, segment.bytes=64MiB.
     #[arg(value_name = "NAME=VALUE", required = true)]
     settings: Vec<NameValue>,
-    /// Only ask whether it could be changed.
+    /// Only validate the change.
     #[arg(long)]
     validate_only: bool,
 }
@@ -34,7 +34,7 @@ pub(super) struct UnsetArguments {
     /// The settings to remove.
     #[arg(value_name = "NAME", required = true, value_parser = name_alone)]
     names: Vec<String>,
-    /// Only ask whether it could be changed.
+    /// Only validate the change.
     #[arg(long)]
     validate_only: bool,
 }
@@ -89,7 +89,7 @@ pub(super) async fn run(
     }
     if let Some(meant) = meant {
         // Apache Kafka keeps unknown settings of brokers, because a plugin may read them.
-        output::remark(&format!("the cluster took a setting that it does not know\n  {meant}"));
+        output::remark(&format!("the cluster accepted a setting that it does not know\n  {meant}"));
     }
     if let Some(warning) = changes.without_effect(resource) {
         output::remark(&warning);

@@ -28,13 +28,13 @@ struct Shown {
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let topics = admin.list_topics().await.map_err(|error| CommandError::client("list the topics", error))?;
     if let Some(topic) = arguments.names.iter().find(|name| topics.contains_key(&***name)) {
-        let message = format!("{topic} is a topic and no setting: say `weir config get topic {topic}`");
+        let message = format!("{topic} is a topic and not a setting: say `weir config get topic {topic}`");
         return Err(CommandError::Usage(message));
     }
     let topics: Vec<&str> = topics.iter().filter(|(_, topic)| !topic.is_internal).map(|(name, _)| &**name).collect();
     let names: Vec<&str> = arguments.names.iter().map(String::as_str).collect();
     let values = admin.values_set_on_topics(&topics, &names).await;
-    let values = values.map_err(|error| CommandError::client("ask for the settings of the topics", error))?;
+    let values = values.map_err(|error| CommandError::client("get the settings of the topics", error))?;
     let settings = values.iter().flat_map(|(topic, configs)| configs.iter().map(move |it| (topic, Setting::from(it))));
     let settings: Vec<_> = settings.collect();
     match format {

@@ -34,7 +34,9 @@ const MAX_PAUSE_IN_REBALANCE: Duration = Duration::from_secs(5);
 
 /// The last offsets are not committed.
 #[derive(Debug, thiserror::Error)]
-#[error("group {group} did not take the last offsets: records that were printed since its last commit come again")]
+#[error(
+    "group {group} did not accept the last offsets: records that were printed since its last commit will be read again"
+)]
 struct NotCommitted {
     group: String,
 }
@@ -163,7 +165,8 @@ impl Member {
             GroupEvent::Rebalancing => self.is_releasing = true,
             GroupEvent::Lost => {
                 remark(&format!(
-                    "group {} has removed this member; records that were printed since its last commit may come again",
+                    "group {} has removed this member; records that were printed since its last commit may be read \
+                     again",
                     self.group.name
                 ));
                 self.is_releasing = false;
@@ -189,7 +192,8 @@ impl Member {
     /// Leaves the group while the output pauses, and joins it again when everything is printed.
     async fn sit_out(&mut self) -> Result<(), CommandError> {
         remark(&format!(
-            "the output has paused: group {} goes on without this member, and what it prints meanwhile may come again",
+            "the output has paused: group {} continues without this member, and what it prints meanwhile may be read \
+             again",
             self.group.name
         ));
         (self.is_releasing, self.has_partitions) = (false, false);
@@ -231,7 +235,7 @@ impl Member {
             let begun = match (committed.is_empty(), reading.from) {
                 // The remark at an earlier assignment has said where the group begins.
                 _ if !self.committed.is_empty() => "",
-                (false, _) => ", which goes on where it stopped; `weir group reset` goes back",
+                (false, _) => ", which continues where it stopped; `weir group reset` goes back",
                 (true, LogPosition::Latest) => ", which begins with new records; `weir group reset` goes back",
                 (true, _) => "",
             };

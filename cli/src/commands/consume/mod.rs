@@ -82,18 +82,19 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "WHERE", allow_hyphen_values = true,
           add = candidates::words(&["earliest", "latest"]))]
     from: Option<LogPosition>,
-    /// Share the partitions with the other members of this consumer group, and go on where it stopped. What was printed is
-    /// committed every few seconds and at the end.
+    /// Share the partitions with the other members of this consumer group, and continue where it stopped. What was
+    /// printed is committed every few seconds and at the end.
     #[arg(long, short, value_name = "GROUP", conflicts_with = "partitions", add = candidates::groups(),
           value_parser = clap::builder::NonEmptyStringValueParser::new())]
     group: Option<String>,
-    /// Take records as a consumer of this queue, or share group, and acknowledge each once it is printed. The topic has the
-    /// same name, unless others are given.
+    /// Receive records as a consumer of this queue, or share group, and acknowledge each once it is printed. The topic
+    /// has the same name, unless others are given.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["group", "from", "partitions", "read_committed"],
           add = candidates::queues(), value_parser = clap::builder::NonEmptyStringValueParser::new())]
     queue: Option<String>,
-    /// Run this line of the shell for each record of the queue. The value is on its standard input, the rest in variables
-    /// such as RECORD_KEY. Exit status 0 accepts the record, 65 rejects it, and any other releases it for another delivery.
+    /// Run this shell command for each record of the queue. The value is on its standard input, the rest in variables
+    /// such as RECORD_KEY. Exit status 0 accepts the record, 65 rejects it, and any other releases it for another
+    /// delivery.
     #[arg(long, value_name = "COMMAND", requires = "queue", conflicts_with_all = ["show", "format"],
           value_parser = command_line)]
     exec: Option<String>,

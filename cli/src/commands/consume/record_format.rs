@@ -77,7 +77,7 @@ impl FromStr for RecordFormat {
 fn unknown(token: Option<char>) -> String {
     let token = token.map_or_else(|| "a single %".to_owned(), |token| format!("%{token}"));
     let known: Vec<_> = TOKENS.iter().map(|(name, _, meaning)| format!("%{name} {meaning}")).collect();
-    format!("{token} is no token; there are {}, %% for a percent sign, and \\n \\r \\t \\xHH", known.join(", "))
+    format!("{token} is not a token; there are {}, %% for a percent sign, and \\n \\r \\t \\xHH", known.join(", "))
 }
 
 /// Adds the byte that follows a backslash: `\n`, `\r`, `\t`, `\xHH`, a number as C writes it (`\0`), or the character itself.

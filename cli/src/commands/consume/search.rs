@@ -39,7 +39,7 @@ pub(super) struct SearchOptions {
     /// Only records with exactly this key.
     #[arg(long, allow_hyphen_values = true, help_heading = HEADING)]
     key: Option<String>,
-    /// Only records with this text in the key, the value or a header. Upper and lower case differ.
+    /// Only records with this text in the key, the value or a header. The match is case-sensitive.
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, help_heading = HEADING)]
     contains: Option<String>,
     /// Only records with this header; may be given many times.
@@ -60,7 +60,7 @@ pub(super) struct SearchOptions {
     /// Search the records of open and aborted transactions too.
     #[arg(long, conflicts_with = "read_committed", help_heading = HEADING)]
     uncommitted: bool,
-    /// Go on where the same search has stopped. It has printed the position.
+    /// Continue where the same search has stopped. It has printed the position.
     #[arg(long = "continue", value_name = "POSITION", help_heading = HEADING)]
     position: Option<Position>,
 }
@@ -164,7 +164,7 @@ pub(super) async fn run(
     let coverage = search.coverage();
     remark(&coverage.to_string());
     if !search.is_done() || !coverage.is_complete() {
-        remark(&format!("To go on, repeat the command with --continue {}", search.position()));
+        remark(&format!("To continue, repeat the command with --continue {}", search.position()));
     }
     match end? {
         Some(signal) => end_by(signal),

@@ -22,7 +22,7 @@ pub(super) struct Arguments {
     /// Its name.
     #[arg(add = candidates::deliveries())]
     name: String,
-    /// Take an option back, such as filter; may be repeated.
+    /// Remove an option, such as filter; may be repeated.
     #[arg(long, value_name = "OPTION", allow_hyphen_values = true, add = option_names())]
     unset: Vec<String>,
     #[command(flatten)]

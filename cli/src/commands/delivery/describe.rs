@@ -30,7 +30,7 @@ fn head(delivery: &Description) -> String {
     lines.extend(delivery.advanced_ms.map(|time_ms| format!("it last advanced {} ago", shown::age(time_ms))));
     lines.extend(delivery.obstacles.iter().map(shown::obstacle));
     if *status == Status::Paused {
-        lines.push(format!("`weir delivery resume {name}` lets it go on"));
+        lines.push(format!("`weir delivery resume {name}` resumes it"));
     }
     if !delivery.silent_nodes.is_empty() {
         lines.push(format!("nodes that have not answered: {}", output::joined(&delivery.silent_nodes)));

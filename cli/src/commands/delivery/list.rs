@@ -30,7 +30,7 @@ pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) 
     let [lag, delivered, dead] = ["LAG", "DELIVERED", "DEAD"].map(numbers);
     output::print(&output::table([name, topic, target, state, lag, delivered, dead], deliveries.iter().map(row)))?;
     if let Some(held_up) = deliveries.iter().find(|it| !it.obstacles.is_empty()) {
-        output::remark(&format!("`weir delivery describe {}` says what holds it up", held_up.name));
+        output::remark(&format!("`weir delivery describe {}` shows what blocks it", held_up.name));
     }
     Ok(())
 }

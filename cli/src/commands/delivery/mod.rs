@@ -42,10 +42,10 @@ enum Action {
     /// Show a delivery's progress, its errors and its options.
     #[command(after_help = examples!["weir delivery describe orders", "weir delivery describe orders -o json"])]
     Describe(Named),
-    /// Stop a delivery, and keep its place.
+    /// Pause a delivery, and keep its position.
     #[command(after_help = examples!["weir delivery pause orders"])]
     Pause(Named),
-    /// Let a paused or stopped delivery go on.
+    /// Resume a paused or stopped delivery.
     #[command(after_help = examples!["weir delivery resume orders"])]
     Resume(Named),
     /// Change a delivery's options. It then acts with your rights.

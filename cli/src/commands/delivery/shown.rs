@@ -57,9 +57,9 @@ pub(super) fn age(time_ms: i64) -> String {
 pub(super) fn totals(delivery: &Description) -> String {
     let counts = delivery.counts;
     let others = [
-        (delivery.lag.unwrap_or(0), "to go".to_owned()),
+        (delivery.lag.unwrap_or(0), "remaining".to_owned()),
         (counts.filtered, "filtered out".to_owned()),
-        (counts.dead_letters, format!("set aside in topic {}", delivery.dead_letter_topic)),
+        (counts.dead_letters, format!("dead-lettered to topic {}", delivery.dead_letter_topic)),
         (counts.skipped, "deleted before their delivery".to_owned()),
     ];
     let others = others.iter().filter(|(count, _)| *count > 0).map(|(count, fate)| format!(", {count} {fate}"));

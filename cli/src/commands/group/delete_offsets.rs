@@ -52,7 +52,7 @@ enum OffsetError {
 impl Failure for OffsetError {
     fn hint(&self) -> Option<String> {
         match self {
-            Self::NotCommitted { .. } => Some("`weir group describe NAME` shows where it has".to_owned()),
+            Self::NotCommitted { .. } => Some("`weir group describe NAME` shows its committed offsets".to_owned()),
             Self::Subscribed { .. } => Some("stop them first".to_owned()),
         }
     }
@@ -70,7 +70,9 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         return Err(lookup::unknown(admin, name).await);
     }
     if is_share && arguments.topics.iter().any(|topic| !topic.partitions.is_empty()) {
-        return Err(CommandError::Usage(format!("share group {name} forgets whole topics only: name no partitions")));
+        return Err(CommandError::Usage(format!(
+            "share group {name} can delete offsets only for whole topics: name no partitions"
+        )));
     }
     if let Some(topic) = arguments.topics.iter().find(|topic| !committed.keys().any(|it| topic.contains(it))) {
         return Err(OffsetError::NotCommitted { name: name.clone(), topic: topic.topic.clone() }.into());

@@ -25,7 +25,7 @@ use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
 use weir_insight::groups::SHARE;
 
-/// Show a group's members, and how far it is in each partition.
+/// Show a group's members, and its offset and lag in each partition.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir group describe billing", "weir group describe --all"])]
 pub(super) struct Arguments {
@@ -137,7 +137,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
                 committed.insert(name, offsets);
             }
             Err(error) => {
-                failures.push(CommandError::client(format!("ask for the offsets of group {name}"), error));
+                failures.push(CommandError::client(format!("get the offsets of group {name}"), error));
             }
         }
     }
@@ -283,7 +283,7 @@ impl Described {
             numbers(if is_share { "START" } else { "COMMITTED" }),
             numbers("END"),
             numbers("LAG"),
-            numbers("BEHIND"),
+            numbers("TIME LAG"),
             if is_share { numbers("MEMBERS") } else { words("MEMBER") },
         ];
         let row = |it: &Partition| {
@@ -355,11 +355,11 @@ mod tests {
         let described =
             Described::new("my group".to_owned(), group, Some("10.0.0.9:9092".to_owned()), &committed.into(), &logs);
         let expected = "group my group\nStable, type classic, assignor range, coordinator 1 at 10.0.0.9:9092\n\n\
-                        TOPIC  PARTITION  COMMITTED  END  LAG  BEHIND  MEMBER\n\
-                        t              0          4   10    6   2h 3m  app-1\n\
-                        t              1          9    9    0      0s  -\n\
-                        t              2          5    -    -       -  -\n\
-                        t              3          -    7    -       -  app-1\n\n\
+                        TOPIC  PARTITION  COMMITTED  END  LAG  TIME LAG  MEMBER\n\
+                        t              0          4   10    6     2h 3m  app-1\n\
+                        t              1          9    9    0        0s  -\n\
+                        t              2          5    -    -         -  -\n\
+                        t              3          -    7    -         -  app-1\n\n\
                         MEMBER  INSTANCE  CLIENT  HOST      PARTITIONS\n\
                         app-1   -         app     10.0.0.1           2";
         assert_eq!(described.table(), expected);

@@ -86,7 +86,7 @@ fn unanswered<T>(what: &str, results: &GroupResults<T>) -> Option<CommandError> 
     let failed = results.values().filter_map(|result| result.as_ref().err());
     let failed: Vec<_> = failed.filter(|error| error.code() != Some(ErrorCode::GroupIdNotFound)).collect();
     let first = *failed.first()?;
-    Some(CommandError::client(format!("ask for the {what} of {} groups", failed.len()), first.clone()))
+    Some(CommandError::client(format!("get the {what} of {} groups", failed.len()), first.clone()))
 }
 
 impl Listed {

@@ -41,9 +41,9 @@ enum Action {
     /// List the groups with their members and their lag.
     #[command(aliases = ["ls", "get"])]
     List(list::Arguments),
-    /// Show a group's members, and how far it is in each partition.
+    /// Show a group's members, and its offset and lag in each partition.
     Describe(describe::Arguments),
-    /// Let a group continue from other offsets: shows them, and with --execute commits them.
+    /// Reset a group's offsets. It shows the new offsets, and commits them only with --execute.
     Reset(reset::Arguments),
     /// Delete groups without members, and their committed offsets.
     #[command(alias = "rm")]

@@ -102,9 +102,9 @@ fn without_effect(rows: &[Row], groups: &[&str]) -> Vec<String> {
         let more =
             if lines.len() > told.len() { format!(" and {} more", lines.len() - told.len()) } else { String::new() };
         let noun = if lines.len() == 1 { "line" } else { "lines" };
-        (!lines.is_empty()).then(|| format!("passed over, {why}: {noun} {}{more}", told.join(", ")))
+        (!lines.is_empty()).then(|| format!("skipped because {why}: {noun} {}{more}", told.join(", ")))
     };
-    let reasons = [(foreign, "being for other groups"), (overruled, "for a later line has the same partition")];
+    let reasons = [(foreign, "of another group id"), (overruled, "a later line has the same partition")];
     reasons.into_iter().filter_map(sentence).collect()
 }
 
@@ -268,8 +268,8 @@ mod tests {
     fn lines_without_effect_are_told() {
         let told = without_effect(&file("g,a,0,1\nG,a,1,1\na,0,2\nh,a,0,1\ng,a,0,2").rows, &["g"]);
         let expected = [
-            "passed over, being for other groups: lines 2, 4",
-            "passed over, for a later line has the same partition: line 1",
+            "skipped because of another group id: lines 2, 4",
+            "skipped because a later line has the same partition: line 1",
         ];
         assert_eq!(told, expected);
     }

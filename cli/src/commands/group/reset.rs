@@ -24,7 +24,7 @@ use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
 use weir_insight::groups::SHARE;
 
-/// Let a group continue from other offsets: shows them, and with --execute commits them.
+/// Reset a group's offsets. It shows the new offsets, and commits them only with --execute.
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir group reset billing --topic orders --to earliest",

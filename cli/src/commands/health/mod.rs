@@ -26,7 +26,7 @@ const ATTEMPTS: u32 = 3;
 /// Shortest time for which groups are watched. Consumers commit every 5 s by default (`auto.commit.interval.ms`).
 const SHORTEST_WATCH: Duration = Duration::from_secs(6);
 
-/// Say whether all is well with the cluster, and what to do if not: exit status 0 if it is, 1 if not.
+/// Check the cluster's health, and show how to fix each problem. The exit status is 0 if it is healthy, and 1 if not.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir health", "weir health --verbose", "weir health --watch-groups 1m"])]
 pub(crate) struct Arguments {

@@ -89,7 +89,7 @@ fn existing<T>(answers: GroupResults<T>) -> Result<BTreeMap<String, T>, CommandE
         match answer {
             Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
             answer => {
-                let answer = answer.map_err(|error| CommandError::client(format!("ask for group {name}"), error))?;
+                let answer = answer.map_err(|error| CommandError::client(format!("get group {name}"), error))?;
                 found.insert(name, answer);
             }
         }

@@ -54,7 +54,7 @@ impl Report {
         let unanswered = match count("unanswered") {
             0 => String::new(),
             _ if verbose => String::new(),
-            count => format!(" ({} without an answer: --verbose tells)", counted(count, "check")),
+            count => format!(" ({} without an answer: --verbose lists them)", counted(count, "check")),
         };
         let partitions = counted(self.partitions, "partition");
         let age = self.backup_age_ms.map(|age_ms| rough_duration(Duration::from_millis(age_ms)));
@@ -117,7 +117,7 @@ mod tests {
         let mut survey = well();
         survey.quorum = Err(NoAnswer::NotOffered("it has none".into()));
         let report = Report::new(&survey);
-        assert!(report.healthy && report.screen(false).ends_with("(1 check without an answer: --verbose tells)"));
+        assert!(report.healthy && report.screen(false).ends_with("(1 check without an answer: --verbose lists them)"));
         assert!(
             report.screen(true).contains("quorum               unanswered  it has none"),
             "{}",

@@ -53,10 +53,10 @@ struct Choices {
     /// Copy only the topics whose whole names match these regular expressions.
     #[arg(long, alias = "topic", value_name = "PATTERNS", value_delimiter = ',')]
     topics: Option<Vec<String>>,
-    /// Leave the topics out that match these.
+    /// Exclude the topics that match these regular expressions.
     #[arg(long, alias = "exclude", value_name = "PATTERNS", value_delimiter = ',')]
     exclude_topics: Option<Vec<String>>,
-    /// Leave the offsets of the groups out that match these.
+    /// Exclude the offsets of the groups that match these regular expressions.
     #[arg(long, value_name = "PATTERNS", value_delimiter = ',')]
     exclude_groups: Option<Vec<String>>,
     /// Do not copy these kinds of things.
@@ -65,7 +65,8 @@ struct Choices {
     /// The bytes per second that all brokers together fetch, such as 50MiB, or none.
     #[arg(long, value_name = "BYTES", value_parser = throttle)]
     throttle: Option<u64>,
-    /// Turn round: let the topics here follow their promoted copies at the source. They refuse writes from then on.
+    /// Reverse the link: let the topics here follow their promoted copies at the source. They reject writes from then
+    /// on.
     #[arg(long)]
     reverse: bool,
 }
@@ -142,7 +143,7 @@ fn encoded(access: &Access) -> Result<Secret, CommandError> {
     let json = serde_json::to_vec(access).ok().filter(|json| json.len() <= MAX_BYTES);
     json.map(Secret::new).ok_or_else(|| {
         CommandError::Usage(
-            "the source's TLS stores have over 150 kB: name a trust store with only its authority, or none".to_owned(),
+            "the source's TLS stores have over 150 kB: name a trust store with only its CA, or none".to_owned(),
         )
     })
 }

@@ -47,7 +47,7 @@ enum Action {
     /// List the links with their state and lag.
     #[command(aliases = ["ls", "get"], after_help = examples!["weir link list"])]
     List,
-    /// Show what is copied, what lags, and what cannot come along.
+    /// Show what is copied, what lags, and what cannot be copied.
     #[command(after_help = examples!["weir link describe old", "weir link describe old --partitions"])]
     Describe {
         #[command(flatten)]
@@ -56,17 +56,17 @@ enum Action {
         #[arg(long)]
         partitions: bool,
     },
-    /// Wait until nothing lags, then let the topics take writes here.
+    /// Wait until nothing lags, then let the topics accept writes here.
     Promote(promote::Arguments),
     /// Change the topics, the rate, the address or the login of a link.
     Alter(define::Alter),
-    /// Stop copying, and keep the place.
+    /// Pause copying, and keep the position.
     #[command(after_help = examples!["weir link pause old"])]
     Pause(Named),
-    /// Let a paused link go on.
+    /// Resume a paused link.
     #[command(after_help = examples!["weir link resume old"])]
     Resume(Named),
-    /// Let stopped partitions go on: drop the records that the source lacks, and skip those that it has deleted.
+    /// Resume stopped partitions: drop the records that the source lacks, and skip those that it has deleted.
     #[command(after_help = examples!["weir link resync old orders --dry-run", "weir link resync old orders"])]
     Resync(resync::Arguments),
     /// Delete a link. Its promoted topics stay.

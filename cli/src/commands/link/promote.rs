@@ -34,7 +34,7 @@ pub(super) struct Arguments {
     /// Promote the copy as it is, because the source is lost, and say what is missing.
     #[arg(long)]
     force: bool,
-    /// The time for which the source must have taken no record.
+    /// The time for which the source must have received no record.
     #[arg(long, default_value = "3s", value_name = "DURATION", value_parser = quantity::duration)]
     quiet_for: Duration,
     /// Give up after this time; by default the wait has no end.
@@ -60,7 +60,8 @@ impl Failure for TimedOut {
 pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -> Result<(), CommandError> {
     let Arguments { link: Named { name }, topics, force, quiet_for, timeout, confirmation } = arguments;
     if force {
-        confirmation.ask(&format!("promote the copies of link {name} as they are, and give up what they lack?"))?;
+        confirmation
+            .ask(&format!("promote the copies of link {name} as they are, and lose the records that they lack?"))?;
     }
     let mut step = Promote { name: name.clone(), topics, force, quiet_ms: quiet_for.as_millis() as u64, waited_ms: 0 };
     let (began, mut first_answer) = (Instant::now(), None::<Instant>);

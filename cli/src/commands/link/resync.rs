@@ -70,10 +70,10 @@ pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -
     let partitions = change(client, &request).await.map_err(failed(doing))?;
     match format {
         Format::Json => output::print_json(&json!({ "partitions": partitions, "dropped": named })),
-        Format::Table if partitions.is_empty() => {
-            output::print(&format!("no partition is stopped in a way that this ends: see `weir link describe {name}`"))
-        }
-        Format::Table => output::print(&format!("these partitions go on: {}", partitions.join(", "))),
+        Format::Table if partitions.is_empty() => output::print(&format!(
+            "no partition is stopped in a way that a resync fixes: see `weir link describe {name}`"
+        )),
+        Format::Table => output::print(&format!("these partitions continue: {}", partitions.join(", "))),
     }
 }
 

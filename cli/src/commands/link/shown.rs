@@ -10,7 +10,7 @@ use crate::output::{numbers, or_dash, table, words};
 use crate::terminal::heading;
 
 const PROBLEMS: &str = "Problems";
-const LEFT_BEHIND: &str = "Does not come along";
+const LEFT_BEHIND: &str = "Not copied";
 
 pub(super) fn list(links: &[LinkDescription]) -> String {
     let row = |link: &LinkDescription| {
@@ -66,7 +66,7 @@ pub(super) fn created(link: &LinkDescription) -> String {
     let name = &link.name;
     let left = match link.left_behind.len() {
         0 => String::new(),
-        count => format!(", and {} that cannot come along", counted(count, "thing")),
+        count => format!(", and {} that cannot be copied", counted(count, "thing")),
     };
     let first = format!(
         "created link {name}: it copies {}\n`weir link describe {name}` shows the progress{left}",

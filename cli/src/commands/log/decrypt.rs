@@ -23,7 +23,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> Result<(), CommandError> {
     let mut out = io::stdout().lock();
     if out.is_terminal() {
-        return Err(CommandError::Usage("the output is no text: redirect it into a file".to_owned()));
+        return Err(CommandError::Usage("the output is binary: redirect it into a file".to_owned()));
     }
     let unreadable = |source| CommandError::File { path: arguments.file.clone(), source };
     let access = arguments.keys.access(&Target::find(&arguments.file)?)?;

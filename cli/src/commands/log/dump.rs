@@ -60,7 +60,7 @@ struct Incomplete(usize);
 
 impl Failure for Incomplete {
     fn hint(&self) -> Option<String> {
-        Some("`weir log verify PATH` names each fault and the way out".to_owned())
+        Some("`weir log verify PATH` names each error and its remedy".to_owned())
     }
 }
 
@@ -87,7 +87,7 @@ impl From<io::Error> for Stop {
 pub(super) fn run(arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let offsets = arguments.from.unwrap_or(i64::MIN)..=arguments.to.unwrap_or(i64::MAX);
     if offsets.is_empty() {
-        return Err(CommandError::Usage(format!("--from {} lies after --to {}", offsets.start(), offsets.end())));
+        return Err(CommandError::Usage(format!("--from {} is after --to {}", offsets.start(), offsets.end())));
     }
     let inputs = arguments.paths.inputs()?;
     let lines = Lines::new(BufWriter::with_capacity(BUFFER_BYTES, io::stdout().lock()), format);
@@ -291,7 +291,7 @@ impl<W: Write> Dump<W> {
             print(self, entry)?;
         }
         if entries.is_cut_off() {
-            self.unreadable(entries.position(), size - entries.position(), "the last entry is cut off")?;
+            self.unreadable(entries.position(), size - entries.position(), "the last entry is truncated")?;
         }
         Ok(())
     }

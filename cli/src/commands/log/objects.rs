@@ -121,8 +121,10 @@ impl Place {
             names.retain(|name| folder_of(name).is_some_and(|folder| FOLDERS.contains(&folder)));
         }
         if names.is_empty() {
-            let message =
-                format!("{} is no bucket with objects of Weir's: name it as bucket.url does, or one object", self.root);
+            let message = format!(
+                "{} is not a bucket with objects of Weir's: name it as bucket.url does, or one object",
+                self.root
+            );
             return Err(CommandError::Usage(message));
         }
         Ok(Objects { runtime, bucket, place: self, names })

@@ -99,7 +99,7 @@ impl Printer {
         self.add_findings(&report.findings, report.is_metadata_log)?;
         let unlisted = report.faults.saturating_sub(MAX_FINDINGS);
         if unlisted > 0 && self.format == Format::Table {
-            output::print(&format!("damage: {}: {unlisted} more faults are not listed", shown(&report.path)))?;
+            output::print(&format!("damage: {}: {unlisted} more errors are not listed", shown(&report.path)))?;
         }
         self.outcome.faults += report.faults;
         self.outcome.partitions.push(Partition {
@@ -166,8 +166,8 @@ impl Printer {
         damaged.extend(bucket.iter().filter(|it| it.damaged > 0).map(|it| counted(it.damaged, "object")));
         let verdict = match (faults, damaged.len()) {
             (0, _) => "no damage".to_owned(),
-            (_, 0) => counted(*faults, "fault"),
-            _ => format!("{} in {}", counted(*faults, "fault"), some(&damaged)),
+            (_, 0) => counted(*faults, "error"),
+            _ => format!("{} in {}", counted(*faults, "error"), some(&damaged)),
         };
         let (segments, records) =
             (counted(total(|it| it.segments), "segment"), counted(total(|it| it.records), "record"));

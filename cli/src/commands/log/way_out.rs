@@ -9,8 +9,8 @@ use weir_storage::inspect::Problem;
 pub(super) const AS_OWNER: &str = "run this command as the user that the broker runs as";
 
 /// The way out of a damaged object.
-pub(super) const REPLACE_OBJECT: &str = "bring the object back from a version or a copy of the bucket; `weir health` \
-    tells whether a topic needs it. A downloaded copy must keep its name and folders: CLUSTER_ID/data/NAME";
+pub(super) const REPLACE_OBJECT: &str = "restore the object from an earlier version or a copy of the bucket; `weir \
+    health` shows whether a topic needs it. A downloaded copy must keep its name and folders: CLUSTER_ID/data/NAME";
 
 /// The way out of an object that a later release has written.
 pub(super) const UPGRADE: &str = "check it with the release that the cluster runs";
@@ -20,7 +20,8 @@ const REPLACE_METADATA: &str = "if there are other controllers, stop this node a
 
 const REPLACE_REPLICA: &str = "if another replica is intact, Weir's next scrub fetches the batch again; or move the \
     partition off this broker and back (`weir partition move`). If none is, keep a copy of the folder, and restore a \
-    backup or cut the damage out (docs/guides/recover.md). After a power cut, start the broker first: it drops damage beyond what was flushed";
+    backup or remove the damaged batches (docs/guides/recover.md). After a power failure, start the broker first: it \
+    drops damage beyond what was flushed";
 
 /// The next step for a problem in a topic's partition, or in the metadata log.
 pub(super) fn way_out(problem: &Problem, is_metadata_log: bool) -> &'static str {
@@ -45,9 +46,9 @@ pub(super) fn way_out(problem: &Problem, is_metadata_log: bool) -> &'static str 
         Problem::InvalidCheckpoint(_) => {
             "start the broker: Weir checks the logs without this file, and writes it again"
         }
-        Problem::TornTail { .. } => "a crash interrupted a write that was not flushed; the next start cuts it off",
+        Problem::TornTail { .. } => "a crash interrupted a write that was not flushed; the next start truncates it",
         Problem::Unflushed(_) => "a crash left this; the next start repairs it",
-        Problem::Preallocated { .. } => "nothing is to be done",
+        Problem::Preallocated { .. } => "no action is needed",
         Problem::MissingIndex => "the next start rebuilds it",
         Problem::MissingSegment => "a start removes it; if a .log was deleted by hand, its records are lost here",
         Problem::Gaps { .. } => {

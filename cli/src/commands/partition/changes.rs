@@ -19,7 +19,7 @@ impl FromStr for Named {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is no partition: write TOPIC-PARTITION, such as orders-0");
+        let wrong = || format!("{text:?} is not a partition: write TOPIC-PARTITION, such as orders-0");
         let (topic, partition) = text.rsplit_once('-').ok_or_else(wrong)?;
         let partition: u16 = partition.parse().map_err(|_| wrong())?;
         if topic.is_empty() {
@@ -36,7 +36,8 @@ impl FromStr for NewReplicas {
         let shape = "write TOPIC-PARTITION=BROKER,BROKER, such as orders-0=1,2,3";
         let (partition, brokers) = text.split_once('=').ok_or(shape)?;
         let Named(partition) = partition.parse()?;
-        let id = |text: &str| text.trim().parse().map(BrokerId).map_err(|_| format!("{text:?} is no broker: {shape}"));
+        let id =
+            |text: &str| text.trim().parse().map(BrokerId).map_err(|_| format!("{text:?} is not a broker: {shape}"));
         let replicas = brokers.split(',').map(id).collect::<Result<Vec<_>, _>>()?;
         Ok(Self { partition, replicas })
     }

@@ -20,7 +20,7 @@ pub(super) async fn move_to(
     format: Format,
 ) -> Result<(), CommandError> {
     let id = broker.get();
-    let failed = |error| CommandError::client(format!("ask broker {id}"), error);
+    let failed = |error| CommandError::client(format!("query broker {id}"), error);
     let dirs = match admin.describe_log_dirs(broker).await {
         Ok(dirs) => dirs,
         // The list only corrects the spelling of the path, so the move goes on if the broker refuses to give it.
@@ -33,7 +33,7 @@ pub(super) async fn move_to(
     let is_table = matches!(format, Format::Table);
     let (back, moving): (Vec<_>, Vec<_>) =
         outcome.into_iter().partition(|(partition, _)| is_table && origin(&dirs, partition) == Some(to));
-    let stays = format!("stays in {to} on broker {id}: its move is taken back");
+    let stays = format!("stays in {to} on broker {id}: its move is cancelled");
     let moves = format!("is moving to {to} on broker {id}");
     let told = [(back, stays), (moving, moves)].into_iter().filter(|(outcome, _)| !outcome.is_empty());
     CommandError::all(told.filter_map(|(outcome, done)| each(outcome, format, "move", &done).err()).collect())

@@ -66,7 +66,8 @@ enum Action {
         #[arg(required = true, value_name = "PARTITION")]
         partitions: Vec<Named>,
     },
-    /// Remove the throttle of moves, such as an interrupted command leaves; moves under way go on as fast as they can.
+    /// Remove the throttle of moves, for example after an interrupted command; moves under way continue as fast as they
+    /// can.
     #[command(after_help = examples!["weir partition unthrottle"])]
     Unthrottle,
     /// Make the preferred replica of each partition its leader, where it is in sync.
@@ -104,7 +105,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
             let partitions = partitions.into_iter().map(|Named(partition)| partition).collect();
             let outcome = weir_admin::moves::cancel(&admin, partitions, output::remark).await?;
             let ended: Vec<_> = outcome.iter().filter(|(_, done)| done.is_ok()).map(|(it, _)| it.clone()).collect();
-            let each = each(outcome, format, "end the move of", "stays where it was");
+            let each = each(outcome, format, "cancel the move of", "stays where it was");
             CommandError::both(each, throttled::clear_if_nothing_moves(&admin, &ended).await)
         }
         Action::Unthrottle => throttled::clear(&admin, format).await,

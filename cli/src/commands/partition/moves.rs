@@ -37,7 +37,7 @@ pub(super) async fn show(admin: &Admin, format: Format) -> Result<(), CommandErr
         Format::Table => output::print(&tables(&rows))?,
     }
     if moves.is_empty() && !throttle::find_set(admin).await?.is_empty() {
-        output::remark("replication is throttled, and nothing moves: `weir partition unthrottle` takes that away");
+        output::remark("replication is throttled, and nothing moves: `weir partition unthrottle` removes the throttle");
     }
     Ok(())
 }

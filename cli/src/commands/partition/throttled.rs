@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// A move that ended with other replicas than those that were asked for.
 #[derive(Debug, thiserror::Error)]
-#[error("{partition} was not moved: another client called the move off")]
+#[error("{partition} was not moved: another client cancelled the move")]
 struct CalledOff {
     partition: TopicPartition,
 }
@@ -100,7 +100,7 @@ pub(super) async fn clear_if_nothing_moves(admin: &Admin, ended: &[TopicPartitio
     let left = throttle::find_unused(admin, ended).await?;
     if !left.is_empty() {
         CommandError::all_of(throttle::remove(admin, &left).await)?;
-        output::remark("nothing moves any more, and the throttle was taken away");
+        output::remark("nothing moves any more, and the throttle was removed");
     }
     Ok(())
 }

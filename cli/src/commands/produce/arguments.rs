@@ -75,7 +75,7 @@ pub(crate) struct Arguments {
     timestamp: Option<i64>,
     #[command(flatten)]
     delivery: DeliveryOptions,
-    /// Do not number the records: a retry may then write one twice.
+    /// Turn idempotence off: a retry may then write a record twice.
     #[arg(long)]
     no_idempotence: bool,
     /// Let the broker create the topic if it is not there (its auto.create.topics.enable decides).

@@ -54,13 +54,13 @@ pub(super) struct Arguments {
     /// How long a consumer may hold a record without renewing its lock; by default 30s. Brokers allow 15s to 1h by default.
     #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
     lock: Option<Duration>,
-    /// How often a record is delivered before it is given up; by default 5.
+    /// The maximum number of deliveries of a record; by default 5.
     #[arg(long, value_name = "N")]
     deliveries: Option<u32>,
-    /// How long a record rests after its first delivery; twice as long after each further one.
+    /// The backoff after a record's first delivery; it doubles with each further delivery.
     #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
     backoff: Option<Duration>,
-    /// The longest rest; by default 15m.
+    /// The maximum backoff; by default 15m.
     #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
     max_backoff: Option<Duration>,
     /// A record with this header is not delivered before the time in it.
@@ -69,10 +69,10 @@ pub(super) struct Arguments {
     /// Deliver a record only after the earlier records with its key are finished.
     #[arg(long)]
     order_by_key: bool,
-    /// The topic for records that are given up; by default dlq.NAME.
+    /// The dead-letter topic, for records that are rejected or reach the delivery limit; by default dlq.NAME.
     #[arg(long, value_name = "TOPIC", value_parser = NonEmptyStringValueParser::new())]
     dead_letter_topic: Option<String>,
-    /// Drop the records that are given up.
+    /// Drop the records that are rejected or reach the delivery limit.
     #[arg(long, conflicts_with = "dead_letter_topic")]
     no_dead_letters: bool,
 }
@@ -217,7 +217,7 @@ fn backoff_cut(before: &[Setting], changes: &[(String, ConfigChange)]) -> Option
     let most = ms(MAX_BACKOFF_KEY)?;
     (ms(BACKOFF_KEY)? > most).then(|| {
         let most = quantity::rough_duration(Duration::from_millis(most));
-        format!("a record rests for {most} at most, which is less than its back-off; --max-backoff raises that")
+        format!("the maximum backoff is {most}, which is less than the first backoff; --max-backoff raises that")
     })
 }
 
@@ -253,7 +253,7 @@ async fn create_topic(admin: &Admin, topic: &NewTopic, validate_only: bool) -> R
             let set = |(key, value): &(String, String)| (key.clone(), ConfigChange::Set(value.clone()));
             let changes: Vec<_> = topic.configs.iter().map(set).collect();
             let altered = admin.alter_configs(&ConfigResource::Topic(name.clone()), &changes, validate_only).await;
-            altered.map_err(|error| CommandError::client(format!("let topic {name} take dead letters"), error))?;
+            altered.map_err(|error| CommandError::client(format!("let topic {name} accept dead letters"), error))?;
         }
     }
     Ok(())
@@ -281,7 +281,7 @@ impl Created<'_> {
         let verb = if self.created { "created" } else { "exists already, and has the given settings:" };
         let letters = match self.dead_letter_topic {
             Some(topic) => format!("dead letters go to topic {topic}"),
-            None => "records that are given up are dropped".to_owned(),
+            None => "records that are rejected or reach the delivery limit are dropped".to_owned(),
         };
         format!("{verb} queue {} with {}; {letters}", self.name, counted(self.partitions, "partition"))
     }

@@ -96,16 +96,18 @@ impl Described<'_> {
         let mut lines = vec![format!("queue {}", self.name), numbers.chain(oldest).collect::<Vec<_>>().join(", ")];
         lines.extend(match (self.dead_letter_topic, self.dead) {
             (Some(topic), Some(1..)) => Some(format!(
-                "dead letters lie in topic {topic}; `weir queue redrive {}` sends them back",
+                "dead letters are in topic {topic}; `weir queue redrive {}` retries them",
                 quoted(self.name)
             )),
             (Some(topic), None) if was_answered => Some(format!("its dead-letter topic {topic} does not exist")),
-            (None, _) if was_answered => Some("records that are given up are dropped".to_owned()),
+            (None, _) if was_answered => {
+                Some("records that are rejected or reach the delivery limit are dropped".to_owned())
+            }
             _ => None,
         });
         if let Some(dying) = dying.and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0) {
             let dying = counted(dying, "dead letter");
-            lines.push(format!("{dying} still to be written; if that lasts, `weir health` tells why"));
+            lines.push(format!("{dying} still to be written; if that lasts, `weir health` shows why"));
         }
         lines.retain(|line| !line.is_empty());
         lines.join("\n")
@@ -113,7 +115,7 @@ impl Described<'_> {
 
     fn partitions_table(&self) -> String {
         if self.partitions.is_empty() {
-            return "it has begun in no topic".to_owned();
+            return "it has no start offset in any topic".to_owned();
         }
         let [partition, start, waiting, held, delayed, oldest] =
             ["PARTITION", "START", "WAITING", "HELD", "DELAYED", "OLDEST"].map(numbers);

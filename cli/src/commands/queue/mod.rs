@@ -17,7 +17,7 @@ use crate::connection::ClusterOptions;
 use crate::error::CommandError;
 use crate::input::help::examples;
 
-/// Create queues, show what waits in them, and send dead letters back.
+/// Create queues, show their backlog, and redrive dead letters.
 ///
 /// A queue is removed with `weir group delete`, and its records with `weir topic delete`.
 #[derive(Debug, Args)]
@@ -42,7 +42,7 @@ enum Action {
     List(list::Arguments),
     /// Show a queue's waiting, held and dead records, its consumers and its settings.
     Describe(describe::Arguments),
-    /// Send a queue's dead letters back to the topics that they came from.
+    /// Redrive a queue's dead letters to the topics that they came from.
     Redrive(redrive::Arguments),
 }
 

@@ -15,8 +15,8 @@ use crate::input::help::examples;
 use crate::input::patience::Patience;
 use crate::output::Format;
 
-/// Send a queue's dead letters back to the topics that they came from. Other groups that read those topics get the records
-/// again too.
+/// Redrive a queue's dead letters to the topics that they came from. Other groups that read those topics get the
+/// records again too.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir queue redrive jobs --dry-run", "weir queue redrive jobs"])]
 pub(super) struct Arguments {
@@ -46,7 +46,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let topic = dead_letters::topic_in(&settings).ok_or_else(|| NoTopic(name.clone()))?;
     topic_lookup::find(admin, topic).await.map_err(|error| match error {
         CommandError::Client { .. } => error,
-        missing => missing.with_hint(Some(format!("`weir queue create {}` makes it anew", quoted(name)))),
+        missing => missing.with_hint(Some(format!("`weir queue create {}` creates it again", quoted(name)))),
     })?;
     arguments.options.run(admin, topic, Owner::Queue(name), format).await
 }

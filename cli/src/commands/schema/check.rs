@@ -91,7 +91,7 @@ async fn ask(
         // Some registries have this route only with a version.
         Err(error) if against.is_none() && !error.is_absence() && matches!(error.status(), Some(404 | 405)) => {
             let verdict = registry.post(route.and(Some(Version::Latest)), schema).await?;
-            remark("this registry checks against one version at a time: it was asked about the latest");
+            remark("this registry checks against one version at a time: the latest was used");
             Ok(verdict)
         }
         outcome => outcome,

@@ -19,7 +19,7 @@ pub(super) struct Arguments {
     // Not `latest`: a request that is repeated would delete two versions.
     #[arg(value_name = "VERSION", value_parser = clap::value_parser!(i32).range(1..))]
     number: Option<i32>,
-    /// Forget the ids too, so that their records cannot be decoded any more.
+    /// Delete the ids too, so that their records cannot be decoded any more.
     #[arg(long)]
     permanent: bool,
     /// Succeed if it does not exist.

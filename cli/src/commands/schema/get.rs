@@ -17,7 +17,7 @@ use crate::registry::{Registry, Stored, Version, subject_candidates};
     "weir schema get --id 1",
 ])]
 pub(super) struct Arguments {
-    /// The subject; with --id it only tells the id's context.
+    /// The subject; with --id it only selects the id's context.
     #[arg(required_unless_present = "id", add = subject_candidates())]
     subject: Option<String>,
     /// The version.

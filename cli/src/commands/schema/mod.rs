@@ -43,7 +43,7 @@ enum Action {
     /// Add a schema to a subject, as its next version.
     #[command(aliases = ["create", "add"])]
     Register(register::Arguments),
-    /// Ask whether a schema is compatible with a subject. Exit status 3 means no.
+    /// Check whether a schema is compatible with a subject. Exit status 3 means no.
     Check(check::Arguments),
     /// Show what differs between two schemas, and whether each reads the other's records.
     Diff(diff::Arguments),

@@ -34,10 +34,10 @@ pub(super) struct Arguments {
     /// The folder that init has made.
     #[arg(long, value_name = "FOLDER", default_value = DEFAULT_DIR)]
     dir: PathBuf,
-    /// Its node.id [default: the highest in the folder, and one].
+    /// Its node.id [default: the highest in the folder plus 1].
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
     node_id: Option<i32>,
-    /// The first port of its listeners; those of other nodes on its host are left out [default: the others' first].
+    /// The first port of its listeners; those of other nodes on its host are skipped [default: the others' first].
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     first_port: Option<u16>,
 }

@@ -29,7 +29,7 @@ pub(super) fn name(text: &str) -> Result<String, String> {
         {
             Ok(text.to_owned())
         }
-        _ => Err("begin with a letter or a digit, and go on with those or . _ - @".to_owned()),
+        _ => Err("begin with a letter or a digit, and continue with those or . _ - @".to_owned()),
     }
 }
 

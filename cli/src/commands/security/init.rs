@@ -70,13 +70,13 @@ pub(super) struct Arguments {
     /// A running plaintext cluster, by the present files of all its nodes.
     #[arg(long, value_name = "FILE", group = "cluster_kind", num_args = 1..)]
     from: Vec<PathBuf>,
-    /// A running plaintext cluster, by the settings that its brokers tell; --bootstrap names it.
+    /// A running plaintext cluster, by the settings that its brokers report; --bootstrap names it.
     #[arg(long, group = "cluster_kind")]
     from_cluster: bool,
     /// The folder of each host into which its node's folder will be copied [default: the path of --dir].
     #[arg(long, value_name = "FOLDER")]
     install_dir: Option<PathBuf>,
-    /// The first port of each host's new listeners. Ports that the nodes use now are left out.
+    /// The first port of each host's new listeners. Ports that the nodes use now are skipped.
     #[arg(long, value_name = "PORT", default_value_t = FIRST_PORT, value_parser = clap::value_parser!(u16).range(1..))]
     first_port: u16,
     /// The name of the first administrator.
@@ -138,7 +138,7 @@ struct Draft {
 pub(super) async fn run(arguments: &Arguments, cluster: &ClusterOptions) -> Result<(), CommandError> {
     if cluster.names_cluster() && !arguments.from_cluster {
         return Err(CommandError::Usage(
-            "only --from-cluster asks the cluster that --bootstrap or --context names".into(),
+            "only --from-cluster queries the cluster that --bootstrap or --context names".into(),
         ));
     }
     let administrator = Administrator::generate(&arguments.admin);
@@ -166,7 +166,7 @@ pub(super) async fn run(arguments: &Arguments, cluster: &ClusterOptions) -> Resu
             "made {} and the context {}:\n\n{}\n\n{}\n\n{next}",
             draft.dir.display(),
             draft.context,
-            output::table([words("NAME"), words("HOLDS")], draft.made),
+            output::table([words("NAME"), words("CONTENTS")], draft.made),
             if arguments.encrypt { KEEP_MASTER_KEY } else { OFFER_MASTER_KEY }
         )),
     }
@@ -331,10 +331,10 @@ impl Draft {
         for (number, step) in (1..).zip(rolling.steps()) {
             if *step == Step::Close {
                 text += &format!(
-                    "   Now give each client a user and its rights (`weir user create`, `weir acl allow`), and move it to\n   \
-                     {}. From here on, commands need --context {context}.\n   \
-                     Go on only if `weir user list --context {context}` works: an administrator that existed keeps its password.\n   \
-                     Delete the users, access keys and ACLs that you did not make.\n",
+                    "   Now give each client a user and its rights (`weir user create`, `weir acl allow`), and move it \
+                     to\n   {}. From here on, commands need --context {context}.\n   Continue only if `weir user list \
+                     --context {context}` works: an administrator that existed keeps its password.\n   Delete the \
+                     users, access keys and ACLs that you did not make.\n",
                     joined(&self.bootstrap)
                 );
             }

@@ -30,7 +30,7 @@ use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 
-/// Make the files of a secured cluster, and say what is open in a running one.
+/// Make the files of a secured cluster, and check the security of a running cluster.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir security init", "weir security check"])]
 pub(crate) struct Arguments {
@@ -48,7 +48,7 @@ enum Action {
     AddNode(add_node::Arguments),
     /// Replace the keys and certificates of the nodes that init has secured.
     Renew(renew::Arguments),
-    /// Say what is open, to whom, and how to close it: exit status 0 if nothing is, 1 otherwise.
+    /// Show what is unprotected, who can access it, and how to secure it: exit status 0 if nothing is, 1 otherwise.
     Check(check::Arguments),
 }
 

@@ -50,7 +50,7 @@ impl NodeFile {
 
     /// The text of the file below a comment, once it is sure that a node can read it.
     pub(super) fn text(&self, comment: &str) -> Result<String, SetupError> {
-        self.config().map_err(|reason| SetupError::new(format!("a node would refuse its new file: {reason}")))?;
+        self.config().map_err(|reason| SetupError::new(format!("a node would reject its new file: {reason}")))?;
         let lines = self.0.iter().map(|(key, value)| format!("{}={}\n", escaped(key, " =:#!"), escaped(value, "")));
         Ok(format!("# {comment}\n{}", lines.collect::<String>()))
     }

@@ -84,15 +84,14 @@ fn is_of_tls_or_sasl(key: &str) -> bool {
 }
 
 pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<PresentNode>, SetupError> {
-    let node =
-        |path: &PathBuf| {
-            let wrong = |reason| SetupError::new(format!("{}: {reason}", path.display()));
-            match NodeFile::read(path)? {
-                file if file.is_empty() => Err(wrong("it has no settings".to_owned())
-                    .hinting("--from-cluster asks a node that runs without a file")),
-                file => PresentNode::new(file, None).map_err(wrong),
-            }
-        };
+    let node = |path: &PathBuf| {
+        let wrong = |reason| SetupError::new(format!("{}: {reason}", path.display()));
+        match NodeFile::read(path)? {
+            file if file.is_empty() => Err(wrong("it has no settings".to_owned())
+                .hinting("--from-cluster queries a node that runs without a file")),
+            file => PresentNode::new(file, None).map_err(wrong),
+        }
+    };
     paths.iter().map(node).collect()
 }
 
@@ -117,7 +116,7 @@ pub(super) async fn ask(admin: &Admin) -> Result<Vec<PresentNode>, CommandError>
             match started_with.map(|it| &it.value) {
                 Some(Some(value)) => file.set(&setting.name, value),
                 Some(None) if !is_of_tls_or_sasl(&setting.name) => {
-                    let reason = format!("broker {id} does not tell the value of {}", setting.name);
+                    let reason = format!("broker {id} does not report the value of {}", setting.name);
                     return Err(SetupError::new(reason).hinting(WITH_FILES).into());
                 }
                 _ => {}
@@ -133,7 +132,7 @@ pub(super) async fn ask(admin: &Admin) -> Result<Vec<PresentNode>, CommandError>
         let observers = quorum.observers.iter().filter(|member| !is_added(&nodes, member.replica_id.0));
         let mut members = quorum.current_voters.iter().chain(observers).map(|member| member.replica_id.0);
         if let Some(id) = members.find(|id| nodes.iter().all(|node| node.id() != *id)) {
-            let reason = format!("node {id} does not tell its settings: it is away, or only a controller");
+            let reason = format!("node {id} does not report its settings: it is unreachable, or only a controller");
             return Err(SetupError::new(reason).hinting(WITH_FILES).into());
         }
     }

@@ -64,8 +64,8 @@ pub(super) fn run(arguments: &Arguments, format: Format) -> Result<(), CommandEr
         replace(path, content).map_err(|error| SetupError::new(format!("cannot write {}: {error}", path.display())))?;
     }
     let next = format!(
-        "Next: Copy {KEY_STORE} and {TRUST_STORE} of each node-N to its host, unless the node runs from this folder. No \
-         restart is needed.\nClients go on with their {TRUST_STORE} until it expires."
+        "Next: Copy {KEY_STORE} and {TRUST_STORE} of each node-N to its host, unless the node runs from this folder. \
+         No restart is needed.\nClients continue with their {TRUST_STORE} until it expires."
     );
     let paths: Vec<_> = files.iter().map(|(path, _)| path).collect();
     match format {

@@ -35,10 +35,10 @@ pub(super) struct Arguments {
     /// Add an element to a config that is a list; may be given many times.
     #[arg(long, value_name = "NAME=VALUE")]
     append: Vec<NameValue>,
-    /// Take an element out of a config that is a list; may be given many times.
+    /// Remove an element from a config that is a list; may be given many times.
     #[arg(long, value_name = "NAME=VALUE")]
     subtract: Vec<NameValue>,
-    /// Only ask whether it could be done.
+    /// Only validate the change.
     #[arg(long)]
     validate_only: bool,
 }

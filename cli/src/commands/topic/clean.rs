@@ -20,7 +20,7 @@ use crate::terminal::progress::LateBar;
 /// Interval between requests for the state of the passes that are still under way.
 const POLL: Duration = Duration::from_millis(300);
 
-/// Compact topics now, whatever their settings say about the time.
+/// Compact topics now, without waiting until compaction is due.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir topic clean orders", "weir topic clean orders --wait"])]
 pub(super) struct Arguments {
@@ -48,12 +48,12 @@ enum CleanError {
     #[error("topic {name} is not a compacted one: its {CLEANUP_POLICY} does not include compact")]
     Policy { name: String },
     #[error(
-        "broker {broker} cannot be asked to compact topic {name}: it runs Apache Kafka or an earlier release of Weir"
+        "broker {broker} cannot compact topic {name} on request: it runs Apache Kafka or an earlier release of Weir"
     )]
     NotOffered { name: String, broker: BrokerId },
     #[error("broker {broker} does not compact topic {name}, partition {}: {reason}", joined(.partitions))]
     Refused { name: String, broker: BrokerId, partitions: Vec<i32>, reason: String },
-    #[error("broker {broker} no longer tells how far topic {name} is compacted")]
+    #[error("broker {broker} no longer reports how far topic {name} is compacted")]
     Silent { name: String, broker: BrokerId },
 }
 
@@ -61,7 +61,7 @@ impl Failure for CleanError {
     fn hint(&self) -> Option<String> {
         match self {
             Self::Policy { name } => Some(format!(
-                "`weir config set topic {name} {CLEANUP_POLICY}=compact` has only the last record of each key kept"
+                "`weir config set topic {name} {CLEANUP_POLICY}=compact` keeps only the last record of each key"
             )),
             Self::NotOffered { .. } => {
                 Some("Apache Kafka compacts by itself, and sooner with a lower min.cleanable.dirty.ratio".to_owned())
@@ -97,8 +97,7 @@ async fn clean(
 ) -> Result<Option<Cleaned>, CommandError> {
     let topic = find(admin, name).await?;
     let configs = admin.values_on_topics(&[name], &[CLEANUP_POLICY]).await;
-    let configs =
-        configs.map_err(|error| CommandError::client(format!("ask for the policy of topic {name}"), error))?;
+    let configs = configs.map_err(|error| CommandError::client(format!("get the policy of topic {name}"), error))?;
     if !configs.get(name).is_some_and(|configs| compaction::is_compacted(configs)) {
         return Err(CleanError::Policy { name: name.to_owned() }.into());
     }
@@ -111,7 +110,7 @@ async fn clean(
                 accepted.extend(partitions.into_iter().map(|partition| (partition, broker)));
             }
             Err(error) => {
-                failures.push(CommandError::client(format!("ask broker {broker} to compact topic {name}"), error));
+                failures.push(CommandError::client(format!("make broker {broker} compact topic {name}"), error));
             }
         }
     }
@@ -270,7 +269,7 @@ mod tests {
             failures,
             [
                 "broker 2 does not compact topic orders, partition 0: the disk is full",
-                "broker 3 no longer tells how far topic orders is compacted",
+                "broker 3 no longer reports how far topic orders is compacted",
             ]
         );
         assert_eq!(cleaned.sentence(), "topic orders went from 4.0 KiB to 1.0 KiB on brokers 1,2,3");

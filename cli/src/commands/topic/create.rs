@@ -38,7 +38,7 @@ pub(super) struct Arguments {
     /// Succeed if the topic exists already, and leave it as it is.
     #[arg(long)]
     if_not_exists: bool,
-    /// Only ask whether it could be created.
+    /// Only validate the request.
     #[arg(long)]
     validate_only: bool,
 }

@@ -161,7 +161,7 @@ async fn list(admin: &Admin, name: &str, topic: &TopicMetadata, spec: OffsetSpec
     let led = topic.partitions.iter().filter(|(_, partition)| partition.leader.is_some());
     let wanted: Vec<_> = led.map(|(&index, _)| (TopicPartition::new(name, index), spec)).collect();
     let listed = admin.client().list_offsets(&wanted, Isolation::ReadUncommitted).await;
-    let listed = listed.map_err(|error| CommandError::client(format!("ask for the offsets of topic {name}"), error))?;
+    let listed = listed.map_err(|error| CommandError::client(format!("get the offsets of topic {name}"), error))?;
     Ok(listed.into_iter().map(|(partition, it)| (partition.partition, it)).collect())
 }
 

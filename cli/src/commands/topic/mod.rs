@@ -48,18 +48,18 @@ enum Action {
     Alter(alter::Arguments),
     /// Show the first or last offset of each partition, or that of a time.
     Offsets(offsets::Arguments),
-    /// Compact topics now, whatever their settings say about the time.
+    /// Compact topics now, without waiting until compaction is due.
     Clean(clean::Arguments),
     /// Delete the records before a point in the log, whatever the topic's retention.
     Trim(trim::Arguments),
-    /// Give up the offsets whose objects in the bucket are lost, so that consumers pass them.
+    /// Skip the offsets whose objects in the bucket are lost, so that consumers get past them.
     SkipLost(skip_lost::Arguments),
-    /// Send the dead letters of a delivery, Spring or Kafka Connect back to the topic that they came from.
+    /// Redrive the dead letters of a delivery, Spring or Kafka Connect to the topic that they came from.
     Redrive(redrive::Arguments),
     /// Delete topics and everything in them.
     #[command(alias = "rm")]
     Delete(delete::Arguments),
-    /// Bring back a deleted or trimmed topic from a backup, with its offsets.
+    /// Restore a deleted or trimmed topic from a backup, with its offsets.
     #[command(alias = "undelete")]
     Restore(restore::Arguments),
 }

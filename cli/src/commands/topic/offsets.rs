@@ -69,7 +69,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let (led, leaderless): (Vec<_>, Vec<_>) = partitions.into_iter().partition(is_led);
     let wanted: Vec<_> = led.iter().map(|partition| (partition.clone(), arguments.at)).collect();
     let listed = client.list_offsets(&wanted, Isolation::ReadUncommitted).await;
-    let listed = listed.map_err(|error| CommandError::client("ask for the offsets", error))?;
+    let listed = listed.map_err(|error| CommandError::client("get the offsets", error))?;
     let found = led.iter().filter_map(|partition| {
         let listed = listed.get(partition)?;
         let (topic, partition) = (partition.topic.to_string(), partition.partition.get());
@@ -81,7 +81,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         Format::Table => output::print(&table(&found))?,
     }
     let failures = leaderless.into_iter().map(|partition| {
-        CommandError::client(format!("ask for the offset of {partition}"), ClientError::NoLeader { partition })
+        CommandError::client(format!("get the offset of {partition}"), ClientError::NoLeader { partition })
     });
     CommandError::all(failures.collect())
 }

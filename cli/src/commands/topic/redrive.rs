@@ -11,14 +11,14 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::Format;
 
-/// Send the dead letters of a delivery, Spring or Kafka Connect back to the topic that they came from.
+/// Redrive the dead letters of a delivery, Spring or Kafka Connect to the topic that they came from.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir topic redrive invoices-dlt --to invoices"])]
 pub(super) struct Arguments {
     /// The topic with the dead letters.
     #[arg(add = candidates::topics())]
     name: String,
-    /// Send the letters whose headers name this topic. No other topic is written to.
+    /// Redrive the dead letters whose headers name this topic. No other topic is written to.
     #[arg(long, value_name = "TOPIC", add = candidates::topics())]
     to: String,
     #[command(flatten)]

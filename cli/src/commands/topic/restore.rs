@@ -26,7 +26,7 @@ const SERVED_WITHIN: Duration = Duration::from_secs(10);
 /// Interval of the look at the leaders' starts.
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Bring back a deleted or trimmed topic from a backup in the bucket, with its offsets.
+/// Restore a deleted or trimmed topic from a backup in the bucket, with its offsets.
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir topic restore orders",
@@ -35,8 +35,8 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 pub(super) struct Arguments {
     /// The topic's name in the backup.
     name: String,
-    /// Take the newest backup of this time or before: a time such as 2026-01-02T03:04:05Z, or an age such as 2h. By
-    /// default it is the newest backup that has what is gone.
+    /// Use the newest backup of this time or before: a time such as 2026-01-02T03:04:05Z, or an age such as 2h. By
+    /// default it is the newest backup that has the missing records.
     #[arg(long, value_name = "TIME", value_parser = backup_time::parse)]
     at: Option<i64>,
     /// Restore it as a new topic of this name.
@@ -59,7 +59,7 @@ impl Failure for NotRestored {
         match self.source {
             Unanswered::Refused(_) => None,
             Unanswered::Closed => Some("a restore needs brokers of Weir, in this release or a later one".to_owned()),
-            _ => Some("the restore may go on; it is safe to run the command again".to_owned()),
+            _ => Some("the restore may continue; it is safe to run the command again".to_owned()),
         }
     }
 }
@@ -109,7 +109,7 @@ pub(super) async fn run(admin: &Admin, arguments: Arguments, format: Format) -> 
         restore_groups(admin, &mut report).await;
     }
     if !is_served(admin, &report).await {
-        let note = "not every partition serves these offsets yet; `weir topic offsets` and `weir health` tell more";
+        let note = "not every partition serves these offsets yet; `weir topic offsets` and `weir health` show more";
         report.notes.push(note.to_owned());
     }
     match format {
@@ -189,7 +189,7 @@ fn notes(restored: &Restored) -> Vec<String> {
     }
     if restored.has_expired {
         notes
-            .push("that backup expired during the restore; `weir health` tells whether records are missing".to_owned());
+            .push("that backup expired during the restore; `weir health` shows whether records are missing".to_owned());
     }
     notes
 }

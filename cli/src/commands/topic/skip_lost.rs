@@ -15,9 +15,10 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 
-/// Give up the offsets whose objects in the bucket are lost, so that consumers pass them.
+/// Skip the offsets whose objects in the bucket are lost, so that consumers get past them.
 ///
-/// Reads all of the topic in the bucket, repairs what it finds elsewhere, names the remaining offsets, and asks.
+/// Reads all of the topic in the bucket, repairs what it finds elsewhere, names the remaining offsets, and asks for
+/// confirmation.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir topic skip-lost orders"])]
 pub(super) struct Arguments {
@@ -72,12 +73,12 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     named.sort_unstable();
     if !named.is_empty() {
         output::remark(&lost::table(&[("lost", &named)]));
-        output::remark("If a version or a copy of the bucket still has these objects, bring them back instead.");
+        output::remark("If a version or a copy of the bucket still has these objects, restore them instead.");
         output::remark(
             "A transaction with records among these offsets stays incomplete. In a restored topic that is not tiered, one whose \
              marker is among them is aborted, and a key may show an older value.",
         );
-        let question = format!("give up these {} offsets of topic {topic} for good?", lost::count(&named));
+        let question = format!("skip these {} offsets of topic {topic} for good?", lost::count(&named));
         arguments.confirmation.insist(&question)?;
     }
     for (leader, offsets) in lost_at {

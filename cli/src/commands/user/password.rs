@@ -83,7 +83,7 @@ async fn set(
         _ if !may_be_set => {}
         (Format::Json, generated) => output::print_json(&json!({ "name": name, "password": generated }))?,
         (Format::Table, Some(generated)) => {
-            let done = if outcome.is_ok() { done } else { "the new password may hold for some mechanisms" };
+            let done = if outcome.is_ok() { done } else { "the new password may already apply to some mechanisms" };
             output::remark(&format!("{done}\nthe password is shown only now:"));
             output::print(&generated)?;
         }

@@ -113,7 +113,7 @@ impl BrokerWatch {
         let actions = self.liveness.lock().poll(Instant::now());
         if let Some(held_up) = actions.held_up {
             let held_up_ms = held_up.as_millis();
-            tracing::warn!(held_up_ms, "the active controller was held up: every broker gets a full session");
+            tracing::warn!(held_up_ms, "the active controller was stalled: every broker gets a full session");
         }
         for dial in actions.dials {
             tokio::spawn(Arc::clone(self).dial(dial, self.endpoints(image, dial.broker)).boxed());
@@ -134,7 +134,7 @@ impl BrokerWatch {
         for (host, port) in endpoints {
             let dialled = tokio::time::timeout(DIAL_TIMEOUT, self.config.dialer.dial(&host, port)).await;
             outcome = dialled.unwrap_or_else(|_| DialOutcome::Unknown("no answer in time".into()));
-            tracing::debug!(broker = %dial.broker, %host, port, ?outcome, "dialled a broker whose connection closed");
+            tracing::debug!(broker = %dial.broker, %host, port, ?outcome, "probed a broker whose connection closed");
             if outcome != DialOutcome::Refused {
                 break;
             }

@@ -36,7 +36,7 @@ impl FeatureSurvey {
     /// Asks all of them at once and returns their answers; an empty list if this node does not lead.
     pub(crate) async fn run(self) -> Vec<ControllerFeatures> {
         self.ask_all(|controller, error| {
-            tracing::warn!(%controller, %error, "a controller does not say which features it supports");
+            tracing::warn!(%controller, %error, "a controller does not report which features it supports");
         })
         .await
     }

@@ -58,7 +58,7 @@ fn explain(fencing: &Fencing) {
             tracing::warn!(%broker, silent_ms = silent.as_millis(), "fencing a silent broker: its session timed out");
         }
         FencingReason::Silent(None) => {
-            tracing::warn!(%broker, "fencing a broker that was not heard since this node is the active controller");
+            tracing::warn!(%broker, "fencing a broker that has sent no heartbeat since this node became the active controller");
         }
     }
 }

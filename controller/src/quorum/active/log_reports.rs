@@ -75,9 +75,10 @@ impl LogReports {
         }
         tracing::warn!(
             partitions = waiting.len(), %missing,
-            "partitions have no leader: no replica is known to have all that was acknowledged; start the missing brokers, which may have \
-             it, mend the disks of those that run, or run `weir cluster unregister` for those that are gone for good; \
-             `weir partition elect --unclean TOPIC-PARTITION` elects the longest log that is there and gives up the rest"
+            "partitions have no leader: no replica is known to have all that was acknowledged; start the missing \
+             brokers, which may have it, fix the disks of those that run, or run `weir cluster unregister` for those \
+             that are gone for good; `weir partition elect --unclean TOPIC-PARTITION` elects the longest log that is \
+             there and discards the rest"
         );
         self.logged_at = Some(now);
     }

@@ -67,7 +67,7 @@ pub enum MetadataLogError {
     },
     /// The disk lost or changed entries that were acknowledged.
     #[error(
-        "the metadata log is damaged: {segment} cannot be read from byte {position} on (offset {offset}), yet intact entries follow, so this is no write cut short by a crash; cutting there would undo acknowledged changes, so this node does not start; {REPLACE_FOLDER}"
+        "the metadata log is damaged: {segment} cannot be read from byte {position} on (offset {offset}), yet intact entries follow, so this is not a torn write from a crash; truncating there would undo acknowledged changes, so this node does not start; {REPLACE_FOLDER}"
     )]
     Damaged {
         /// The damaged segment.
@@ -335,7 +335,7 @@ impl MetadataLog {
                     continue;
                 }
                 if entry.log_id.index() != next {
-                    return Err(damaged(format!("entry {} stands where entry {next} belongs", entry.log_id.index())));
+                    return Err(damaged(format!("entry {} is where entry {next} belongs", entry.log_id.index())));
                 }
                 bytes += batch.len();
                 entries.push(entry);
@@ -376,7 +376,7 @@ impl MetadataLog {
         // Called even if there is nothing to cut: after an interrupted truncation the log reads its folder again first,
         // and may end elsewhere.
         let end = self.log.truncate_to(keep, now_ms())?;
-        assert!(end <= keep, "the log ends at {end} after it was cut at {keep}");
+        assert!(end <= keep, "the log ends at {end} after it was truncated at {keep}");
         Ok(())
     }
 

@@ -142,14 +142,14 @@ impl DiskSpace {
             wanted = bytes.saturating_add(MARGIN_BYTES);
             tracing::error!(
                 %directory, bytes, free_bytes = self.free_bytes(), %error,
-                "the disk of the metadata log is full: there is no room for {what}; nothing that was acknowledged is lost; free {wanted} \
-                 bytes there, and this node goes on by itself"
+                "the disk of the metadata log is full: there is no room for {what}; nothing that was acknowledged is \
+                 lost; free {wanted} bytes there, and this node continues by itself"
             );
         } else {
             tracing::error!(
                 %directory, %error,
-                "{} for the metadata log: {what} has to wait; nothing that was acknowledged is lost, and this node goes on by itself once \
-                 that is over", name(shortage)
+                "{} for the metadata log: {what} has to wait; nothing that was acknowledged is lost, and this node \
+                 continues by itself once that is over", name(shortage)
             );
         }
         *self.shortage.lock() = shortage;

@@ -160,8 +160,8 @@ impl MembershipChanges {
         for joining in joins {
             let Joining { node, join, .. } = &joining;
             if let Some(live) = self.live_duplicate(&membership, *node) {
-                tracing::warn!(%node, %live, "refused a node: another one has the same node.id and lives");
-                let reason = format!("voter {live} has the same node.id and lives; two nodes cannot share it");
+                tracing::warn!(%node, %live, "rejected a node: another one has the same node.id and is running");
+                let reason = format!("voter {live} has the same node.id and is running; two nodes cannot share it");
                 // The caller may have gone.
                 drop(joining.answer.send(JoinAnswer::Denied(reason)));
                 continue;
@@ -175,8 +175,8 @@ impl MembershipChanges {
             let names = nodes.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
             // A known node that moved keeps its vote; only its endpoints change.
             match self.change(ChangeMembers::SetNodes(nodes), false).await {
-                Ok(()) => tracing::info!(nodes = %names, "took nodes into the metadata quorum"),
-                Err(error) => tracing::warn!(nodes = %names, %error, "could not take nodes into the metadata quorum"),
+                Ok(()) => tracing::info!(nodes = %names, "added nodes to the metadata quorum"),
+                Err(error) => tracing::warn!(nodes = %names, %error, "could not add nodes to the metadata quorum"),
             }
         }
         for Joining { node, join, answer } in welcome {
@@ -237,17 +237,17 @@ impl MembershipChanges {
             Ok(majority) => majority,
             Err(error) => {
                 return JoinAnswer::Denied(format!(
-                    "it has a vote and is no controller any more, and the vote cannot be taken: {error}; start it as a controller until it can"
+                    "it is a voter but no longer a controller, and cannot be removed as a voter: {error}; start it as a controller until it can"
                 ));
             }
         };
         match self.change_voters(ChangeMembers::RemoveVoters(BTreeSet::from([node])), true, majority).await {
             Ok(()) => {
-                tracing::info!(%node, "a node that is no controller any more has no vote any more");
+                tracing::info!(%node, "a node that is no longer a controller was removed as a voter");
                 JoinAnswer::Joined
             }
             Err(error) => {
-                tracing::warn!(%node, %error, "could not take the vote of a node that is no controller any more");
+                tracing::warn!(%node, %error, "could not remove a voter that is no longer a controller");
                 JoinAnswer::Pending
             }
         }
@@ -267,7 +267,7 @@ impl MembershipChanges {
             return Err(VoterChangeError::DuplicateVoter(known));
         }
         if membership.get_node(&voter).is_some_and(|known| known.endpoints.is_empty()) {
-            let reason = format!("node {} is no controller: it has no controller listener", voter.node_id);
+            let reason = format!("node {} is not a controller: it has no controller listener", voter.node_id);
             return Err(VoterChangeError::Refused(reason));
         }
         let unknown = membership.get_node(&voter).is_none();
@@ -282,9 +282,9 @@ impl MembershipChanges {
             tracing::debug!(node = %voter, ?forgotten, "removing the learner that was made for a voter that could not be added");
         }
         match &added {
-            Ok(()) => tracing::info!(%voter, "a controller was given a vote in the metadata quorum by hand"),
+            Ok(()) => tracing::info!(%voter, "an operator added a controller as a voter of the metadata quorum"),
             Err(error) => {
-                tracing::warn!(%voter, %error, "could not give a controller a vote in the metadata quorum")
+                tracing::warn!(%voter, %error, "could not add a controller as a voter of the metadata quorum")
             }
         }
         added
@@ -326,7 +326,7 @@ impl MembershipChanges {
         // joins again.
         let stays = voter != self.own_id();
         self.change_voters(ChangeMembers::RemoveVoters(BTreeSet::from([voter])), stays, majority).await?;
-        tracing::info!(%voter, "a controller's vote in the metadata quorum was taken by hand");
+        tracing::info!(%voter, "an operator removed a voter from the metadata quorum");
         Ok(())
     }
 

@@ -32,7 +32,7 @@ pub enum VoterChangeError {
     LastVoter(RaftNodeId),
     /// The new set of voters could not commit anything.
     #[error(
-        "only {live} of the {voters} voters after the change answer, which is no majority: nothing could be changed any more"
+        "only {live} of the {voters} voters after the change answer, which is not a majority: no metadata could be changed any more"
     )]
     NoMajority {
         /// Number of voters after the change.
@@ -44,7 +44,7 @@ pub enum VoterChangeError {
     #[error("the change was not carried out in time: {0}")]
     TimedOut(String),
     /// The quorum refused the change.
-    #[error("the quorum refused the change: {0}")]
+    #[error("the quorum rejected the change: {0}")]
     Refused(String),
 }
 

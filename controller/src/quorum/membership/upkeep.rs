@@ -57,8 +57,8 @@ impl MembershipChanges {
         // Adding no voter runs the second step alone. It is no longer known whether the removed voters should stay as
         // learners, so they do.
         match self.change(ChangeMembers::AddVoterIds(BTreeSet::new()), true).await {
-            Ok(()) => tracing::info!("finished a change of the voters that was left half made"),
-            Err(error) => tracing::debug!(%error, "a change of the voters is still half made"),
+            Ok(()) => tracing::info!("finished a change of the voters that was left incomplete"),
+            Err(error) => tracing::debug!(%error, "a change of the voters is still incomplete"),
         }
     }
 
@@ -105,11 +105,11 @@ impl MembershipChanges {
         let is_majority_away = (voters - silent.len()) * 2 <= voters;
         for voter in silent.difference(&self.away) {
             let advice = if is_majority_away {
-                "nothing of the cluster can be changed until a majority runs; if their disks are lost, see `weir recover-quorum`"
+                "no metadata can be changed until a majority runs; if their disks are lost, see `weir recover-quorum`"
             } else {
-                "if it does not come back, `weir cluster remove-voter` takes its vote"
+                "if it does not come back, `weir cluster remove-voter` removes it as a voter"
             };
-            tracing::warn!(%voter, voters, away = silent.len(), may_be_lost, "a voter of the metadata quorum is away; {advice}");
+            tracing::warn!(%voter, voters, away = silent.len(), may_be_lost, "a voter of the metadata quorum is unreachable; {advice}");
         }
         let back = self.away.difference(&silent).filter(|voter| others.iter().any(|(id, _)| id == *voter));
         for voter in back {
@@ -137,8 +137,8 @@ impl MembershipChanges {
         }
         let names = silent.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         match self.change(ChangeMembers::RemoveNodes(silent), true).await {
-            Ok(()) => tracing::info!(nodes = %names, "forgot silent members without a vote"),
-            Err(error) => tracing::warn!(nodes = %names, %error, "could not forget silent members without a vote"),
+            Ok(()) => tracing::info!(nodes = %names, "removed unreachable observers"),
+            Err(error) => tracing::warn!(nodes = %names, %error, "could not remove unreachable observers"),
         }
     }
 }

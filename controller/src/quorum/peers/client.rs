@@ -124,12 +124,12 @@ impl PeerIdentity {
             if second.both_live() {
                 tracing::error!(
                     node = %id, %incarnation, heard_ago_ms = heard_ago,
-                    "refused a second process that has the node.id and directory.id of a live one; is its data directory a copy?"
+                    "rejected a second process that has the node.id and directory.id of a live one; is its data directory a copy?"
                 );
             } else {
-                tracing::debug!(node = %id, heard_ago_ms = heard_ago, "a restarted node waits until its former self is silent");
+                tracing::debug!(node = %id, heard_ago_ms = heard_ago, "a restarted node waits until its former process has timed out");
             }
-            PeerRefusal::SecondIncarnation(format!("it was heard {heard_ago} ms ago"))
+            PeerRefusal::SecondIncarnation(format!("it was last seen {heard_ago} ms ago"))
         })
     }
 
@@ -139,7 +139,7 @@ impl PeerIdentity {
         if let (Some(own), Some(theirs)) = (self.cluster_id(), &header.cluster_id)
             && own != *theirs
         {
-            tracing::warn!(peer = %header.sender, cluster = %theirs, "refused a call from another cluster");
+            tracing::warn!(peer = %header.sender, cluster = %theirs, "rejected a call from another cluster");
             return Err(PeerRefusal::ForeignCluster(own.to_string()));
         }
         if header.target.is_some_and(|target| target != self.id) {
@@ -156,7 +156,7 @@ pub(crate) enum CallError {
     Transport(#[from] PeerError),
     #[error(transparent)]
     Refused(#[from] PeerRefusal),
-    #[error("its answer makes no sense: {0}")]
+    #[error("its answer is invalid: {0}")]
     Unreadable(#[from] RpcDecodeError),
     #[error(transparent)]
     Unwritable(#[from] EntryError),

@@ -97,7 +97,7 @@ pub enum PeerError {
     #[error("no answer in time")]
     TimedOut,
     /// The peer closed the connection before it read the call, because of authentication or the protocol.
-    #[error("turned away: {0}")]
+    #[error("rejected: {0}")]
     Rejected(String),
 }
 

@@ -113,7 +113,7 @@ impl LeaderWatch {
                 probe.take_due(Instant::now(), number);
                 let dialled = tokio::time::timeout(DIAL_TIMEOUT, self.transport.dial(leader.clone())).await;
                 let outcome = dialled.unwrap_or_else(|_| DialOutcome::Unknown("no answer in time".into()));
-                tracing::debug!(%leader, ?outcome, "dialled the active controller, whose connection closed");
+                tracing::debug!(%leader, ?outcome, "probed the active controller, whose connection closed");
                 probe.on_dialled(Instant::now(), number, &outcome);
                 if probe == Probe::Dead {
                     return;

@@ -99,14 +99,14 @@ impl RaftLogStorage<RaftTypes> for LogStore {
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> io::Result<()> {
         let disk_space = self.log.disk_space();
-        disk_space.until_not_full("taking back entries").await?;
-        disk_space.until_written("taking back entries", 0, || self.log.truncate_after(last_log_id)).await
+        disk_space.until_not_full("truncating entries").await?;
+        disk_space.until_written("truncating entries", 0, || self.log.truncate_after(last_log_id)).await
     }
 
     async fn purge(&mut self, log_id: LogId) -> io::Result<()> {
         let disk_space = self.log.disk_space();
         if self.log.ends_before(log_id) {
-            disk_space.until_not_full("a new log behind a snapshot").await?;
+            disk_space.until_not_full("a new log after a snapshot").await?;
         }
         disk_space.until_written("deleting what a snapshot covers", 0, || self.log.purge(log_id)).await
     }

@@ -151,7 +151,7 @@ impl Peer {
                 Ok(answer) if answer.vote > vote || answer.next_position >= size => return Ok(answer.vote),
                 // A receiver may ask for an earlier position when it starts over, but not for ever.
                 Ok(answer) if answer.next_position <= position && attempts >= CHUNK_ATTEMPTS => {
-                    let reason = format!("{} asks for the same part of the snapshot again and again", self.address());
+                    let reason = format!("{} requests the same part of the snapshot again and again", self.address());
                     return Err(NetworkError::from_string(reason).into());
                 }
                 Ok(answer) => {

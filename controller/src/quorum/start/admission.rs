@@ -136,12 +136,12 @@ impl Admission {
             return;
         }
         let reason = if removed_voters(&self.publication.image()).contains(&own) {
-            "it was taken by hand"
+            "an operator removed it"
         } else {
             "the file of the active controller does not name it"
         };
         tracing::warn!(
-            "this controller has no vote, though controller.quorum.voters names it: {reason}; `weir cluster add-voter {own}` gives it one"
+            "this controller is not a voter, though controller.quorum.voters names it: {reason}; `weir cluster add-voter {own}` adds it"
         );
     }
 
@@ -373,10 +373,10 @@ impl Admission {
             Ok((_, JoinAnswer::Joined)) => {
                 rounds.joined = true;
                 let own = self.endpoints.first().map_or_else(String::new, |own| format!(" at {own}"));
-                format!("it has taken this node in, and has yet to call it{own}: can it reach that?")
+                format!("it has admitted this node, and has yet to call it{own}: can it reach that?")
             }
-            Ok((_, JoinAnswer::Pending)) => "it is taking this node in".to_owned(),
-            Ok((_, JoinAnswer::NotLeader(_))) => "it leads no more".to_owned(),
+            Ok((_, JoinAnswer::Pending)) => "it is admitting this node".to_owned(),
+            Ok((_, JoinAnswer::NotLeader(_))) => "it is no longer the leader".to_owned(),
             Ok((_, JoinAnswer::Denied(reason))) => {
                 rounds.refusal = Some(StartError::Denied { reason });
                 return;

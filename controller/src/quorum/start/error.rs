@@ -35,7 +35,7 @@ pub enum StartError {
     Log(#[from] MetadataLogError),
     /// The log was lost, and no other node is known to have the metadata.
     #[error(
-        "the metadata log {directory} is gone, and the configuration names no other controller to get the metadata from: this node would begin anew, with an empty cluster; put it back from a copy; or, to begin anew, set log.dirs to other directories and keep these, which hold the records of every topic"
+        "the metadata log {directory} is gone, and the configuration names no other controller to get the metadata from: this node would start an empty cluster; put it back from a copy; or, to start over, set log.dirs to other directories and keep these, which hold the records of every topic"
     )]
     LogLost {
         /// The folder of the metadata log.
@@ -94,7 +94,7 @@ pub enum StartError {
         reason: String,
     },
     /// The active controller does not take this node in.
-    #[error("the active controller does not take this node in: {reason}")]
+    #[error("the active controller does not admit this node: {reason}")]
     Denied {
         /// Reason that the active controller gave.
         reason: String,

@@ -264,7 +264,7 @@ impl SerialConnection {
             }
         }
         if frame.len() > whole {
-            return Err(format!("{} bytes that nobody asked for follow a response", frame.len() - whole));
+            return Err(format!("{} bytes of unexpected data follow a response", frame.len() - whole));
         }
         self.small_answers = if whole < frame.capacity() / 4 { self.small_answers + 1 } else { 0 };
         let frame = frame.freeze();

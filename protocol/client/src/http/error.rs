@@ -23,7 +23,7 @@ pub enum HttpError {
     #[error("{0}")]
     Redirection(&'static str),
     /// The connection ended within the body.
-    #[error("the answer breaks off")]
+    #[error("the answer is incomplete")]
     BrokenOff,
     /// The body of a streamed answer has stopped, or arrives too slowly.
     #[error("the answer stalls")]

@@ -168,7 +168,7 @@ async fn an_answer_without_a_length_may_end_without_the_alert_of_tls_if_it_is_wh
     let url = format!("https://{}/", listener.local_addr().unwrap());
     let tls = TlsConfig::with_ca_pem(made.cert.pem().as_bytes()).unwrap();
     let client = HttpClient::new(Some(tls), Proxies::default(), LIMITS);
-    let broken = "the answer breaks off";
+    let broken = "the answer is incomplete";
     for (rest, expected) in [("\r\n[1]", "[1]"), ("\r\n[1", broken), ("content-length: 9\r\n\r\n[1]", broken)] {
         let serve = async {
             let socket = acceptor.accept(listener.accept().await.unwrap().0).await.unwrap();

@@ -24,7 +24,7 @@ pub enum TlsConfigError {
     /// A revocation list names an issuer in the trust store, and has no valid signature of it.
     #[error(
         "ssl.crl.location: the list of {0} is not signed by the certificate of that name in the trust store; it is \
-         damaged, of another key, or signed with SHA-1 or MD5: get it again from its authority"
+         damaged, of another key, or signed with SHA-1 or MD5: get it again from its CA"
     )]
     ListSignature(String),
     /// None of the requested cipher suites is implemented and safe.

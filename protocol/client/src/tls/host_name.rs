@@ -15,8 +15,8 @@ use crate::tls::x509::Certificate;
 /// The certificate names the host in its common name only.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the certificate names the host {0} in its common name (CN) alone, which is not believed any more: \
-     issue it again with the host as a subject alternative name (subjectAltName)"
+    "the certificate names the host {0} in its common name (CN) alone, which is not accepted any more: issue it again \
+     with the host as a subject alternative name (subjectAltName)"
 )]
 struct OnlyInCommonName(String);
 

@@ -31,7 +31,7 @@ impl Offer {
         let asked = known.filter(|(name, _)| protocols.is_empty() || protocols.contains(name));
         let versions: Vec<_> = asked.map(|(_, version)| version).collect();
         if versions.is_empty() {
-            let reason = "must name TLSv1.2 or TLSv1.3; older versions are not spoken";
+            let reason = "must name TLSv1.2 or TLSv1.3; older versions are not supported";
             return Err(TlsConfigError::Setting { key: "ssl.enabled.protocols", reason });
         }
         let mut provider = default_provider();

@@ -25,7 +25,7 @@ const MIN_KEY_LETTERS: usize = 160;
 pub enum PemError {
     /// A block begins and does not end.
     #[error(
-        "a -----BEGIN line has no -----END line behind it: the text is cut, or some of its lines were taken for something else"
+        "a -----BEGIN line has no -----END line after it: the text is truncated, or some of its lines were taken for something else"
     )]
     Unfinished,
     /// The text between the lines is not base64.

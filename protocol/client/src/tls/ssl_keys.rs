@@ -91,7 +91,7 @@ impl SslKeys {
             Some(named) => named,
             None => {
                 let system = Self::SYSTEM_AUTHORITIES.iter().map(Path::new).find(|path| path.is_file());
-                let reason = "is missing, and this system has no authorities of its own";
+                let reason = "is missing, and this system has no CA certificates of its own";
                 let system = system.ok_or(TlsConfigError::Setting { key: TRUST_STORE, reason })?;
                 self.trusting(&Store::read("the system's authorities", system)?)?
             }

@@ -70,5 +70,5 @@ async fn bytes_that_nobody_asked_for_end_the_connection() {
     let address = relay(broker, usize::MAX, b"\0\0\0\x01").await;
     let refused = SerialConnection::connect(address.clone(), &ClientConfig::new(vec![address])).await;
     let Err(ClientError::Disconnected { reason, .. }) = refused else { panic!("{refused:?}") };
-    assert_eq!(&*reason.to_string(), "4 bytes that nobody asked for follow a response");
+    assert_eq!(&*reason.to_string(), "4 bytes of unexpected data follow a response");
 }

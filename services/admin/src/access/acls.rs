@@ -99,13 +99,15 @@ fn host(text: &str) -> Result<String, Fault> {
         let range = text.parse::<AddressRange>();
         return range
             .map(|_| text.to_owned())
-            .map_err(|reason| Fault::Host(text.to_owned(), format!("is no range: {reason}")));
+            .map_err(|reason| Fault::Host(text.to_owned(), format!("is not a range: {reason}")));
     }
     match text.parse::<IpAddr>().map(|address| address.to_canonical()) {
         Ok(IpAddr::V4(address)) => Ok(address.to_string()),
         Ok(IpAddr::V6(address)) => Ok(address.segments().map(|it| format!("{it:x}")).join(":")),
         Err(_) if text == WILDCARD => Ok(text.to_owned()),
-        Err(_) => Err(Fault::Host(text.to_owned(), "is no IP address or range: ACLs match no host names".to_owned())),
+        Err(_) => {
+            Err(Fault::Host(text.to_owned(), "is not an IP address or range: ACLs match no host names".to_owned()))
+        }
     }
 }
 

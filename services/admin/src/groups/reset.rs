@@ -44,7 +44,7 @@ impl Reset {
         partitions: Option<Vec<TopicPartition>>,
     ) -> Result<Self, TargetError> {
         let committed = Positions::ask(admin, [(group, is_share)].into_iter()).await.remove(group).transpose();
-        let failed = |error| Failed::new(format!("ask for the offsets of group {group}"), error);
+        let failed = |error| Failed::new(format!("get the offsets of group {group}"), error);
         let (committed, mut remarks) = (committed.map_err(failed)?.unwrap_or_default().offsets, Vec::new());
         let partitions = match partitions {
             Some(partitions) => partitions,

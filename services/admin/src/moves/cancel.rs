@@ -14,7 +14,7 @@ pub async fn cancel(
     remark: impl Fn(&str),
 ) -> Result<ItemResults<TopicPartition, ()>, Failed> {
     let moves: Vec<_> = partitions.into_iter().map(|partition| (partition, None)).collect();
-    let mut outcome = admin.move_partitions(&moves).await.map_err(|error| Failed::new("end the moves", error))?;
+    let mut outcome = admin.move_partitions(&moves).await.map_err(|error| Failed::new("cancel the moves", error))?;
     take_back(admin, &mut outcome, remark).await;
     Ok(outcome)
 }
@@ -25,7 +25,7 @@ async fn take_back(admin: &Admin, outcome: &mut ItemResults<TopicPartition, ()>,
     let brokers: Vec<BrokerId> = admin.client().metadata().brokers.keys().copied().collect();
     for broker in brokers {
         let dirs = admin.describe_log_dirs(broker).await.unwrap_or_else(|error| {
-            remark(&format!("cannot ask broker {} for moves between its directories: {error}", broker.get()));
+            remark(&format!("cannot list the moves between the directories of broker {}: {error}", broker.get()));
             Vec::new()
         });
         for (partition, result) in outcome.iter_mut() {

@@ -38,7 +38,7 @@ pub enum Owner<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum LetterError {
     /// The partition no longer reaches an offset that it had.
-    #[error("{0} has become shorter while it was read; its topic may have been created anew")]
+    #[error("{0} has become shorter while it was read; its topic may have been created again")]
     Shortened(TopicPartition),
     /// The offsets of a topic are not known.
     #[error(transparent)]

@@ -136,7 +136,7 @@ impl<'a> Redrive<'a> {
                 }
                 Err(cause) => {
                     self.report.unsendable += 1;
-                    remark(format!("the letter at offset {} of {partition} is passed over: {cause}", found.offset));
+                    remark(format!("the dead letter at offset {} of {partition} is skipped: {cause}", found.offset));
                 }
             }
         }
@@ -195,6 +195,6 @@ impl<'a> Redrive<'a> {
         }
         let (group, offsets) = (self.owner.bookmark_group(), CommittedOffsets::from([(partition.clone(), offset)]));
         let moved = begin_at(self.admin, &group, &offsets).await;
-        moved.map_err(|error| Failed::new(format!("note in group {group} which letters were sent"), error))
+        moved.map_err(|error| Failed::new(format!("record in group {group} which dead letters were redriven"), error))
     }
 }

@@ -9,7 +9,7 @@ use crate::failure::Failed;
 pub async fn share_offsets(admin: &Admin, group: &str) -> Result<ShareOffsets, Failed> {
     match admin.share_offsets(&[group]).await.remove(group).transpose() {
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(ShareOffsets::new()),
-        Err(error) => Err(Failed::new(format!("ask for the offsets of group {group}"), error)),
+        Err(error) => Err(Failed::new(format!("get the offsets of group {group}"), error)),
         Ok(offsets) => Ok(offsets.unwrap_or_default()),
     }
 }

@@ -60,13 +60,13 @@ struct Binary {
 pub fn record(line: &[u8]) -> Result<Imported, String> {
     let line = str::from_utf8(line).map_err(|_| "it is not UTF-8: convert the input with iconv")?;
     if line.starts_with(super::line::BROKEN_OFF) {
-        return Err("the export broke off here, so it lacks records".to_owned());
+        return Err("the export was interrupted here, so it lacks records".to_owned());
     }
     if line.trim_start().starts_with('[') {
         return Err("it begins a list: `jq -c '.[]'` gives each record a line".to_owned());
     }
     if !line.trim_start().starts_with('{') {
-        return Err("it is no JSON object".to_owned());
+        return Err("it is not a JSON object".to_owned());
     }
     let line: Line<'_> = serde_json::from_str(line).map_err(reason)?;
     let mut headers = bytes_of_headers(line.headers.unwrap_or_default())?;
@@ -154,7 +154,7 @@ mod tests {
             (r#"{"value":"v"#, "in the middle"),
             (r#"[{"value":"v"}]"#, "a list"),
             (r#"{"value":"v","partition":"1.0","timestamp":1.5}"#, "timestamp must be an integer, not 1.5"),
-            (crate::records::line::BROKEN_OFF, "broke off"),
+            (crate::records::line::BROKEN_OFF, "was interrupted"),
         ] {
             assert!(record(line.as_bytes()).unwrap_err().contains(expected), "{line}");
         }

@@ -75,7 +75,7 @@ impl Coverage {
         }
         let sentence = |(cause, indexes): (&str, Vec<i32>)| format!("Could not finish {}: {cause}.", named(&indexes));
         let mut gaps: Vec<_> = failed.into_iter().map(sentence).collect();
-        gaps.extend(self.skipped(|it| it.deleted, "deleted before the search came there"));
+        gaps.extend(self.skipped(|it| it.deleted, "deleted before the search reached them"));
         gaps.extend(self.skipped(|it| it.unreadable, "in batches that are damaged, or too large to decompress"));
         if self.undecoded > 0 {
             let records = counted(self.undecoded as usize, "record");

@@ -221,7 +221,7 @@ impl Cursor {
         };
         let failure = match &self.trouble {
             Some(trouble) => trouble.cause.clone(),
-            None => self.is_new().then(|| "the search has not come there yet".to_owned()),
+            None => self.is_new().then(|| "the search has not reached it yet".to_owned()),
         };
         let Self { partition, deleted, unreadable, .. } = *self;
         PartitionCoverage { partition, searched, remaining, deleted, unreadable, failure }

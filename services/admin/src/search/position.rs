@@ -53,7 +53,8 @@ impl FromStr for Position {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let position = BASE64_URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| read(&bytes));
-        position.ok_or_else(|| "this is no position of a search: copy all of it, or begin the search again".to_owned())
+        position
+            .ok_or_else(|| "this is not a valid search position: copy all of it, or begin the search again".to_owned())
     }
 }
 

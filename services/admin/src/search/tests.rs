@@ -101,7 +101,7 @@ fn the_coverage_names_all_that_was_not_searched() {
     }
     let coverage = Coverage { partitions: vec![cursor.coverage()], ..Coverage::default() };
     let expected = "Found 0 records in offsets 30 to 99 of partition 3, with 5 offsets left to search. \
-                    Skipped 25 offsets of partition 3: deleted before the search came there.";
+                    Skipped 25 offsets of partition 3: deleted before the search reached them.";
     assert_eq!((&*coverage.to_string(), coverage.percent(), coverage.is_complete()), (expected, 93, false));
 }
 

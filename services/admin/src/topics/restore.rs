@@ -121,8 +121,8 @@ impl Undo {
     pub fn remedy(&self) -> String {
         let Self::Possible(Coverage { backup_ms, topics }) = self else { return String::new() };
         format!(
-            "The backup of {} has the records of {} up to that time, and `weir topic restore` brings them back while it is \
-             kept. ",
+            "The backup of {} has the records of {} up to that time, and `weir topic restore` restores them while it \
+             is kept. ",
             timestamp::format(*backup_ms),
             topics.join(", ")
         )

@@ -104,7 +104,7 @@ impl<'a> Stage<'a> {
         Err(Halt::stop(
             format!("{url} is missing or damaged, so up to {records} records may be in no file"),
             format!(
-                "bring it back, and check that all nodes share the place; `weir delivery resume {name}` goes on with \
+                "bring it back, and check that all nodes share the place; `weir delivery resume {name}` continues with \
                  or without it"
             ),
         ))

@@ -154,7 +154,7 @@ impl Definition {
     pub(crate) fn settings(&self, host: &dyn DeliveryHost) -> Result<Settings, Halt> {
         Settings::parse(&self.name, &self.topic, &self.open(host)?).map_err(|cause| {
             let next = "upgrade this node, or change them with `weir delivery alter`";
-            Halt::wait(format_args!("this node refuses the options ({cause})"), next)
+            Halt::wait(format_args!("this node rejects the options ({cause})"), next)
         })
     }
 

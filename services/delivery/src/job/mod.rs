@@ -113,7 +113,7 @@ impl Job {
         if self.definition.is_current(transaction)? {
             return Ok(());
         }
-        Err(Halt::wait("the delivery was deleted, or has got another start", "wait until this node has heard of it"))
+        Err(Halt::wait("the delivery was deleted, or has got another start", "wait until this node has received it"))
     }
 
     /// See [`Node::step`].

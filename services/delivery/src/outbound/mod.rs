@@ -65,7 +65,7 @@ impl Unanswered {
     fn new(url: &Url, error: &HttpError) -> Self {
         let (fault, next) = match error {
             HttpError::LinkLocal => {
-                ("is refused", "name another address, or set delivery.allow.link.local on the nodes")
+                ("is rejected", "name another address, or set delivery.allow.link.local on the nodes")
             }
             HttpError::Connect(_) => {
                 ("cannot be reached", "start it, or correct the address with `weir delivery alter`")

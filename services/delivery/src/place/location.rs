@@ -20,7 +20,10 @@ impl<'a> Location<'a> {
     pub(super) fn parse(url: &'a str) -> Result<Self, Halt> {
         let wrong = |cause| Halt::wait(cause, "use s3://BUCKET/PATH, or the absolute path of a folder on the nodes");
         if url.len() > MAX_LOCATION_BYTES {
-            return Err(Halt::wait(format!("the place has more than {MAX_LOCATION_BYTES} bytes"), "use a shorter one"));
+            return Err(Halt::wait(
+                format!("the location has more than {MAX_LOCATION_BYTES} bytes"),
+                "use a shorter one",
+            ));
         }
         let after = |starts: [&str; 3]| starts.into_iter().find_map(|it| url.trim_end_matches('/').strip_prefix(it));
         let (location, names) = if let Some(names) = after(["s3://", "s3a://", "s3n://"]) {
@@ -31,11 +34,11 @@ impl<'a> Location<'a> {
             (Self::S3 { bucket, prefix }, names)
         } else {
             let path = after(["file://", "file:", ""]).filter(|path| path.starts_with('/'));
-            let path = path.ok_or_else(|| wrong("the place is neither in S3 nor in a folder"))?;
+            let path = path.ok_or_else(|| wrong("the location is neither in S3 nor in a folder"))?;
             (Self::Directory(Path::new(path)), &path[1..])
         };
         if names.split('/').any(|name| matches!(name, "" | "." | "..")) || names.contains(char::is_control) {
-            return Err(wrong("the place has //, . or .. in its path, or a control character"));
+            return Err(wrong("the location has //, . or .. in its path, or a control character"));
         }
         Ok(location)
     }
@@ -50,7 +53,7 @@ pub(super) fn within_own<'a>(own: &Path, path: &'a Path) -> Result<Option<&'a st
     if matches!(top, Some(TABLES_FOLDER | FILES_FOLDER)) || !(path.starts_with(own) || own.starts_with(path)) {
         return Ok(way);
     }
-    Err(Halt::wait("the place overlaps Weir's own objects", "name one beside bucket.url, or leave --to out"))
+    Err(Halt::wait("the location overlaps Weir's own objects", "name one beside bucket.url, or leave --to out"))
 }
 
 /// `path` without symbolic links, as far as it exists.

@@ -37,7 +37,7 @@ pub(crate) fn open(node: &Node, to: Option<&str>, access: Access<'_>, default: &
     let own = own_places(node).next().ok_or_else(|| {
         Halt::wait(
             "the cluster has no bucket, and its nodes share no disk",
-            "set bucket.url, or name a place with --to",
+            "set bucket.url, or name a location with --to",
         )
     })?;
     Ok(open_own(node, &own)?.below(default)?)
@@ -105,7 +105,7 @@ fn directory(node: &Node, path: &Path) -> Result<Folder, Halt> {
 
 impl From<BucketError> for Halt {
     fn from(error: BucketError) -> Self {
-        let restore = "bring it back from a copy, and let no other program change or expire it";
+        let restore = "restore it from a copy, and let no other program change or expire it";
         match error {
             BucketError::Store { url, fault, cause } => Self::wait(format!("{url}: {cause}"), way_out(fault)),
             BucketError::Missing { name } => Self::wait(format!("the object {name} is missing"), restore),
@@ -122,7 +122,7 @@ fn way_out(fault: Fault) -> &'static str {
         Fault::WrongCredentials => "check --access-key-id and --secret-key-file, or else the node's credentials",
         Fault::WrongRegion => "name the bucket's region in --region or bucket.region",
         Fault::NoBucket => "create the bucket, or correct --to or bucket.url",
-        Fault::Tls => "name the store's authority in --ca-file or bucket.ca.location, or correct the endpoint",
+        Fault::Tls => "name the store's CA in --ca-file or bucket.ca.location, or correct the endpoint",
         Fault::Unexpected => "check that --endpoint or bucket.endpoint is the address of the store's S3 API",
         other => other.way_out(),
     }

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::outcome::{Outcome, Verdict};
 use crate::halt::Halt;
 
-const WAY_OUT: &str = "see its log and its load, or raise --call-timeout; if one record is the cause, answer it with 500, \
-                       or pass it with --filter or --max-age";
+const WAY_OUT: &str = "see its log and its load, or raise --call-timeout; if one record is the cause, answer it with \
+                       500, or skip it with --filter or --max-age";
 
 /// Numbers the calls of all partitions of a job.
 #[derive(Default)]

@@ -21,7 +21,7 @@ const RECORDS_WAIT: &str = "Its records wait in the topic, for as long as retent
 pub(super) fn troubles(board: &Board, now_ms: i64) -> Vec<Trouble> {
     let mut troubles = board.shared_troubles.lock().clone();
     troubles.extend(board.obstacle.lock().iter().map(|obstacle| Trouble {
-        effect: "This node takes no commands for deliveries, and stores no progress.".to_owned(),
+        effect: "This node accepts no commands for deliveries, and stores no progress.".to_owned(),
         ..held_up("deliveries wait", obstacle, now_ms)
     }));
     troubles.extend(board.slots.lock().values().filter_map(|slot| of_share(slot, now_ms)));
@@ -41,7 +41,7 @@ pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64
     });
     let letters = is_recent(progress.letter_ms).then(|| Trouble {
         severity: Severity::Note,
-        what: format!("delivery {name} has set records aside in the last hour"),
+        what: format!("delivery {name} has written dead letters in the last hour"),
         effect: format!("The target lacks them. Dead letters in all: {}.", progress.counts.dead_letters),
         next: format!("`weir consume {dead_letters} --from 1h -e --show headers` shows their causes"),
     });

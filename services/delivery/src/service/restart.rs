@@ -39,7 +39,7 @@ pub(super) async fn fit(
     new.start = new.start_after(&remaining);
     delivered.retain(|partition, position| remaining.get(partition) != Some(position));
     new.cut = delivered.into_keys().collect();
-    Ok(overlap.map(|_| "The delivery passes over the records that it has delivered before.".to_owned()))
+    Ok(overlap.map(|_| "The delivery skips the records that it has delivered before.".to_owned()))
 }
 
 /// The ends of the `delivered` records that the logs still have. A restore can take whole partitions away.

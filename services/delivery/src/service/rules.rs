@@ -18,7 +18,7 @@ pub(super) fn check_among(new: &Definition, others: &[Definition]) -> Result<(),
     while let Some(topic) = open.pop() {
         if *topic == new.topic {
             return Err(format!(
-                "dead letters would run in a circle, from {} back to {topic}: name another topic with --dead-letters",
+                "dead letters would form a cycle, from {} back to {topic}: name another topic with --dead-letters",
                 new.dead_letters
             ));
         }
@@ -37,7 +37,7 @@ mod tests {
     fn dead_letters_may_form_a_chain_but_no_circle() {
         let others = [Definition::sample("a", "b"), Definition::sample("b", "x"), Definition::sample("b", "c")];
         assert_eq!(check_among(&Definition::sample("c", "x"), &others), Ok(()));
-        assert!(check_among(&Definition::sample("c", "a"), &others).unwrap_err().contains("circle"));
+        assert!(check_among(&Definition::sample("c", "a"), &others).unwrap_err().contains("cycle"));
     }
 
     #[test]

@@ -26,12 +26,12 @@ pub(super) const SECTION: Section = Section {
         )
         .or("raw"),
         Flag::new("signing-key-file", Takes::Secret, &[Kind::Http], "Sign each call with this key"),
-        Flag::new("batch-records", Takes::One("N"), BATCHES, "Most records in a call").or("100"),
+        Flag::new("batch-records", Takes::One("N"), BATCHES, "Maximum number of records in a call").or("100"),
         Flag::new("window", Takes::One("DURATION"), BATCHES, "Wait this long for a batch to fill").or("0s"),
         Flag::new("call-timeout", Takes::One("DURATION"), BATCHES, "Longest wait for an answer").or("30s"),
-        Flag::new("max-calls", Takes::One("N"), BATCHES, "Most calls of one node at once").or("16"),
-        Flag::new("max-attempts", Takes::One("N"), CALLS, "Set a record aside after this many failed calls").or("10"),
-        Flag::new("max-age", Takes::One("DURATION"), CALLS, "Set a record aside once it is this old"),
+        Flag::new("max-calls", Takes::One("N"), BATCHES, "Maximum number of concurrent calls of one node").or("16"),
+        Flag::new("max-attempts", Takes::One("N"), CALLS, "Dead-letter a record after this many failed calls").or("10"),
+        Flag::new("max-age", Takes::One("DURATION"), CALLS, "Dead-letter a record once it is this old"),
         Flag::new("bisect", Takes::Choice(&["true", "false"]), CALLS, "Halve a failed batch to find the bad record")
             .or("true"),
     ],

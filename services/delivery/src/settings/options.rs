@@ -109,7 +109,7 @@ impl Options {
             let has_new_field = altered.all(name).iter().any(|field| !self.all(name).contains(field));
             if has_new_field && let Some(field) = self.all(name).iter().find(is_uncovered) {
                 return Err(format!(
-                    "--{name} replaces the whole list, and would uncover {field:?}: name the present fields too; a \
+                    "--{name} replaces the whole list, and would unmask {field:?}: name the present fields too; a \
                      later change that adds none may drop them"
                 ));
             }

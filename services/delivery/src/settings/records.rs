@@ -26,7 +26,7 @@ pub(super) const SECTION: Section = Section {
             "filter",
             Takes::Many("JSON"),
             Kind::ALL,
-            "Take the records that match this pattern of Lambda's, or one of several",
+            "Deliver only the records that match this pattern of Lambda's, or one of several",
         ),
         Flag::new("omit", Takes::Many("FIELD"), Kind::ALL, "Leave out this field of the value; may be repeated"),
         // A hash is a string, and a column keeps its type.

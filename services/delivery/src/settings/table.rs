@@ -33,7 +33,7 @@ pub(super) const SECTION: Section = Section {
         Flag::new("oauth-client", Takes::One("ID"), TABLE, "Log in to the catalog as this OAuth client"),
         Flag::new("oauth-secret-file", Takes::Secret, TABLE, "The secret of that client"),
         Flag::new("oauth-url", Takes::Address, TABLE, "The token endpoint, if not the catalog's").steering(),
-        Flag::new("oauth-scope", Takes::One("SCOPE"), TABLE, "The scope to ask for; by default catalog"),
+        Flag::new("oauth-scope", Takes::One("SCOPE"), TABLE, "The scope to request; by default catalog"),
     ],
 };
 

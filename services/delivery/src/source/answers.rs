@@ -43,13 +43,17 @@ impl Source {
             Found::Denied => return Err(self.denied()),
             Found::Cut => {
                 let (topic, offset) = (&self.job.definition.topic, position.offset);
-                let cause =
-                    format!("the log of {topic}-{partition} was cut before offset {offset}, up to which it was read");
+                let cause = format!(
+                    "the log of {topic}-{partition} was truncated before offset {offset}, up to which it was read"
+                );
                 let next = match self.job.settings.target {
                     Target::Table(_) | Target::Files(_) => {
-                        format!("go on at the cut with {}, which repeats no record", self.restart_command("beginning"))
+                        format!(
+                            "continue at the truncation point with {}, which repeats no record",
+                            self.restart_command("beginning")
+                        )
                     }
-                    _ => format!("choose where to go on with {}", self.restart_command("TIME|end")),
+                    _ => format!("choose where to continue with {}", self.restart_command("TIME|end")),
                 };
                 return Err(Halt::stop(cause, next));
             }

@@ -165,7 +165,7 @@ impl<L: Log> Keeper<'_, L> {
         loop {
             let offset = cursor.position.offset;
             let Some((records, newest_end)) = self.log.read(&mut cursor).await? else {
-                tracing::warn!("{DELIVERIES_TOPIC} has lost records: this node reads it anew");
+                tracing::warn!("{DELIVERIES_TOPIC} has lost records: this node reads it again");
                 self.cursor = None;
                 return Err(away("it has lost records"));
             };

@@ -35,7 +35,7 @@ impl Attempts {
     pub(super) async fn make(&mut self, catalog: &Catalog, commit: &Commit) -> Result<bool, Halt> {
         self.made += 1;
         if self.made > MAX_ATTEMPTS {
-            let cause = format!("the catalog has not taken {MAX_ATTEMPTS} commits in a row");
+            let cause = format!("the catalog has not accepted {MAX_ATTEMPTS} commits in a row");
             return Err(Halt::wait(cause, "raise --interval, or let other writers commit less often"));
         }
         match catalog.commit(commit).await {

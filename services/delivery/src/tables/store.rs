@@ -80,7 +80,7 @@ impl Store {
 
     fn name<'a>(&self, url: &'a str) -> Result<&'a str, Halt> {
         self.folder.name_of(url).ok_or_else(|| {
-            let cause = format!("{url:.300} lies outside the table's location {}", self.folder.url());
+            let cause = format!("{url:.300} is outside the table's location {}", self.folder.url());
             Halt::wait(cause, "let other writers keep the table's metadata below that location")
         })
     }

@@ -65,7 +65,7 @@ impl Door<'_> {
         }
         let next = self.site.link(path, self.head.query());
         Break(if self.head.authorization().is_some() {
-            self.form(&next, "", Some(refused("The credentials in the header Authorization were refused.")))
+            self.form(&next, "", Some(refused("The credentials in the header Authorization were rejected.")))
         } else if self.head.method() == Method::GET {
             self.site.home().join("sign-in").with("next", next).redirect()
         } else {

@@ -115,7 +115,7 @@ fn way_out(visit: &Visit, problem: &Problem) -> Markup {
         @if let Some(command) = &problem.command {
             (parts::command(command))
         } @else if problem.is_denial() {
-            a href=(visit.link("clients").join("refusals")) { "See what was refused" }
+            a href=(visit.link("clients").join("refusals")) { "See what was rejected" }
         }
     }
 }

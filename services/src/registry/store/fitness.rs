@@ -7,7 +7,7 @@ use crate::host::Host;
 use crate::registry::errors;
 use crate::web::Refusal;
 
-const NO_CHANGES: &str = "The schema registry takes no changes.";
+const NO_CHANGES: &str = "The schema registry accepts no changes.";
 
 /// Refuses a change of a topic that another registry may be writing to, or that would lose it.
 pub(super) fn check_writable(topic: Topic, adopts_topic: bool) -> Result<(), Refusal> {
@@ -31,7 +31,7 @@ fn defect(topic: Topic) -> Option<Trouble> {
         let what = "retention may delete schemas from the topic _schemas";
         trouble(Severity::Problem, what, NO_CHANGES, "set cleanup.policy=compact on that topic")
     } else if topic.partitions > 1 && topic.format == 0 {
-        let effect = "The schema registry reads only the first, and takes no changes.";
+        let effect = "The schema registry reads only the first, and accepts no changes.";
         trouble(Severity::Problem, &partitions(), effect, "copy its records in order into a _schemas of one partition")
     } else if topic.partitions > 1 {
         trouble(
@@ -66,8 +66,8 @@ pub(super) fn report_topic(host: &dyn Host, topic: Option<Topic>, skipped: u64) 
 pub(super) fn report_stop(host: &dyn Host, reason: Option<&str>) {
     let stop = reason.map(|reason| {
         let what = format!("the schema registry cannot read _schemas ({reason})");
-        let effect = "This node takes no changes of schemas, and serves at most those that it has loaded.";
-        trouble(Severity::Problem, &what, effect, "remove the cause; the node tries again by itself")
+        let effect = "This node accepts no schema changes, and serves at most those that it has loaded.";
+        trouble(Severity::Problem, &what, effect, "remove the cause; the node retries by itself")
     });
     host.report("registry follower", stop);
 }

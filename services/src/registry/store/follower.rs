@@ -94,7 +94,7 @@ impl Follower<'_> {
         let described = self.store.log.describe().await?;
         let topic = described.map(|(topic, _)| topic);
         if !self.is_continued_by(described).await? {
-            tracing::warn!("_schemas was deleted or has lost records: the schema registry reads it anew");
+            tracing::warn!("_schemas was deleted or has lost records: the schema registry reads it again");
             self.start_over();
         } else if topic.is_some() && self.caught_up_at.elapsed() > MAX_ABSENCE {
             self.start_over();

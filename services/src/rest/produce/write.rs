@@ -48,7 +48,7 @@ pub(crate) async fn write(mut lease: Lease, topic: &str, records: Vec<NewRecord>
         parts.push(again);
     }
     lease.give_back();
-    let unsent = || Err(Refusal::coded(UNAVAILABLE, "Too many other records were refused: send this one again"));
+    let unsent = || Err(Refusal::coded(UNAVAILABLE, "Too many other records were rejected: send this one again"));
     Ok(outcomes.into_iter().map(|outcome| outcome.unwrap_or_else(unsent)).collect())
 }
 

@@ -154,13 +154,14 @@ impl Sender<'_> {
             .with_topics(vec![AcknowledgeTopic::default().with_topic_id(topic).with_partitions(vec![partition])]);
         request.unknown_tagged_fields.insert(DETACHED_TAG, claim.encode());
 
-        let unconfirmed = || Refusal::coded(UNAVAILABLE, "The leader has not confirmed it: the record may come again");
+        let unconfirmed =
+            || Refusal::coded(UNAVAILABLE, "The leader has not confirmed it: the record may be delivered again");
         let response = timeout_at(self.deadline, self.lease.client().ask_broker(leader, &request)).await;
         let response = response.map_err(|_| unconfirmed())?.map_err(|error| of_client(&error))?;
         refusals::check(response.error_code, response.error_message.as_deref())?;
         let outcome = response.responses.first().and_then(|topic| topic.partitions.first()).ok_or_else(unconfirmed)?;
         if outcome.error_code == ErrorCode::NotLeaderOrFollower.code() {
-            return Err(Refusal::coded(NOT_HELD, "The partition has a new leader: the record may come again"));
+            return Err(Refusal::coded(NOT_HELD, "The partition has a new leader: the record may be delivered again"));
         }
         refusals::check(outcome.error_code, outcome.error_message.as_deref())
     }

@@ -139,7 +139,7 @@ impl Events {
         let client = self.lease.client();
         let topic = Topic::find(client, &self.view.topic, None).await?;
         if topic.id() != self.topic_id {
-            return Err(Refusal::coded(410, "The topic was deleted and created anew: connect without an event id"));
+            return Err(Refusal::coded(410, "The topic was deleted and created again: connect without an event id"));
         }
         let mut indexes = followed(&topic, self.only)?;
         if self.fetches.is_empty() && indexes.iter().all(|index| topic.partitions()[index].leader.is_none()) {

@@ -31,7 +31,7 @@ pub use self::write::write;
 #[derive(Debug, thiserror::Error)]
 pub enum ParquetError {
     /// The file has no checksum of ours.
-    #[error("the file is cut short, or was written by another program")]
+    #[error("the file is truncated, or was written by another program")]
     Foreign,
     /// The file differs from its checksum.
     #[error("the file is damaged")]

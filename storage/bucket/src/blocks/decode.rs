@@ -110,7 +110,7 @@ impl<'a> Decoder<'a> {
         }
         let Header { length, sealing, .. } = Header::read(block, name, number)?;
         if block.len() != HEADER_BYTES + length + TAG_BYTES + padding(length, sealing.is_some()) {
-            return damaged("is cut short, or too long");
+            return damaged("is truncated, or too long");
         }
         if let (None, Some(ring_key), Some(sealing)) = (&self.key, &self.ring_key, sealing) {
             self.key = Some((sealing, ring_key.object_key(name, &sealing.salt)));

@@ -46,7 +46,7 @@ impl Header {
     /// The header at the start of `block`.
     pub(super) fn read(block: &[u8], name: &str, number: u64) -> Result<Self, BucketError> {
         let damaged = |what: &str| Err(BucketError::damaged(name, format!("block {number} {what}")));
-        let Some(bytes) = block.get(..HEADER_BYTES) else { return damaged("is cut short") };
+        let Some(bytes) = block.get(..HEADER_BYTES) else { return damaged("is truncated") };
         let Some(mut fields) = bytes.strip_prefix(MAGIC) else { return damaged("does not begin as Weir's blocks do") };
         if bytes[CHECKSUM_AT..] != checksum(&bytes[..CHECKSUM_AT], name, number) {
             return damaged("was changed, or belongs to another object or place");

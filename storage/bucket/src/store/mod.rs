@@ -205,7 +205,7 @@ where
     for pause_ms in PAUSES_MS {
         match attempt().await {
             Err(error) if error.is_transient() && start.elapsed() < WINDOW => {
-                tracing::debug!(%error, "a request to the bucket is repeated");
+                tracing::debug!(%error, "a request to the bucket is retried");
             }
             outcome => return outcome,
         }

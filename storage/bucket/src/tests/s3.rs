@@ -73,7 +73,7 @@ async fn a_cut_body_is_read_again_and_is_never_taken_for_damage() {
         )
         .await;
     assert_eq!(store.bucket().get("a").await.unwrap().len(), 40_000);
-    assert_fault(store.bucket().get("a").await, Fault::CutBody, "breaks off");
+    assert_fault(store.bucket().get("a").await, Fault::CutBody, "is incomplete");
 }
 
 #[tokio::test]

@@ -78,7 +78,7 @@ fn a_batch_that_claims_more_bytes_than_its_segment_has_is_named() {
     bytes[second + 8] = 0x7f;
     fs::write(&path, bytes).unwrap();
     let cleaned = log.pass();
-    assert!(cleaned.unreadable[&Offset(0)].contains("offset 1 is cut off"), "{cleaned:?}");
+    assert!(cleaned.unreadable[&Offset(0)].contains("offset 1 is truncated"), "{cleaned:?}");
 }
 
 #[test]

@@ -84,7 +84,7 @@ impl<'a, const BYTES: usize> Cursor<'a, BYTES> {
         let problem = match (self.fault, self.entries) {
             (Some(fault), _) => fault,
             _ if self.head.is_some() => incomplete("the entry names a batch that the segment does not have"),
-            (_, Some(entries)) if entries.is_cut_off() => incomplete("the last entry is cut off"),
+            (_, Some(entries)) if entries.is_cut_off() => incomplete("the last entry is truncated"),
             (_, Some(entries)) if entries.padding_bytes() > 0 => {
                 Problem::Preallocated { bytes: entries.padding_bytes() }
             }

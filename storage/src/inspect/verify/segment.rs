@@ -166,7 +166,7 @@ impl<'a> LogWalk<'a> {
         // Indexes hold offsets relative to the base offset, in 31 bits.
         let limit = segment.next_base.map_or(i64::MAX, Offset::get).min(base.saturating_add(1 << 31));
         if first < base || last >= limit {
-            return Err(format!("the batch has the offsets {first} to {last}, which lie outside its segment"));
+            return Err(format!("the batch has the offsets {first} to {last}, which are outside its segment"));
         }
         self.end = Some(header.next_offset());
         match self.expected.replace(header.next_offset()) {

@@ -72,7 +72,7 @@ impl Loader<'_> {
     ) -> Result<(), LoadError> {
         tracing::warn!(
             partition = %self.how.topic_partition, segment = %segments[at - 1].base_offset(), %reason, removed_bytes,
-            removed_segments = segments.len() - at, "removing what a power cut left incomplete"
+            removed_segments = segments.len() - at, "removing what a power failure left incomplete"
         );
         // The last segment goes first, so that a crash leaves no gap.
         for later in segments.drain(at..).rev() {

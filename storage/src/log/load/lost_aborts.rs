@@ -52,7 +52,7 @@ impl Loader<'_> {
             visit_batches(&file, segment.size, from, &mut |file, scanned| replay.take_in(file, scanned))?;
             let aborted = std::mem::take(&mut replay.aborted);
             if is_lost(segment) && !aborted.is_empty() {
-                tracing::warn!(partition = %self.how.topic_partition, segment = %segment.base_offset(), "making the transaction index again");
+                tracing::warn!(partition = %self.how.topic_partition, segment = %segment.base_offset(), "rebuilding the transaction index");
                 let entries: Vec<u8> = aborted.iter().flat_map(AbortedTransaction::encode).collect();
                 checkpoint::write_atomically(&segment.segment.path(dir, SegmentFile::TransactionIndex), &entries)?;
                 segment.has_transaction_index = true;

@@ -55,7 +55,7 @@ pub(super) fn settle_replacements(dir: &Path, keyring: Option<&Keyring>) -> io::
     }
     tracing::warn!(
         dir = %dir.display(), completed = whole.len(), taken_back = unfinished.len(),
-        "settling a replacement of segments that was cut short"
+        "settling a replacement of segments that was interrupted"
     );
     Ok(true)
 }

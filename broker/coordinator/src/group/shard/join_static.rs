@@ -41,7 +41,7 @@ pub(super) fn replace(
     if group.state() == ClassicState::Stable && group.select_protocol().as_ref() == group.protocol() {
         let record = group.to_record();
         if !operation.effects.fits(&record) {
-            tracing::warn!(group = %group.id(), "the group's record is larger than the log takes");
+            tracing::warn!(group = %group.id(), "the group's record is larger than the log accepts");
             group.replace_static(&instance_id, &new_id, old_id.clone());
             if let Some((protocols, timeouts)) = before {
                 group.update_member(old_id, protocols, timeouts);

@@ -37,7 +37,7 @@ enum CommitError {
     IllegalGeneration,
     #[error("the group rebalances")]
     RebalanceInProgress,
-    #[error("the consumer or streams group refuses the member")]
+    #[error("the consumer or streams group rejects the member")]
     Epochs(ErrorCode),
     #[error("a share group has no committed offsets")]
     ShareGroup,

@@ -114,7 +114,7 @@ pub(super) fn complete_join(group: &mut ClassicGroup, operation: &mut OperationC
             operation.effects.records.push(record);
         } else {
             // The log keeps the last generation. Its members exist only in the log, and no longer count.
-            tracing::warn!(group = %group.id(), "the record of the empty group is larger than the log takes");
+            tracing::warn!(group = %group.id(), "the record of the empty group is larger than the log accepts");
         }
         return;
     }

@@ -103,7 +103,7 @@ fn sync(group: &mut ClassicGroup, operation: &mut OperationContext<'_>, request:
             operation.effects.records.push(record);
             return rebalance::propagate(group, operation, ErrorCode::None);
         }
-        tracing::warn!(group = %group.id(), "the group's record is larger than the log takes; its members are to join again");
+        tracing::warn!(group = %group.id(), "the group's record is larger than the log accepts; its members must rejoin");
         group.set_all_assignments(|_| Bytes::new());
         rebalance::propagate(group, operation, ErrorCode::UnknownServerError);
         rebalance::prepare_rebalance(group, operation, &RebalanceCause::NotStored);

@@ -82,7 +82,7 @@ fn the_assignor_is_that_of_the_majority_and_its_change_begins_an_epoch() {
     a.request.server_assignor = Some(text("range"));
     let [a, mut b] = bench.settle([a, b]);
     assert_eq!((a.indexes(), bench.described().assignor_name.as_str()), (vec![0, 1, 2], "range"));
-    assert_eq!(bench.cause(), "member a asked for another assignor");
+    assert_eq!(bench.cause(), "member a requested another assignor");
     b.request.server_assignor = Some(text("range"));
     bench.beat(&mut b);
     assert_eq!(bench.described().group_epoch, a.epoch(), "the majority is the same");

@@ -27,7 +27,7 @@ fn a_silent_member_is_removed_after_the_groups_session_timeout() {
     bench.pass(49_999, &[&a]);
     assert_eq!(bench.member_ids(), ["a", "b"]);
     bench.advance(1);
-    assert_eq!((bench.member_ids().len(), bench.cause().as_str()), (1, "member b was silent for its session timeout"));
+    assert_eq!((bench.member_ids().len(), bench.cause().as_str()), (1, "member b exceeded its session timeout"));
 }
 
 #[test]

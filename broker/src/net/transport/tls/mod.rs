@@ -51,7 +51,8 @@ pub(in crate::net) enum HandshakeError {
     #[error("the broker stops")]
     BrokerStops,
     #[error(
-        "it makes way for another connection: there are too many (max.connections), or too many unfinished handshakes"
+        "it is closed to make room for another connection: there are too many (max.connections), or too many \
+         unfinished handshakes"
     )]
     MakesWay,
     #[error("it took too long")]
@@ -201,7 +202,7 @@ impl TlsTransport {
         self.peer_closed = opened.is_closed;
         self.provoked_bytes += self.outgoing.len() - unsent;
         if self.provoked_bytes > MAX_PROVOKED_BYTES {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "the peer asks for answers and reads none"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "the peer sends requests and reads no responses"));
         }
         Ok(opened.used)
     }

@@ -24,7 +24,7 @@ pub(super) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Replay a recorded load, without a cluster, beside an oracle that knows the future.
+    /// Replay a recorded load, without a cluster, and compare the result with ideal scaling (the oracle).
     Simulate(simulate::Arguments),
 }
 
@@ -68,7 +68,7 @@ fn load(load: &[Use]) -> String {
         let figure = |amount: &u64| measure.figure(*amount as f64).to_string();
         [measure.to_string(), figure(amount), figure(capacity), format!("{:.2}", *amount as f64 / *capacity as f64)]
     };
-    let columns = [words("LOAD"), numbers("CLUSTER"), numbers("A BROKER CARRIES"), numbers("IN BROKERS")];
+    let columns = [words("LOAD"), numbers("CLUSTER"), numbers("BROKER CAPACITY"), numbers("BROKERS NEEDED")];
     output::table(columns, load.iter().map(row))
 }
 
@@ -78,7 +78,7 @@ fn brokers(brokers: &[BrokerStatus]) -> String {
         [
             it.broker.to_string(),
             or_dash(it.zone.as_ref()),
-            format!("{}{}", it.stage, if is_away { ", away" } else { "" }),
+            format!("{}{}", it.stage, if is_away { ", unreachable" } else { "" }),
             it.replicas.to_string(),
             or_dash(it.load_percent.map(|percent| format!("{percent} %"))),
             or_dash(it.connections),
@@ -92,5 +92,5 @@ fn brokers(brokers: &[BrokerStatus]) -> String {
 
 fn decisions(decisions: &[Decision], time: impl Fn(i64) -> String) -> String {
     let row = |it: &Decision| [time(it.time_ms), it.change.clone(), it.reason.clone()];
-    output::table([words("TIME"), words("DECISION"), words("BECAUSE")], decisions.iter().map(row))
+    output::table([words("TIME"), words("DECISION"), words("REASON")], decisions.iter().map(row))
 }

@@ -39,7 +39,7 @@ const USED_KEYS: [&str; 15] = [
     "serverless.sleep.after.ms",
 ];
 
-/// Replay a recorded load, without a cluster, beside an oracle that knows the future.
+/// Replay a recorded load, without a cluster, and compare the result with ideal scaling (the oracle).
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir cluster autoscale simulate day.csv",
@@ -149,7 +149,7 @@ fn text(replay: &Replay, has_bucket: bool) -> String {
         Resource::DiskBytes.figure(replay.moved_bytes as f64),
         if has_bucket || replay.moves == 0 { "" } else { "; --bucket shows the same with a bucket" },
     );
-    let limited = |it: &Limited| format!("the limit {} held the load back for {}", it.limit, duration(it.seconds));
+    let limited = |it: &Limited| format!("the limit {} throttled the load for {}", it.limit, duration(it.seconds));
     let summary = [summary].into_iter().chain(replay.limited.iter().map(limited)).collect::<Vec<_>>().join("\n");
     let decisions = (!replay.decisions.is_empty()).then(|| super::decisions(&replay.decisions, time));
     let totals = output::table([words("SCALED BY"), numbers("BROKER-HOURS"), numbers("THROTTLED")], rows);

@@ -10,7 +10,7 @@ use weir_protocol::usage::{UsageKey, UsageRecord};
 const MS_PER_HOUR: f64 = 3_600_000.0;
 const BYTE_SECONDS_PER_GB_HOUR: f64 = 3_600e9;
 
-/// The thing that each line is about.
+/// The grouping of the rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Grouping {
     /// Bytes in and out of each principal.

@@ -48,7 +48,7 @@ pub(super) async fn read(
         }
     }
     if unreadable > 0 {
-        output::remark(&format!("{unreadable} records of {USAGE_TOPIC} cannot be read, and are left out"));
+        output::remark(&format!("{unreadable} records of {USAGE_TOPIC} cannot be read, and are skipped"));
     }
     Ok(bill.into_lines())
 }

@@ -41,9 +41,9 @@ struct PrincipalUse {
 
 #[derive(Debug, thiserror::Error)]
 enum Unanswered {
-    #[error("cannot ask for the use of the limits: {}", .0.name())]
+    #[error("cannot get the use of the limits: {}", .0.name())]
     Refused(ErrorCode),
-    #[error("no broker has told the use of the limits: {0}")]
+    #[error("no broker has reported the use of the limits: {0}")]
     ByAll(String),
 }
 

@@ -40,7 +40,7 @@ enum ExecError {
 impl Failure for ExecError {
     fn hint(&self) -> Option<String> {
         Some(
-            "check its name, and that it is executable; the record is released, and given up if this was its last delivery"
+            "check its name, and that it is executable; the record is released, and dead-lettered or dropped if this was its last delivery"
                 .to_owned(),
         )
     }

@@ -126,7 +126,7 @@ async fn check(admin: &Admin, plan: &QueuePlan) -> Result<(), CommandError> {
                 "there is no share group {group} yet: it begins where its share.auto.offset.reset says, by default at the end"
             ));
         }
-        _ if io::stderr().is_terminal() => remark(&format!("taking records of queue {group}; Ctrl-C ends")),
+        _ if io::stderr().is_terminal() => remark(&format!("receiving records from queue {group}; Ctrl-C ends")),
         _ => {}
     }
     Ok(())
@@ -153,7 +153,7 @@ impl Taking {
             done = self.worker.done(), if is_working => return self.finish(done),
             () = sleep_until(self.renew_at), if is_working => self.renew(),
             polled = self.consumer.poll(wanted, POLL_WAIT) => {
-                let failed = |error| CommandError::client(format!("take records of queue {}", self.plan.group), error);
+                let failed = |error| CommandError::client(format!("receive records from queue {}", self.plan.group), error);
                 let polled = polled.map_err(failed)?;
                 tell_failures(polled.acknowledged);
                 polled.acquired.into_iter().for_each(|records| self.hold(records));

@@ -19,7 +19,7 @@ fn a_fenced_broker_is_told_with_its_address_and_what_it_holds() {
     assert_eq!(finding.headline(), "1 broker out of service: 3 (host-3:9092)");
     assert_eq!(finding.effect, "2 partitions have fewer replicas until it is back.");
     let drain = "start it again, or read its log if it runs; if it is gone for good, `weir cluster drain 3` moves its replicas to others";
-    assert_eq!(finding.next, format!("{drain}, and `weir cluster unregister 3` forgets it"));
+    assert_eq!(finding.next, format!("{drain}, and `weir cluster unregister 3` unregisters it"));
     assert_eq!(reachable(&survey), Outcome::Well, "it need not answer");
 
     survey.fenced.clear();
@@ -34,7 +34,10 @@ fn a_fenced_broker_without_replicas_need_not_be_drained() {
     survey.fence(3);
     let finding = found(in_service(&survey));
     assert_eq!(finding.effect, "No partition has a replica there.");
-    assert!(finding.next.ends_with("if it is gone for good, `weir cluster unregister 3` forgets it"), "{finding:?}");
+    assert!(
+        finding.next.ends_with("if it is gone for good, `weir cluster unregister 3` unregisters it"),
+        "{finding:?}"
+    );
     survey.fence(2);
     assert!(
         found(in_service(&survey))
@@ -49,7 +52,7 @@ fn an_added_broker_is_neither_to_be_drained_nor_unregistered() {
     survey.added.insert(BrokerId(3));
     survey.fence(3);
     let added = "the cluster starts added broker 3 itself if its nodes run with --mode serverless, and \
-                 `weir cluster autoscale` tells what keeps it from doing so";
+                 `weir cluster autoscale` shows what prevents that";
     assert_eq!(found(in_service(&survey)).next, added);
     survey.fence(2);
     assert_eq!(found(in_service(&survey)).next, format!("start broker 2 again; {added}"));
@@ -70,6 +73,6 @@ fn an_address_that_does_not_answer_is_told_with_the_reason() {
     assert_eq!(reachable(&survey), Outcome::Well);
     survey.contacts.insert(BrokerId(2), Contact::Unreachable("no such host".into()));
     let finding = found(reachable(&survey));
-    assert_eq!(finding.headline(), "1 broker in service, but out of reach from here: 2 (host-2:9092)");
+    assert_eq!(finding.headline(), "1 broker in service, but unreachable from here: 2 (host-2:9092)");
     assert!(finding.effect.contains("the 1 partition led there: no such host."), "{finding:?}");
 }

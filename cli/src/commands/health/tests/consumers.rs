@@ -28,7 +28,7 @@ fn reader(group: &str, behind_s: u64, idle_s: u64) -> Reader {
 #[test]
 fn a_member_that_commits_nothing_while_it_is_watched_is_a_problem() {
     let finding = found(check(&[reader("audit", 9999, 0), reader("billing", 1, 30)]));
-    let expected = "1 consumer group with a member at a standstill: billing (app at 10.0.0.1, 7 records waiting)";
+    let expected = "1 consumer group with a stuck member: billing (app at 10.0.0.1, 7 records waiting)";
     assert_eq!((finding.severity, &*finding.headline()), (Severity::Problem, expected));
     assert!(finding.effect.ends_with("committed nothing for 30s."), "{finding:?}");
     assert!(finding.next.contains("`weir group describe billing`"), "{finding:?}");
@@ -38,7 +38,7 @@ fn a_member_that_commits_nothing_while_it_is_watched_is_a_problem() {
 fn a_group_that_was_not_watched_is_told_only_if_it_is_far_behind() {
     assert_eq!(check(&[reader("billing", 599, 0)]), Outcome::Well);
     let finding = found(check(&[reader("billing", 600, 0), reader("billing", 7384, 0)]));
-    let expected = "1 consumer group far behind: billing (2h 3m)";
+    let expected = "1 consumer group with high lag: billing (2h 3m)";
     assert_eq!((finding.severity, &*finding.headline()), (Severity::Note, expected));
     let finding = found(check(&[reader("my group", 600, 0)]));
     assert!(finding.next.contains("`weir group describe 'my group'`"), "{finding:?}");

@@ -34,7 +34,7 @@ fn a_disk_that_will_soon_be_full_is_told_however_much_is_free() {
         found(space(&with(dir))).headline()
     };
     let outlooks = [Duration::ZERO, Duration::from_secs(5 * 3_600 + 60)].map(told);
-    let expected = ["writes are refused", "full in 5h 1m at the present rate"];
+    let expected = ["writes are rejected", "full in 5h 1m at the present rate"];
     assert_eq!(
         outlooks,
         expected.map(|it| format!("1 disk nearly full: /data/2 on broker 2 (500 GiB of 1000 GiB free, {it})"))

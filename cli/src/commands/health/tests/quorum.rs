@@ -16,7 +16,7 @@ fn check(change: impl FnOnce(&mut Survey)) -> Finding {
 #[test]
 fn a_voter_that_is_away_tells_how_many_more_may_be_lost() {
     let finding = check(|survey| survey.quorum.as_mut().unwrap().members[2] = voter(3, 0, 60_000));
-    assert_eq!(finding.headline(), "1 of 3 voters of the metadata quorum away: node 3");
+    assert_eq!(finding.headline(), "1 of 3 voters of the metadata quorum unreachable: node 3");
     assert!(finding.effect.contains("If one more is lost"), "{finding:?}");
     assert!(finding.next.contains("`weir cluster remove-voter 3`"), "{finding:?}");
 }

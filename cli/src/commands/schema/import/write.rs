@@ -53,7 +53,7 @@ pub(super) async fn run(registry: &Registry, plan: &Plan<'_>) -> Result<(), Comm
     }
     CommandError::all(failures)?;
     let Some(signal) = signal else { return Ok(()) };
-    remark("stopped; the same command goes on from here");
+    remark("stopped; the same command continues from here");
     end_by(signal)
 }
 

@@ -15,5 +15,5 @@ pub(super) fn refused(survey: &Survey) -> Outcome {
         return silence.map_or(Outcome::Well, Outcome::Unanswered);
     };
     let objects = all.iter().map(|(id, trouble)| format!("{} (broker {id})", trouble.what)).collect();
-    found(gravest.severity, "certificates are refused", objects, &gravest.effect, &gravest.next)
+    found(gravest.severity, "certificates are rejected", objects, &gravest.effect, &gravest.next)
 }

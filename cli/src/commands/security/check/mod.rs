@@ -51,7 +51,7 @@ const CHECKS: [(&str, Check); 23] = [
     ("metrics", settings::metrics),
 ];
 
-/// Say what is open, to whom, and how to close it: exit status 0 if nothing is, 1 otherwise.
+/// Show what is unprotected, who can access it, and how to secure it: exit status 0 if nothing is, 1 otherwise.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir security check", "weir security check --verbose"])]
 pub(super) struct Arguments {
@@ -163,7 +163,7 @@ mod tests {
             ("authorizer.class.name=", "ACLs are off: broker 2"),
             ("super.users=User:admin;User:ANONYMOUS", "User:ANONYMOUS is a super user: broker 2"),
             ("allow.everyone.if.no.acl.found=true", "resources without an ACL are open: broker 2"),
-            (keys, "tokens are checked loosely: A takes only tokens without an audience (broker 2)"),
+            (keys, "tokens are checked loosely: A accepts only tokens without an audience (broker 2)"),
             (
                 "listener.name.b.ssl.endpoint.identification.algorithm=",
                 "nodes do not check each other's host names: B (broker 2)",
@@ -192,7 +192,7 @@ mod tests {
             (plain, "0.0.0.0:9080", Some("needs no login")),
             (plain, "localhost:9080 web.host.names=a,*", Some("answers to any host name")),
             (sasl, "127.0.0.1:9080", None),
-            (sasl, ":9080", Some("takes logins without TLS")),
+            (sasl, ":9080", Some("accepts logins without TLS")),
             (sasl, ":9080 web.security.listener.name=plaintext", Some("needs no login")),
         ] {
             let mut found = findings(&survey(&format!("{listeners} web.listener={web}")));

@@ -71,7 +71,7 @@ pub(super) fn idle_users(survey: &Survey) -> Outcome {
         return Outcome::Well;
     }
     if survey.hides("super.users") {
-        return Outcome::Unanswered("the brokers do not tell super.users".to_owned());
+        return Outcome::Unanswered("the brokers do not report super.users".to_owned());
     }
     let super_users = survey.brokers.values().flat_map(|it| acl::super_users(it.text("super.users")));
     let with_rights: BTreeSet<&str> = allowing(acls).map(|acl| &*acl.principal).chain(super_users).collect();

@@ -88,7 +88,7 @@ pub(super) fn authoriser(survey: &Survey) -> Outcome {
 pub(super) fn super_users(survey: &Survey) -> Outcome {
     let open = brokers(survey, |it| has_authoriser(it) && is_anonymous_super_user(it));
     if open.is_empty() && survey.hides("super.users") {
-        return Outcome::Unanswered("the brokers do not tell super.users".to_owned());
+        return Outcome::Unanswered("the brokers do not report super.users".to_owned());
     }
     let effect = "A client that does not log in may do everything, and no ACL can deny it.";
     let next = "remove it from super.users, as soon as nodes and clients log in";
@@ -125,9 +125,9 @@ pub(super) fn tokens(survey: &Survey) -> Outcome {
             let lacks_audience = value("expected.audience").is_empty();
             let allows_any = value("allow.unverified.audience").eq_ignore_ascii_case("true");
             let wrong = [
-                (lacks_audience && !allows_any, "takes only tokens without an audience"),
-                (lacks_audience && allows_any, "takes any audience"),
-                (value("expected.issuer").is_empty(), "takes any issuer"),
+                (lacks_audience && !allows_any, "accepts only tokens without an audience"),
+                (lacks_audience && allows_any, "accepts any audience"),
+                (value("expected.issuer").is_empty(), "accepts any issuer"),
                 (url.starts_with("http:"), "reads its keys without TLS"),
             ];
             faults.extend(
@@ -145,7 +145,7 @@ pub(super) fn stored_passwords(survey: &Survey) -> Outcome {
     let lacks_key = |id: &_| survey.brokers.get(id).is_some_and(|it| it.text("secrets.key.file").is_empty());
     let open: BTreeSet<_> = survey.with_stored_passwords.iter().copied().filter(lacks_key).collect();
     let objects = Vec::from_iter((!open.is_empty()).then(|| named(&open)));
-    let effect = "Passwords and keys that were set while a broker ran lie in the metadata log of every node, and in its backups.";
+    let effect = "Passwords and keys that were set while a broker ran are stored in the metadata log of every node, and in its backups.";
     let next = "set secrets.key.file on every node and then set new passwords, or keep them in the brokers' files";
     found(Severity::Problem, "passwords are stored unencrypted", objects, effect, next)
 }
@@ -167,7 +167,7 @@ pub(super) fn audit(survey: &Survey) -> Outcome {
         return Outcome::Unanswered("only Weir has an audit log".to_owned());
     }
     let without = brokers(survey, |it| it.text("audit.log.file").is_empty() && it.text("audit.log.topic").is_empty());
-    let effect = "No record tells who logged in or changed something.";
+    let effect = "Logins and changes are not recorded.";
     found(Severity::Note, "there is no audit log", without, effect, "set audit.log.file or audit.log.topic")
 }
 

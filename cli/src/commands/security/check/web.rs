@@ -45,7 +45,7 @@ pub(super) fn logins(survey: &Survey) -> Outcome {
 pub(super) fn passwords(survey: &Survey) -> Outcome {
     let open = serving(survey, |_, web| !web.is_local && web.protocol == "SASL_PLAINTEXT");
     let effect = "Every machine on the network path can read passwords, also those of SCRAM, and tokens.";
-    found(Severity::Problem, "the web listener takes logins without TLS", open, effect, CLOSE_IT)
+    found(Severity::Problem, "the web listener accepts logins without TLS", open, effect, CLOSE_IT)
 }
 
 pub(super) fn console(survey: &Survey) -> Outcome {

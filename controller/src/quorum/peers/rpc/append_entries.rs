@@ -61,7 +61,7 @@ impl Rpc for AppendEntries {
             // The log asserts that entries follow one another, so a request in which they do not is refused here.
             if entry.log_id.index() != expected {
                 return Err(RpcDecodeError::Entry(format!(
-                    "entry {} stands where entry {expected} belongs",
+                    "entry {} is where entry {expected} belongs",
                     entry.log_id.index()
                 )));
             }

@@ -27,7 +27,7 @@ const MAX_DEPTH: usize = 24;
 
 /// The bytes are not the expected ASN.1 structure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it is damaged or cut off")]
+#[error("it is damaged or truncated")]
 pub struct Malformed;
 
 /// One value.

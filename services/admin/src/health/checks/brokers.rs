@@ -45,7 +45,7 @@ pub(super) fn start_again(survey: &Survey, away: &BTreeSet<BrokerId>) -> String 
     let added = (!added.is_empty()).then(|| {
         format!(
             "the cluster starts added {} itself if its nodes run with --mode serverless, and `weir cluster autoscale` \
-             tells what keeps it from doing so",
+             shows what prevents that",
             named(&added)
         )
     });
@@ -60,7 +60,7 @@ fn last_steps(survey: &Survey, broker: BrokerId) -> String {
     }
     // One that is unregistered already is known only from its replicas.
     if survey.fenced.contains_key(&broker) {
-        steps.push(format!("`weir cluster unregister {broker}` forgets it"));
+        steps.push(format!("`weir cluster unregister {broker}` unregisters it"));
     }
     steps.join(", and ")
 }
@@ -89,7 +89,7 @@ pub fn reachable(survey: &Survey) -> Outcome {
     };
     Outcome::Found(Finding {
         severity: Severity::Problem,
-        what: format!("{} in service, but out of reach from here", counted(unreachable.len(), "broker")),
+        what: format!("{} in service, but unreachable from here", counted(unreachable.len(), "broker")),
         objects: unreachable.iter().map(object).collect(),
         effect: format!("{effect}: {reason}."),
         next: "see whether it runs; if it does, its `advertised.listeners` must name an address that clients reach"

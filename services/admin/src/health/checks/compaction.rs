@@ -21,7 +21,7 @@ pub fn compaction(survey: &Survey) -> Outcome {
         severity: Severity::Note,
         what: format!("{} not compacted", counted(partitions.len(), "partition")),
         objects: partitions.into_iter().collect(),
-        effect: format!("Reads and writes go on, and the logs grow. For {partition} on broker {broker}: {reason}."),
-        next: format!("`weir topic describe {}` names what is in the way of each log", partition.topic),
+        effect: format!("Reads and writes continue, and the logs grow. For {partition} on broker {broker}: {reason}."),
+        next: format!("`weir topic describe {}` names what blocks each log", partition.topic),
     })
 }

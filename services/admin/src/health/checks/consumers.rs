@@ -30,7 +30,7 @@ fn at_a_standstill(idle: &[&Reader], first: &Reader) -> Outcome {
     let watched = humantime::format_duration(first.idle);
     Outcome::Found(Finding {
         severity: Severity::Problem,
-        what: format!("{} with a member at a standstill", counted(groups.len(), "consumer group")),
+        what: format!("{} with a stuck member", counted(groups.len(), "consumer group")),
         objects: idle.iter().map(|it| format!("{} ({}, {} waiting)", it.group, it.member, records(it))).collect(),
         effect: format!("Records wait for it, and it has committed nothing for {watched}."),
         next: format!(
@@ -50,11 +50,11 @@ fn far_behind(readers: &[Reader]) -> Outcome {
     let Some((first, _)) = late.first_key_value() else { return Outcome::Well };
     Outcome::Found(Finding {
         severity: Severity::Note,
-        what: format!("{} far behind", counted(late.len(), "consumer group")),
+        what: format!("{} with high lag", counted(late.len(), "consumer group")),
         objects: late.iter().map(|(group, behind)| format!("{group} ({})", rough_duration(*behind))).collect(),
         effect: "New records wait until the older ones are read.".to_owned(),
         next: format!(
-            "`weir health --watch-groups 1m` tells whether its members read on, {} where they are",
+            "`weir health --watch-groups 1m` shows whether its members make progress, {} where they are",
             describe(first)
         ),
     })

@@ -38,7 +38,7 @@ pub fn space(survey: &Survey) -> Outcome {
         what: format!("{} nearly full", counted(full.len(), "disk")),
         objects: full.iter().map(|(broker, dir)| room(*broker, dir)).collect(),
         effect:
-            "A broker refuses writes to a full disk. Replicas with room lead its partitions, where any are in sync."
+            "A broker rejects writes to a full disk. Replicas with room lead its partitions, where any are in sync."
                 .to_owned(),
         next: format!(
             "`weir cluster dirs {broker} --replicas` shows what fills it; \
@@ -58,7 +58,7 @@ fn room(broker: BrokerId, dir: &LogDir) -> String {
     let (disk, free) = dir.space.unwrap_or_default();
     let outlook = match dir.full_in {
         None => String::new(),
-        Some(left) if left.is_zero() => ", writes are refused".to_owned(),
+        Some(left) if left.is_zero() => ", writes are rejected".to_owned(),
         Some(left) => format!(", full in {} at the present rate", rough_duration(left)),
     };
     format!("{} on broker {broker} ({} of {} free{outlook})", dir.path, bytes(free), bytes(disk))

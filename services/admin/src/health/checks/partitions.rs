@@ -80,7 +80,7 @@ pub fn min_insync_replicas(survey: &Survey) -> Outcome {
     let of_topic = short.iter().filter(|(partition, _)| partition.topic == first.topic);
     let in_sync = of_topic.map(|(_, it)| it.isr.len()).min().unwrap_or(0).max(1);
     let alter = format!("`weir topic alter {} --set min.insync.replicas={in_sync}`", first.topic);
-    let meanwhile = format!("if writes cannot wait, {alter} takes them with fewer copies until it is set back");
+    let meanwhile = format!("if writes cannot wait, {alter} accepts them with fewer copies until it is set back");
     let next = if away.is_empty() {
         format!("wait for {} to catch up; {meanwhile}", named(&missing))
     } else {
@@ -90,7 +90,7 @@ pub fn min_insync_replicas(survey: &Survey) -> Outcome {
         severity: Severity::Problem,
         what: format!("{} with too few replicas in sync", counted(short.len(), "partition")),
         objects: names(&short),
-        effect: "Writes with acks=all are refused; reads go on.".to_owned(),
+        effect: "Writes with acks=all are rejected; reads continue.".to_owned(),
         next,
     })
 }
@@ -120,8 +120,8 @@ pub fn replicas_in_sync(survey: &Survey) -> Outcome {
     } else {
         format!(
             "if a disk of {brokers} is not mounted, stop the broker, mount the disk and start the broker. If it was \
-             replaced, take the replica away and give it back: `weir partition move {}`, and once \
-             `weir partition moves` shows no move, `weir partition move {}`",
+             replaced, remove the replica and add it again: `weir partition move {}`, and once `weir partition moves` \
+             shows no move, `weir partition move {}`",
             assignment(first, &kept),
             assignment(first, &it.replicas)
         )
@@ -130,7 +130,7 @@ pub fn replicas_in_sync(survey: &Survey) -> Outcome {
         severity: Severity::Problem,
         what: format!("{} with a replica out of sync on {brokers}", counted(behind.len(), "partition")),
         objects: names(&behind),
-        effect: "Reads and writes go on, with fewer copies of new records.".to_owned(),
+        effect: "Reads and writes continue, with fewer copies of new records.".to_owned(),
         next,
     })
 }

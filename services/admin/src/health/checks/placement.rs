@@ -30,7 +30,7 @@ pub fn zones(survey: &Survey) -> Outcome {
         next: match more_replicas(survey, topic) {
             Some(partition) => format!(
                 "`weir partition move {partition}` gives that partition replicas in more zones; `weir cluster balance` \
-                 spreads those that there are"
+                 spreads the existing replicas"
             ),
             None => "`weir cluster balance` spreads replicas over zones".to_owned(),
         },
@@ -79,9 +79,9 @@ pub fn moves(survey: &Survey) -> Outcome {
     };
     Outcome::Found(Finding {
         severity: Severity::Note,
-        what: format!("{} on the move to other brokers", counted(moves.len(), "partition")),
+        what: format!("{} moving to other brokers", counted(moves.len(), "partition")),
         objects: moves.keys().map(ToString::to_string).collect(),
-        effect: "Reads and writes go on.".to_owned(),
-        next: "`weir partition moves` shows how far they are".to_owned(),
+        effect: "Reads and writes continue.".to_owned(),
+        next: "`weir partition moves` shows their progress".to_owned(),
     })
 }

@@ -36,9 +36,10 @@ pub fn quorum(survey: &Survey) -> Outcome {
             severity: Severity::Problem,
             what: format!("{} of the metadata quorum far behind", counted(lagging.len(), "voter")),
             objects: nodes(&lagging),
-            effect: "Reads and writes go on. Until it has caught up, it cannot take over from the active controller."
-                .to_owned(),
-            next: "see whether its disk and network keep up; `weir cluster quorum` shows how far it is".to_owned(),
+            effect:
+                "Reads and writes continue. Until it has caught up, it cannot take over from the active controller."
+                    .to_owned(),
+            next: "see whether its disk and network keep up; `weir cluster quorum` shows its lag".to_owned(),
         })
     }
 }
@@ -48,7 +49,7 @@ fn shut_out(reason: &str) -> Outcome {
         severity: Severity::Problem,
         what: "brokers close new connections".to_owned(),
         objects: Vec::new(),
-        effect: format!("Other clients may be shut out too, and the quorum could not be checked: {reason}."),
+        effect: format!("Other clients may be rejected too, and the quorum could not be checked: {reason}."),
         next: "a broker's log says why; in serverless mode, `weir cluster usage` names a limit that is reached"
             .to_owned(),
     })
@@ -60,10 +61,10 @@ fn without_leader(reason: String) -> Outcome {
         what: "no active controller".to_owned(),
         objects: Vec::new(),
         effect: format!(
-            "Reads go on where leaders run, and writes where enough replicas do, but {NO_CHANGES}. {reason}"
+            "Reads continue where leaders run, and writes where enough replicas do, but {NO_CHANGES}. {reason}"
         ),
-        next: "start the controllers that are down; `weir cluster quorum` tells when each was last heard. If most of \
-               them are lost for good, `weir recover-quorum --help` tells how one that is left begins anew"
+        next: "start the controllers that are down; `weir cluster quorum` shows when each was last seen. If most of \
+               them are lost for good, `weir recover-quorum --help` explains how to recover with one that is left"
             .to_owned(),
     })
 }
@@ -77,12 +78,12 @@ fn incomplete(quorum: &Quorum, majority: usize, away: &[&Member]) -> Outcome {
     let (first, again) = (away[0].node, if away.len() == 1 { "it" } else { "them" });
     Outcome::Found(Finding {
         severity: Severity::Problem,
-        what: format!("{} of {} voters of the metadata quorum away", away.len(), quorum.voters),
+        what: format!("{} of {} voters of the metadata quorum unreachable", away.len(), quorum.voters),
         objects: nodes(away),
         effect,
         next: format!(
-            "start {again} again, with an empty directory if the disk is lost; to do without node {first}, \
-             `weir cluster remove-voter {first}` takes its vote"
+            "start {again} again, with an empty directory if the disk is lost; to do without node {first}, `weir \
+             cluster remove-voter {first}` removes it as a voter"
         ),
     })
 }

@@ -67,8 +67,8 @@ impl Own {
             // bucket must leave the original alone, whose files the copied metadata names.
             folder =
                 place::at(node, location, access).ok().filter(|_| location.starts_with("file:")).ok_or_else(|| {
-                    let cause = format!("the table was made in {location}, which is no longer this cluster's place");
-                    Halt::wait(cause, "go back to that place, or create a delivery with another --table-name")
+                    let cause = format!("the table was made in {location}, which is no longer this cluster's location");
+                    Halt::wait(cause, "go back to that location, or create a delivery with another --table-name")
                 })?;
         }
         Ok(Self { node: node.clone(), key: key_of(&table.name), folder, known: Mutex::default() })

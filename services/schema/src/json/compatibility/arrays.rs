@@ -67,7 +67,7 @@ impl<'a> Comparison<'a> {
             faults.add(
                 rule,
                 &path,
-                "the reader refuses items that the writer may send at this place: keep the writer's rule for them",
+                "the reader rejects items that the writer may send at this place: keep the writer's rule for them",
             );
         }
         Ok(faults)

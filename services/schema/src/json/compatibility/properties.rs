@@ -79,7 +79,7 @@ impl<'a> Comparison<'a> {
         } else if schemas.contains(&Id::NEVER) {
             (
                 "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL",
-                "the reader's closed content model refuses it: keep the property",
+                "the reader's closed content model rejects it: keep the property",
             )
         } else {
             (
@@ -124,7 +124,7 @@ impl<'a> Comparison<'a> {
                 faults.add(
                     "PATTERN_PROPERTY_REMOVED",
                     &path,
-                    "the reader refuses what the writer sends under such names: keep the pattern",
+                    "the reader rejects what the writer sends under such names: keep the pattern",
                 );
             }
         }
@@ -138,7 +138,7 @@ impl<'a> Comparison<'a> {
             faults.add(
                 rule,
                 "/additionalProperties",
-                "the reader refuses other properties that the writer allows: keep the writer's rule",
+                "the reader rejects other properties that the writer allows: keep the writer's rule",
             );
         } else {
             faults.append("/additionalProperties", inner);

@@ -52,7 +52,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(|row| format!("{} {}", in_words(row.entity), row.name))
         .empty(parts::empty(
             "No quotas",
-            "A quota slows a client down before it crowds out the others. The list of clients shows who waits.",
+            "A quota slows a client down before it crowds out the others. The list of clients shows which are \
+             throttled.",
             Command::new("quota set").word("producer_byte_rate=10MiB").option("for-client-id", DEFAULT),
         ));
     let page = Page::new("Quotas").remark(figures::count(rows.len())).refreshed();

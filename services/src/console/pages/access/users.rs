@@ -54,7 +54,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(|(name, _)| name.clone())
         .empty(parts::empty(
             "No users yet",
-            "A user has a password or an access key. Those who come with a certificate or a token need no entry here.",
+            "A user has a password or an access key. Users who log in with a certificate or a token need no entry \
+             here.",
             Command::new("user create").word("alice"),
         ));
     let keys = Vec::from_iter(rows.iter().flat_map(|(_, account)| account.keys.clone()));

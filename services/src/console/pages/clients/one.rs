@@ -60,7 +60,7 @@ fn throttle(visit: &Visit, limit: &str) -> Markup {
             a href=(visit.link("quotas").with("q", limit)) { "Show the quotas" }
         }
     };
-    parts::notice(Tone::Warning, &format!("This client has to wait, because it has reached {limit}."), next)
+    parts::notice(Tone::Warning, &format!("This client is throttled, because it has reached {limit}."), next)
 }
 
 fn topics<'a>(visit: &Visit, title: &str, name: &'static str, of_clients: impl Iterator<Item = &'a Flows>) -> Markup {

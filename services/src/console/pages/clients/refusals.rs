@@ -20,7 +20,7 @@ const MAX_CAUSE_BYTES: usize = 800;
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let all = refusals_of_cluster(visit.ask_all("refusals", &ListRefusals {}).await?.into_values());
     let listing = listing(visit, &all.refusals).filter(words).empty(parts::empty(
-        "Nothing was refused",
+        "Nothing was rejected",
         "Denied requests, failed logins and records that do not fit their schema appear here, with their causes. \
          A broker keeps its last ones until it stops.",
         "",
@@ -41,10 +41,10 @@ pub(super) fn listing<'a>(visit: &'a Visit, refusals: &'a [Refusal]) -> Listing<
     Listing::new(visit, "refusals", refusals)
         .column(Column::text("User", |it: &Refusal| or_none(it.user.as_deref().map(text::name))))
         .column(Column::text("Client", |it| client(visit, it)).minor())
-        .column(Column::text("Refused", refused))
+        .column(Column::text("Rejected", refused))
         .column(Column::text("Cause", cause))
-        .column(Column::number("Times", |it: &Refusal| figures::count(it.count)).sorted_by(|it| it.count).minor())
-        .column(Column::number("Last", |it: &Refusal| figures::ago(it.last_ms)).sorted_by(|it| it.last_ms))
+        .column(Column::number("Count", |it: &Refusal| figures::count(it.count)).sorted_by(|it| it.count).minor())
+        .column(Column::number("Last seen", |it: &Refusal| figures::ago(it.last_ms)).sorted_by(|it| it.last_ms))
         .column(Column::text("", button))
 }
 

@@ -70,7 +70,7 @@ fn page(visit: &Visit, id: BrokerId, is_settings: bool) -> Page {
 
 fn down(id: BrokerId) -> Markup {
     let finding = format!("Broker {id} is down, so its directories, its history and its settings are missing.");
-    let next = html! { p { "This tells the effect and the way back:" } (Command::new("health")) };
+    let next = html! { p { "This command shows the effect and the remedy:" } (Command::new("health")) };
     parts::notice(Tone::Bad, &finding, next)
 }
 

@@ -48,13 +48,13 @@ fn voters(visit: &Visit, quorum: &Quorum) -> Markup {
         // Only a leader hears the others.
         None => parts::badge(Tone::Bad, "no active controller"),
         Some(leader) if leader == voter.node => parts::badge(Tone::Good, "active controller"),
-        Some(_) if voter.is_away() => parts::badge(Tone::Bad, "away"),
+        Some(_) if voter.is_away() => parts::badge(Tone::Bad, "unreachable"),
         Some(_) => parts::badge(Tone::Plain, "follows"),
     };
     let listing = Listing::new(visit, "voters", &quorum.members[..quorum.voters])
         .column(Column::text("Voter", |it: &Member| format!("Node {}", it.node)))
         .column(Column::text("State", state))
-        .column(Column::number("Records behind", |it: &Member| or_none(it.lag.map(figures::count))))
+        .column(Column::number("Lag", |it: &Member| or_none(it.lag.map(figures::count))))
         .column(Column::number("Silent for", |it: &Member| or_none(it.silent_ms.map(figures::span))).minor());
     let majority = format!("A change needs {} of {}", quorum.voters / 2 + 1, figures::counted(quorum.voters, "voter"));
     parts::section_with("Metadata quorum", majority, listing)

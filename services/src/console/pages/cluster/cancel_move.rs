@@ -15,7 +15,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let index = index.ok_or_else(|| Problem::not_found("A partition is a number, such as 0."))?;
     let partition = TopicPartition::new(visit.name("topic"), PartitionIndex(index));
     let form = Form {
-        page: Page::new("Call the move off").below("Moves", visit.link("moves")),
+        page: Page::new("Cancel the move").below("Moves", visit.link("moves")),
         fields: html! {
             p {
                 "The replicas of " strong { (text::name(&partition.to_string())) } " stay where they were. "
@@ -38,7 +38,7 @@ async fn cancel(visit: &Visit, partition: TopicPartition) -> Result<Reply, Probl
     let Err(failed) = remove_throttles(&admin, partition).await else { return Ok(visit.link("moves").into()) };
     let finding = format!("A throttle may be left: {failed}.");
     let notice = parts::notice(Tone::Warning, &finding, Command::new("partition unthrottle"));
-    Ok(Page::new("The move is called off").below("Moves", visit.link("moves")).content(notice).into())
+    Ok(Page::new("The move is cancelled").below("Moves", visit.link("moves")).content(notice).into())
 }
 
 async fn remove_throttles(admin: &Admin, ended: TopicPartition) -> Result<(), Failed> {

@@ -57,7 +57,7 @@ pub(super) async fn lagging_groups(visit: &Visit, past: &Past) -> Vec<LaggingGro
 /// for a page.
 pub(super) fn readers(past: &Past, groups: &[LaggingGroup]) -> Answer<Vec<Reader>> {
     if past.interval_ms().is_none() {
-        return Err(NoAnswer::NotOffered("no broker has told the lag of its groups".to_owned()));
+        return Err(NoAnswer::NotOffered("no broker has reported the lag of its groups".to_owned()));
     }
     if groups.iter().any(|it| it.members.is_none()) {
         return Err(NoAnswer::Failed("the coordinator of a group has not answered".to_owned()));
@@ -92,7 +92,7 @@ pub(super) fn groups(visit: &Visit, groups: &[LaggingGroup]) -> Markup {
         .column(Column::text("Group", link))
         .column(Column::number("Members", |it: &LaggingGroup| or_none(it.members)).minor())
         .column(Column::number("Lag", |it: &LaggingGroup| figures::rough(it.lag.records)))
-        .column(Column::number("Behind", |it: &LaggingGroup| figures::span((it.lag.seconds * 1000.0) as i64)))
-        .empty(parts::empty("No group is behind", "A group or a queue appears here while records wait for it.", ""));
-    parts::section_with("Groups furthest behind", html! { a href=(visit.link("groups")) { "All groups" } }, listing)
+        .column(Column::number("Time lag", |it: &LaggingGroup| figures::span((it.lag.seconds * 1000.0) as i64)))
+        .empty(parts::empty("No group has lag", "A group or a queue appears here while records wait for it.", ""));
+    parts::section_with("Groups with the most lag", html! { a href=(visit.link("groups")) { "All groups" } }, listing)
 }

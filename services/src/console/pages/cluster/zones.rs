@@ -46,7 +46,7 @@ impl Picture<'_> {
     fn tile(&self, broker: &Broker) -> Markup {
         let dirs = Vec::from_iter(self.survey.log_dirs().filter(|(id, _)| *id == broker.id).map(|(_, dir)| dir));
         let state = match self.survey.contacts.get(&broker.id) {
-            Some(Contact::Unreachable(_)) if !broker.is_down => parts::badge(Tone::Bad, "out of reach"),
+            Some(Contact::Unreachable(_)) if !broker.is_down => parts::badge(Tone::Bad, "unreachable"),
             _ if dirs.iter().any(|dir| !dir.is_online) => parts::badge(Tone::Bad, "disk offline"),
             _ => broker.state(),
         };

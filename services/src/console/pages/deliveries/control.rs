@@ -11,7 +11,8 @@ use crate::console::visit::Visit;
 
 pub(crate) async fn pause(visit: &Visit) -> Result<Reply, Problem> {
     let name = &find(visit).await?.name;
-    let fields = html! { p { "It keeps its place. Retention waits for it, but only for delivery.retention.hold.ms." } };
+    let fields =
+        html! { p { "It keeps its position. Retention waits for it, but only for delivery.retention.hold.ms." } };
     let plan = Plan::new((), Command::new("delivery pause").word(name));
     let pause = |()| async { Ok(outcome(&api::pause(visit.client(), name).await?, home(visit))) };
     form(visit, "Pause the delivery", fields).run(visit, Ok(plan), pause).await
@@ -19,7 +20,7 @@ pub(crate) async fn pause(visit: &Visit) -> Result<Reply, Problem> {
 
 pub(crate) async fn resume(visit: &Visit) -> Result<Reply, Problem> {
     let name = &find(visit).await?.name;
-    let fields = html! { p { "It goes on from the place where it has stopped." } };
+    let fields = html! { p { "It continues from the position where it has stopped." } };
     let plan = Plan::new((), Command::new("delivery resume").word(name));
     let resume = |()| async { Ok(outcome(&api::resume(visit.client(), name).await?, home(visit))) };
     form(visit, "Resume the delivery", fields).run(visit, Ok(plan), resume).await
@@ -36,7 +37,7 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
     let plan = if visit.field("purge").is_some() {
         Plan::new(true, command.flag("purge")).destroys(format!("Delete {name} and all rows of its table for good."))
     } else {
-        Plan::new(false, command).destroys(format!("Delete {name} with its options and its place in the topic."))
+        Plan::new(false, command).destroys(format!("Delete {name} with its options and its position in the topic."))
     };
     let delete =
         |purge| async move { Ok(outcome(&api::delete(visit.client(), name, purge).await?, visit.link("deliveries"))) };

@@ -59,5 +59,9 @@ fn alteration(name: &str, fields: &OptionFields<'_>) -> Plan<Alter> {
     let command = with_options(Command::new("delivery alter").word(name), &set).options("unset", &unset);
     let moves = set.has("from");
     let plan = Plan::new(Alter { name: name.to_owned(), set, unset }, command);
-    if moves { plan.destroys("Move the delivery's place in the topic, which skips or repeats records.") } else { plan }
+    if moves {
+        plan.destroys("Move the delivery's position in the topic, which skips or repeats records.")
+    } else {
+        plan
+    }
 }

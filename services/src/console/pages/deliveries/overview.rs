@@ -18,7 +18,7 @@ const MAX_OPTION_BYTES: usize = 1024;
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let delivery = &find(visit).await?;
     for node in &delivery.silent_nodes {
-        visit.note_gap(format!("Broker {node} has not answered, so the news of its partitions is missing."));
+        visit.note_gap(format!("Broker {node} has not answered, so the state of its partitions is missing."));
     }
     let (can_change, rests) = (can_change(visit), matches!(delivery.status, Status::Paused | Status::Stopped));
     let page = Page::new(&delivery.name)
@@ -37,7 +37,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 }
 
 fn obstacle(Obstacle { halt, since_ms, .. }: &Obstacle) -> Markup {
-    let (tone, state) = if halt.is_final { (Tone::Bad, "Stopped") } else { (Tone::Warning, "Trying again") };
+    let (tone, state) = if halt.is_final { (Tone::Bad, "Stopped") } else { (Tone::Warning, "Retrying") };
     let next = html! {
         p { "Next: " (text::sentence(&halt.next)) "." }
         p.muted { "It first failed " (figures::ago(*since_ms)) "." }
@@ -58,7 +58,7 @@ fn stats(visit: &Visit, delivery: &Description) -> Markup {
             (parts::stat("Lag", cells::count(delivery.lag), advanced))
             (parts::stat("Delivered", figures::count(counts.records), figures::bytes(counts.bytes)))
             (parts::stat("Dead letters", figures::count(counts.dead_letters), letters))
-            @if counts.filtered > 0 { (parts::stat("Left out", figures::count(counts.filtered), "matched no filter")) }
+            @if counts.filtered > 0 { (parts::stat("Filtered out", figures::count(counts.filtered), "matched no filter")) }
             @if counts.skipped > 0 { (parts::stat("Missed", figures::count(counts.skipped), "deleted before delivery")) }
         }
     }
@@ -70,8 +70,8 @@ fn definition(visit: &Visit, delivery: &Description) -> Markup {
         dl.facts {
             (parts::fact("Topic", parts::named(visit.link("topics"), &delivery.topic)))
             (parts::fact("Target", target(delivery)))
-            @if let Some(place) = &delivery.place { (parts::fact("Place", code(place))) }
-            (parts::fact("Acts for", text::name(&delivery.owner)))
+            @if let Some(place) = &delivery.place { (parts::fact("Location", code(place))) }
+            (parts::fact("Runs as", text::name(&delivery.owner)))
             (parts::fact("Created", figures::time(delivery.created_ms)))
             @for (name, values) in delivery.options.0.iter().filter(|(_, values)| !values.is_empty()) {
                 @let is_file = settings::flag(name).is_some_and(|flag| flag.takes == Takes::File);
@@ -85,7 +85,7 @@ fn definition(visit: &Visit, delivery: &Description) -> Markup {
 fn partitions(visit: &Visit, delivery: &Description) -> Markup {
     type Row = PartitionProgress;
     let is_held_up = |it: &Row| delivery.obstacles.iter().any(|obstacle| obstacle.partitions.contains(&it.partition));
-    let index = |it: &Row| html! { (it.partition) @if is_held_up(it) { " " (parts::badge(Tone::Warning, "held up")) } };
+    let index = |it: &Row| html! { (it.partition) @if is_held_up(it) { " " (parts::badge(Tone::Warning, "blocked")) } };
     let listing = Listing::new(visit, "partitions", &delivery.partitions)
         .column(Column::text("Partition", index).sorted_by(|it| it.partition))
         .column(Column::number("Broker", |it: &Row| figures::or_none(it.node)).sorted_by(|it| it.node))

@@ -18,7 +18,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(Column::text("Topics", |it| cells::topics(visit, it)).minor())
         .column(Column::number("Members", |it: &Group| figures::count(it.members)).sorted_by(|it| it.members).minor())
         .column(Column::number("Lag", |it: &Group| cells::count(it.records())).sorted_by(Group::records))
-        .column(Column::number("Behind", |it: &Group| cells::span(it.age_ms())).sorted_by(Group::age_ms))
+        .column(Column::number("Time lag", |it: &Group| cells::span(it.age_ms())).sorted_by(Group::age_ms))
         .filter(words)
         .empty(parts::empty(
             "No groups yet",

@@ -108,7 +108,7 @@ fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor
     html! {
         dl.stats {
             (parts::stat("Lag", cells::count(group.records()), "records not committed"))
-            (parts::stat("Behind", cells::span(group.age_ms()), "age of the oldest"))
+            (parts::stat("Time lag", cells::span(group.age_ms()), "age of the oldest"))
             (parts::stat("Members", figures::count(group.members), assignor))
             (parts::stat("Last commit", last_commit, format!("coordinated by broker {coordinator}")))
         }
@@ -133,7 +133,7 @@ fn partitions(visit: &Visit, rows: &[Row<'_>]) -> Markup {
         .column(Column::number("Committed", |row: &Row<'_>| or_none(row.lag.map(|it| it.offset))).minor())
         .column(Column::number("End", |row: &Row<'_>| or_none(row.lag.and_then(|it| it.end))).minor())
         .column(Column::number("Lag", lag).sorted_by(Row::records))
-        .column(Column::number("Behind", |row: &Row<'_>| cells::span(row.age_ms())).sorted_by(Row::age_ms))
+        .column(Column::number("Time lag", |row: &Row<'_>| cells::span(row.age_ms())).sorted_by(Row::age_ms))
         .render()
 }
 

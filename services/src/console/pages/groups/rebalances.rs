@@ -13,16 +13,16 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let found = lookup::find(visit).await?;
     let timeline = found.timeline(visit).await?;
     let effect = match found.group.kind.as_str() {
-        "classic" => "During a rebalance the members stand still, unless their assignor is cooperative.",
-        _ if found.group.is_queue() => "During a rebalance the members go on reading.",
-        _ => "During a rebalance only the partitions that move stand still.",
+        "classic" => "During a rebalance the members stop consuming, unless their assignor is cooperative.",
+        _ if found.group.is_queue() => "During a rebalance the members continue reading.",
+        _ => "During a rebalance only the partitions that move are paused.",
     };
     let listing = Listing::new(visit, "rebalances", &timeline.rebalances)
-        .column(Column::text("Began", |it: &Rebalance| figures::ago(it.began_ms)))
+        .column(Column::text("Started", |it: &Rebalance| figures::ago(it.began_ms)))
         .column(Column::text("Cause", causes))
         .column(Column::text("Moved", shifts).minor())
-        .column(Column::number("Took", took).sorted_by(|it| it.took_ms))
-        .empty(parts::empty("No recent rebalance", "One begins when a member joins, leaves or falls silent.", ""));
+        .column(Column::number("Duration", took).sorted_by(|it| it.took_ms))
+        .empty(parts::empty("No recent rebalance", "One begins when a member joins, leaves or times out.", ""));
     let content = html! {
         (listing)
         p.muted {

@@ -80,8 +80,7 @@ impl<'a> Facts<'a> {
             "CompletingRebalance" => "send the assignment",
             "Assigning" | "Reconciling" => "follow the new assignment",
             "NotReady" => {
-                let sentence =
-                    "The group stands still: a topic of its topology is missing, or has the wrong partitions.";
+                let sentence = "The group is stalled: a topic of its topology is missing, or has the wrong partitions.";
                 return Some((Tone::Bad, sentence.to_owned(), None));
             }
             _ => return None,
@@ -144,7 +143,7 @@ impl<'a> Facts<'a> {
         // Consumers that choose their own partitions commit without being members.
         Some(match self.silence_ms() {
             Some(_) => {
-                (Tone::Warning, format!("The group stands still: it has no members, and {left} left to read."), None)
+                (Tone::Warning, format!("The group is stalled: it has no members, and {left} left to read."), None)
             }
             None => (Tone::Plain, format!("The group has no members, and {left} left to read."), None),
         })
@@ -171,8 +170,8 @@ impl<'a> Facts<'a> {
                 format!("No member reads {name}, whose next record is {age} old. The group may have left that topic.")
             }
             (_, Some(silence_ms)) => format!(
-                "The group stands still: its members are connected, but have committed nothing for {}. They may be \
-                 stuck at the next record of {name}.",
+                "The group is stalled: its members are connected, but have committed nothing for {}. They may be stuck \
+                 at the next record of {name}.",
                 figures::span(silence_ms)
             ),
             (Some(reader), None) => {
@@ -218,7 +217,7 @@ mod tests {
         assert_eq!(sentence("Stable", 1_000, &silent), "The group is 1s behind.");
         assert_eq!(sentence("Stable", 120_000, &busy), "The group is 2m behind in t-0.");
         assert!(sentence("Stable", 120_000, &silent).contains("have committed nothing for 5m"));
-        assert!(sentence("Empty", 120_000, &silent).contains("stands still: it has no members"));
+        assert!(sentence("Empty", 120_000, &silent).contains("is stalled: it has no members"));
     }
 
     #[test]

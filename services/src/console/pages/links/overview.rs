@@ -38,7 +38,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         (parts::section("Definition", definition(link)))
         (topics(visit, link))
         @if !link.left_behind.is_empty() {
-            (parts::section("Does not come along", remarks(visit, "remarks", &link.left_behind)))
+            (parts::section("Not copied", remarks(visit, "remarks", &link.left_behind)))
         }
         (partitions(visit, link))
     }))

@@ -42,7 +42,7 @@ pub(crate) async fn of_queue(visit: &Visit) -> Result<Page, Problem> {
             Command::new("queue create").word(&queue.name).option("dead-letter-topic", format!("dlq.{}", queue.name));
         return Ok(page.content(parts::empty(
             "No dead-letter topic",
-            "This queue drops the records that it gives up.",
+            "This queue drops the records that are rejected or reach the delivery limit.",
             command,
         )));
     };
@@ -54,8 +54,8 @@ pub(crate) async fn of_queue(visit: &Visit) -> Result<Page, Problem> {
 
 pub(crate) async fn in_topic(visit: &Visit) -> Result<Page, Problem> {
     topics::find(visit).await?;
-    let explanation = "Letters are known by the headers of a queue, of Spring for Apache Kafka, or of Kafka Connect \
-                       with errors.deadletterqueue.context.headers.enable.";
+    let explanation = "Dead letters are recognised by the headers of a queue, of Spring for Apache Kafka, or of Kafka \
+                       Connect with errors.deadletterqueue.context.headers.enable.";
     let content = letters(visit, Query::new(visit.name("topic")), explanation).await?;
     Ok(topics::page(visit, "dead-letters").content(content))
 }
@@ -75,8 +75,9 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
     let owners: BTreeSet<_> = rows.iter().filter_map(Row::owner).collect();
     let mut bookmarks = Vec::new();
     for owner in owners.into_iter().take(MAX_OWNERS) {
-        bookmarks
-            .extend(visit.optional("state of the letters", unsent(visit, topic, owner).await).map(|it| (owner, it)));
+        bookmarks.extend(
+            visit.optional("state of the dead letters", unsent(visit, topic, owner).await).map(|it| (owner, it)),
+        );
     }
     let tools = html! {
         span.muted { "Newest first, from the topic " (parts::named(visit.link("topics"), topic)) }
@@ -107,7 +108,7 @@ fn button(visit: &Visit, topic: &str, owner: Owner<'_>) -> Markup {
         Owner::Topic(to) => (to, visit.link("topics").join(topic).join("redrive").with("to", to)),
     };
     let is_offered = visit.can_change(Operation::Read, Resource::Group(&owner.bookmark_group()));
-    html! { @if is_offered { a.button href=(link) { "Send back to " (text::plain(label)) } } }
+    html! { @if is_offered { a.button href=(link) { "Redrive to " (text::plain(label)) } } }
 }
 
 fn listing<'a, 'r>(
@@ -121,7 +122,7 @@ fn listing<'a, 'r>(
         html! { a href=(visit.record_link(topic, *partition, record.offset)) { (figures::ago(record.timestamp)) } }
     };
     Listing::new(visit, "letters", rows)
-        .column(Column::text("Given up", time))
+        .column(Column::text("Failed", time))
         .column(Column::text("Cause", Row::cause))
         .column(Column::text("From", move |row: &Row<'r>| row.origin(visit)).minor())
         .column(Column::text("Value", |row: &Row<'r>| row.preview.clone()).minor())
@@ -160,6 +161,10 @@ impl<'a> Row<'a> {
         let letter = self.letter.as_ref()?;
         let (_, unsent) = bookmarks.iter().find(|(owner, _)| owner.has(letter))?;
         let is_passed = self.found.record.offset < unsent.get(&TopicPartition::new(topic, self.found.partition))?.start;
-        Some(if is_passed { parts::badge(Tone::Plain, "Handled") } else { parts::badge(Tone::Warning, "Dead") })
+        Some(if is_passed {
+            parts::badge(Tone::Plain, "Redriven or skipped")
+        } else {
+            parts::badge(Tone::Warning, "Dead")
+        })
     }
 }

@@ -19,8 +19,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(counts("Waiting", waiting))
         .column(counts("Held", |queue| sum(queue, |it| it.held)).minor())
         .column(counts("Delayed", |queue| sum(queue, |it| it.delayed)).minor())
-        .column(counts("Given up", |queue| sum(queue, |it| it.given_up)).minor())
-        .column(Column::number("Behind", |it: &Group| cells::span(it.age_ms())).sorted_by(Group::age_ms))
+        .column(counts("Failed", |queue| sum(queue, |it| it.given_up)).minor())
+        .column(Column::number("Time lag", |it: &Group| cells::span(it.age_ms())).sorted_by(Group::age_ms))
         .filter(list::words)
         .empty(parts::empty(
             "No queues yet",

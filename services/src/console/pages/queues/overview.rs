@@ -53,8 +53,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             (parts::stat("Waiting", cells::count(waiting(queue)), "for a consumer"))
             (parts::stat("Held", cells::count(sum(queue, |it| it.held)), "by consumers"))
             (parts::stat("Delayed", cells::count(sum(queue, |it| it.delayed)), "for a time or a key"))
-            (parts::stat("Dead letters", cells::count(visit.optional("dead letters", dead).flatten()), "not sent back"))
-            (parts::stat("Behind", cells::span(queue.age_ms()), "age of the oldest that is due"))
+            (parts::stat("Dead letters", cells::count(visit.optional("dead letters", dead).flatten()), "not redriven"))
+            (parts::stat("Time lag", cells::span(queue.age_ms()), "age of the oldest that is due"))
         }
         (charts)
         (parts::section_with("Partitions", "each with its first unfinished record", partitions(visit, &rows, members)))
@@ -95,7 +95,7 @@ impl Row<'_> {
                 (Tone::Good, "Held", format!("by {holder}, {} left", cells::span(Some(*left_ms))))
             }
             Some(Wait::Delay { left_ms }) => (Tone::Plain, "Delayed", format!("{} left", cells::span(Some(*left_ms)))),
-            Some(Wait::DeadLetter) => (Tone::Bad, "Given up", "its dead letter is not written yet".to_owned()),
+            Some(Wait::DeadLetter) => (Tone::Bad, "Failed", "its dead letter is not written yet".to_owned()),
         };
         let failures = self.blocker.map_or(0, |it| it.deliveries);
         html! {
@@ -153,6 +153,6 @@ fn partitions(visit: &Visit, rows: &[Row<'_>], members: &[GroupMember]) -> Marku
         .column(
             Column::number("Unfinished", |row: &Row<'_>| cells::count(row.lag.records)).sorted_by(|it| it.lag.records),
         )
-        .column(Column::number("Behind", |row: &Row<'_>| cells::span(row.lag.age_ms)).minor())
+        .column(Column::number("Time lag", |row: &Row<'_>| cells::span(row.lag.age_ms)).minor())
         .render()
 }

@@ -43,7 +43,7 @@ pub(crate) async fn of_queue(visit: &Visit) -> Result<Reply, Problem> {
         Ok(None) => Err(Problem::input("This queue has no dead-letter topic.")),
         Err(problem) => Err(problem.clone()),
     };
-    let page = || groups::action_page(visit, &queue, "Send back");
+    let page = || groups::action_page(visit, &queue, "Redrive");
     let back = groups::home(visit, &queue).join("dead-letters");
     let form = Form { page: page(), fields: max_field(visit), back: back.clone() };
     form.run(visit, plan, |order| send(visit, order, page(), back)).await
@@ -56,18 +56,19 @@ pub(crate) async fn in_topic(visit: &Visit) -> Result<Reply, Problem> {
         Some(to) => {
             plan(visit, topic, Owner::Topic(to), Command::new("topic redrive").word(topic).option("to", to)).await
         }
-        None => Err(Problem::input("Name the topic that the letters came from.")),
+        None => Err(Problem::input("Name the topic that the dead letters came from.")),
     };
-    let to = Field::new(visit, "to", "To the topic").hint("Only letters whose headers name this topic are sent.");
+    let to =
+        Field::new(visit, "to", "To the topic").hint("Only dead letters whose headers name this topic are redriven.");
     let fields = html! { div.row { (to.required().text()) (max_field(visit)) } };
     let back = visit.link("topics").join(topic).join("dead-letters");
-    let page = || Page::new("Send back").below("Topics", visit.link("topics")).below(topic, back.clone());
+    let page = || Page::new("Redrive").below("Topics", visit.link("topics")).below(topic, back.clone());
     let form = Form { page: page(), fields, back: back.clone() };
     form.run(visit, plan, |order| send(visit, order, page(), back.clone())).await
 }
 
 fn max_field(visit: &Visit) -> Markup {
-    Field::new(visit, "max", "At most").example("all").hint("The oldest letters of a partition go first.").text()
+    Field::new(visit, "max", "At most").example("all").hint("The oldest dead letters of a partition go first.").text()
 }
 
 async fn plan<'a>(
@@ -82,14 +83,14 @@ async fn plan<'a>(
     let preview = html! {
         p {
             "This writes the records of up to " (figures::counted(count, "dead letter")) " to their partitions again. "
-            "Every group that reads there gets them. No letter is deleted, and a later run sends only new ones."
+            "Every group that reads there gets them. No dead letter is deleted, and a later run redrives only new ones."
         }
     };
     Ok(Plan::new(order, command.options("max", max)).preview(preview))
 }
 
 async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result<Page, Problem> {
-    let busy = "This node is sending dead letters back already. Try again in half a minute.";
+    let busy = "This node is already redriving dead letters. Try again in half a minute.";
     let _turn = TURN.try_lock().map_err(|_| Problem::new(StatusCode::CONFLICT, busy))?;
     let (admin, began, _memory) = (visit.admin(), Instant::now(), visit.memory.charge(MEMORY_BYTES)?);
     let limits = Limits { max_letters: order.max, max_batch_bytes: Some(MAX_BATCH_BYTES), dry_run: false };
@@ -102,14 +103,14 @@ async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result
         }
     }
     let report = redrive.report();
-    let sent = format!("Sent {} back.", figures::counted(report.sent, "dead letter"));
+    let sent = format!("Redrove {}.", figures::counted(report.sent, "dead letter"));
     Ok(page.content(html! {
         (parts::notice(Tone::Good, &sent, html! { a href=(back) { "See the dead letters" } }))
         @if !redrive.is_done() {
-            (parts::notice(Tone::Warning, "The time of one request is over. Send again to go on with the rest.", ""))
+            (parts::notice(Tone::Warning, "The request has reached its time limit. Redrive again to continue with the rest.", ""))
         }
         @if report.unsendable > 0 {
-            @let finding = format!("{} could not be sent.", figures::counted(report.unsendable, "dead letter"));
+            @let finding = format!("{} could not be redriven.", figures::counted(report.unsendable, "dead letter"));
             @let causes = html! { @for remark in &remarks { p { (text::sentence(remark)) } } };
             (parts::notice(Tone::Warning, &finding, causes))
         }

@@ -48,7 +48,7 @@ pub(super) async fn histogram(visit: &Visit, query: &Query, partitions: &[TopicP
     };
     match timeout(PATIENCE, measured).await {
         Ok(bars) => draw(&visit.optional("histogram", bars).unwrap_or_default(), &carried_to(visit, "records")),
-        Err(_) => html! { p.muted { "The histogram is left out: a leader or the bucket did not answer in time." } },
+        Err(_) => html! { p.muted { "The histogram is missing: a leader or the bucket did not answer in time." } },
     }
 }
 
@@ -119,7 +119,7 @@ fn draw(bars: &[Bar], records: &Link) -> Markup {
                 span.minor {
                     "All offsets, up to " (figures::count(highest))
                     " in " (figures::span(second.until_ms - second.from_ms))
-                    ". A bar leads to its records."
+                    ". Click a bar to see its records."
                 }
                 span { (parameter(last.until_ms)) }
             }

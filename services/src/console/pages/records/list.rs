@@ -144,8 +144,8 @@ fn nothing(query: &Query, is_complete: bool) -> Markup {
     } else if let Bound::Offset(offset @ MIN_TIME_MS..) = query.from {
         parts::empty("Nothing from this offset on", &format!("For a time in milliseconds, write @{offset}."), "")
     } else if !query.filter.is_empty() {
-        let rules =
-            "A record must meet all conditions, and capitals count. A key must be equal; a text may stand anywhere.";
+        let rules = "A record must meet all conditions, and case matters. A key must match exactly; a text may appear \
+             anywhere.";
         parts::empty("No record matches", rules, "")
     } else if is_all {
         parts::empty("No records", "The topic has no committed record. This command writes one.", write)

@@ -28,7 +28,7 @@ pub(super) async fn download(visit: &Visit, address: Address<'_>, part: Part) ->
     let fetched = rest::batch_at(lease.client(), &TopicPartition::new(topic, partition), offset, &visit.memory).await?;
     let unreadable = |cause| Problem::coded(None, format_args!("The record cannot be read: {cause}."));
     let bytes = compute(move || extract(&fetched, offset, part)).await.map_err(unreadable)?;
-    let bytes = bytes.ok_or_else(|| Problem::coded(None, "A quota or the bucket holds the record up: try again."))?;
+    let bytes = bytes.ok_or_else(|| Problem::coded(None, "A quota or the bucket delays the record: try again."))?;
     let response = web::whole("application/octet-stream", visit.memory.hold(bytes)?);
     Ok(attachment(response, &format!("{topic}-{partition}-{offset}-{part}.bin")))
 }

@@ -66,7 +66,7 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
         return Ok(page.status(status).content(parts::empty("No record", &message, "")));
     };
     if first(visit, Query { uncommitted: false, ..address.query(0) }).await?.is_none() {
-        page = page.remark(parts::badge(Tone::Warning, "aborted, or held up by an open transaction"));
+        page = page.remark(parts::badge(Tone::Warning, "aborted, or blocked by an open transaction"));
     }
     let _charge = visit.memory.charge(3 * MAX_DECODED_BYTES as usize)?;
     let facts = facts(visit, &found);
@@ -174,7 +174,11 @@ impl Sheet {
         let shown = headers.get(..MAX_HEADERS).unwrap_or(headers);
         let list = fitted(HEADER_BYTES, |max_bytes| self.header_list(shown, max_bytes / shown.len()));
         let is_cut = shown.len() < headers.len() || self.found.is_cut;
-        parts::section_with("Headers", if is_cut { "The record is cut. Its export has all headers." } else { "" }, list)
+        parts::section_with(
+            "Headers",
+            if is_cut { "The record is truncated. Its export has all headers." } else { "" },
+            list,
+        )
     }
 
     fn header_list(&self, headers: &[Header], max_bytes: usize) -> Markup {

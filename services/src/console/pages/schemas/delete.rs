@@ -13,14 +13,14 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let command = version.iter().fold(Command::new("schema delete").word(name), Command::word);
     let title = version.map_or_else(|| "Delete all versions".to_owned(), |it| format!("Delete version {it}"));
     let plan = if is_permanent {
-        let loss = format!("{title} of {name} for good. Records with a forgotten id cannot be decoded any more.");
+        let loss = format!("{title} of {name} for good. Records with a deleted id cannot be decoded any more.");
         Plan::new((), command.flag("permanent")).destroys(loss)
     } else {
         Plan::new((), command).destroys(format!("{title} of {name}. Records can still be decoded."))
     };
     let fields = html! {
         (Field::hidden(visit, "version"))
-        (Field::new(visit, "permanent", "For good").hint("Forget the ids too, unless they are shared.").checkbox())
+        (Field::new(visit, "permanent", "Permanently").hint("Delete the ids too, unless they are shared.").checkbox())
     };
     let page = Page::new(&title).below("Schemas", visit.link("schemas")).below(name, link(visit, name));
     let delete = |()| async move {

@@ -48,7 +48,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let form = Form { page: Page::new("Register a schema").below("Schemas", back.clone()), fields, back };
     let register = |Registration { schema, is_compatible }| async move {
         if !is_compatible {
-            return Err(Problem::input("Nothing was registered. Mend the schema, or change the subject's level."));
+            return Err(Problem::input("Nothing was registered. Fix the schema, or change the subject's level."));
         }
         let entry = subjects(visit).register(subject, schema).await?;
         Ok(link(visit, &entry.subject).with("version", entry.version))

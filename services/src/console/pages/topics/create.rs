@@ -36,7 +36,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
 fn plan(visit: &Visit) -> Result<Plan<NewTopic>, Problem> {
     let name = visit.field("name").ok_or_else(|| Problem::input("Give the topic a name."))?.trim().to_owned();
     if name.len() > MAX_NAME_BYTES {
-        return Err(Problem::input(format_args!("A name has {MAX_NAME_BYTES} letters at most.")));
+        return Err(Problem::input(format_args!("A name has {MAX_NAME_BYTES} characters at most.")));
     }
     let (partitions, replication_factor) = (visit.parsed("partitions", positive)?, visit.parsed("replicas", positive)?);
     let settings = setting_fields::read(visit)?;

@@ -16,7 +16,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let (name, id) = (visit.name("topic"), find(visit).await?.id.unwrap_or_default());
     if visit.field("id").is_some_and(|shown| shown != id.to_string()) {
         return Err(Problem::input(format_args!(
-            "Nothing was deleted: {name} was created anew since this form was shown."
+            "Nothing was deleted: {name} was created again since this form was shown."
         )));
     }
     let (survey, readers) = tokio::join!(Survey::take(visit), Readers::ask(visit, Some(vec![name.to_owned()])));
@@ -28,7 +28,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
             (parts::notice(Tone::Bad, &format!("The cluster keeps {content} in this topic."), ""))
         }
         dl.facts {
-            (parts::fact("Offsets", figures::count(topic.offsets)))
+            (parts::fact("Offset count", figures::count(topic.offsets)))
             (parts::fact("On disk", figures::bytes(topic.disk_bytes)))
             @if topic.is_tiered { (parts::fact("In bucket", figures::bytes(topic.bucket_bytes))) }
             (parts::fact("Read by", figures::counted(readers.of(name).len(), "group")))

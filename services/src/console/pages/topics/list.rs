@@ -79,7 +79,7 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
         .column(figure("Replicas", |it| it.topic.replicas as u64, figures::count).minor())
         .column(figure("In", |it| it.rates.bytes_in.ceil() as u64, rate))
         .column(figure("Out", |it| it.rates.bytes_out.ceil() as u64, rate).minor())
-        .column(figure("Offsets", |it| it.topic.offsets, figures::count).minor())
+        .column(figure("Offset count", |it| it.topic.offsets, figures::count).minor())
         .column(figure("On disk", |it| it.topic.disk_bytes, figures::bytes))
         .column_if(has_bucket, figure("In bucket", |it| it.topic.bucket_bytes, figures::bytes).minor())
         .column(Column::text("Readers", groups).minor())

@@ -17,7 +17,7 @@ use crate::host::Resource;
 const TROUBLES: [(State, &str); 3] = [
     (State::Offline, "no leader, so neither reads nor writes"),
     (State::UnderMinIsr, "fewer replicas in sync than min.insync.replicas, so no writes with acks=all"),
-    (State::UnderReplicated, "a replica is out of sync, while reads and writes go on"),
+    (State::UnderReplicated, "a replica is out of sync, while reads and writes continue"),
 ];
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
@@ -75,7 +75,7 @@ fn stats(Survey { topic, partitions }: &Survey, rates: Rates) -> Markup {
         dl.stats {
             (parts::stat("In", figures::byte_rate(rates.bytes_in), records(rates.records_in)))
             (parts::stat("Out", figures::byte_rate(rates.bytes_out), records(rates.records_out)))
-            (parts::stat("Offsets", figures::count(topic.offsets), counted))
+            (parts::stat("Offset count", figures::count(topic.offsets), counted))
             (parts::stat("On disk", figures::bytes(topic.disk_bytes), "all replicas"))
             @if topic.is_tiered { (parts::stat("In bucket", figures::bytes(topic.bucket_bytes), "one copy")) }
             @let replicas = figures::counted(topic.replicas, "replica") + " each";

@@ -33,7 +33,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(Column::text("Replicas", replicas))
         .column(of_leader("Start", |it| Some(it.offsets.as_ref()?.start), |it| it.to_string()).minor())
         .column(of_leader("End", |it| Some(it.offsets.as_ref()?.end), |it| it.to_string()).minor())
-        .column(of_leader("Offsets", |it| it.offsets.as_ref().map(|it| it.end - it.start), figures::count).minor())
+        .column(of_leader("Offset count", |it| it.offsets.as_ref().map(|it| it.end - it.start), figures::count).minor())
         .column(of_leader("On disk", |it| Some(it.disk_bytes), figures::bytes))
         .column_if(topic.is_tiered, of_leader("In bucket", |it| Some(it.uploaded?.size_bytes), figures::bytes).minor())
         .column_if(topic.is_tiered, of_leader("To upload", storage::to_upload, figures::count).minor())

@@ -69,7 +69,7 @@ pub(super) async fn section(visit: &Visit) -> Markup {
         .column(Column::text("Group", name).sorted_by(|it| it.name.clone()))
         .column(Column::number("Members", |it: &Reader| it.members))
         .column(Column::number("Lag", |it: &Reader| cells::count(it.lag)).sorted_by(|it| it.lag))
-        .column(Column::number("Behind", age).sorted_by(|it| it.age_ms))
+        .column(Column::number("Time lag", age).sorted_by(|it| it.age_ms))
         .empty(parts::empty(
             "No group reads this topic",
             "A group appears here with its lag once it subscribes or commits.",

@@ -80,7 +80,7 @@ pub(super) fn twice(key: &str) -> Problem {
 }
 
 pub(super) fn too_many() -> Problem {
-    Problem::input(format_args!("A form takes {MAX_SETTINGS} settings at most."))
+    Problem::input(format_args!("A form accepts {MAX_SETTINGS} settings at most."))
 }
 
 /// The settings as a command takes them.

@@ -57,7 +57,7 @@ async fn plan(visit: &Visit, topic: &TopicMetadata) -> Result<Plan<Trim>, Proble
 
 fn preview(Trim { starts, first_kept }: &Trim) -> Markup {
     if first_kept.is_empty() {
-        return html! { p.muted { "No record lies before this point." } };
+        return html! { p.muted { "No record is before this point." } };
     }
     html! {
         dl.facts {

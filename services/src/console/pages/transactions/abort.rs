@@ -20,7 +20,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     };
     let (list, back) = (visit.link("transactions"), visit.link("transactions").join(id));
     let page = Page::new("Abort transaction").below("Transactions", list.clone()).below(id, back.clone());
-    let fields = html! { p { "Readers that wait for this transaction go on at once." } };
+    let fields = html! { p { "Consumers that this transaction blocks continue at once." } };
     let abort = |()| async move { Ok(visit.admin().fence_producer(transaction).await.map(|()| list)?) };
     Form { page, fields, back }.run(visit, plan, abort).await
 }

@@ -29,14 +29,14 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(Column::text("State", state).minor())
         .column(Column::text("Client", client).minor())
         .column(Column::text("Topics", topics).minor())
-        .column(Column::text("May hold up", behind))
+        .column(Column::text("May block", behind))
         .column(Column::number("Open for", |it| cells::span(open_ms(it))))
         .filter(|it| {
             format!("{} {} {}", it.id, it.client.as_deref().unwrap_or(""), Vec::from_iter(topics_of(it)).join(" "))
         })
         .empty(parts::empty(
             "No open transactions",
-            "Readers of committed records wait at an open transaction. This command also lists the idle producers.",
+            "Consumers with read_committed stop at an open transaction. This command also lists the idle producers.",
             Command::new("transaction list").flag("all"),
         ));
     Ok(Page::new("Transactions").remark(figures::count(open.len())).refreshed().content(listing.render()))

@@ -43,7 +43,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             (parts::section_with("Readers", "by their committed offsets", reader_table(visit, &readers)))
             (parts::section("Partitions", partition_table(visit, &transaction.partitions, &barriers)))
         } @else {
-            (parts::empty("No open transaction", "This producer holds up no reader.", ""))
+            (parts::empty("No open transaction", "This producer blocks no consumer.", ""))
         }
     };
     let can_abort = transaction.state == ONGOING && visit.can_change(Operation::Write, Resource::TransactionalId(id));
@@ -68,8 +68,8 @@ async fn placed(visit: &Visit, mut groups: Vec<Group>, barriers: &Barriers) -> V
 
 fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
     let effect = |reader: &Reader| match reader.standing {
-        Some(Standing::Waiting) => parts::badge(Tone::Warning, "Held up"),
-        Some(Standing::Before) => parts::badge(Tone::Plain, "Not there yet"),
+        Some(Standing::Waiting) => parts::badge(Tone::Warning, "Blocked"),
+        Some(Standing::Before) => parts::badge(Tone::Plain, "Not reached yet"),
         Some(Standing::Beyond) => parts::badge(Tone::Plain, "Reads uncommitted records"),
         None => parts::badge(Tone::Plain, "Not known"),
     };
@@ -78,7 +78,7 @@ fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
         .column(Column::text("Effect", effect))
         .column(Column::number("Members", |it: &Reader| figures::count(it.group.members)).minor())
         .column(Column::number("Lag", |it: &Reader| cells::count(it.group.records())))
-        .column(Column::number("Behind", |it: &Reader| cells::span(it.group.age_ms())).minor())
+        .column(Column::number("Time lag", |it: &Reader| cells::span(it.group.age_ms())).minor())
         .render()
 }
 

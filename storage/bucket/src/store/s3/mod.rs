@@ -209,9 +209,9 @@ fn trust(config: &S3Config, url: &Url) -> Result<Option<TlsConfig>, BucketError>
     }
     let invalid = |cause: String| BucketError::Invalid(format!("{cause}; name a PEM file in bucket.ca.location"));
     let file = config.ca_file.clone().or_else(|| system_authorities().map(Into::into));
-    let file = file.ok_or_else(|| invalid("this system has no list of authorities".into()))?;
+    let file = file.ok_or_else(|| invalid("this system has no trusted CA certificates".into()))?;
     let unusable =
-        |error: &dyn Error| invalid(format!("the authorities in {} cannot be used: {error}", file.display()));
+        |error: &dyn Error| invalid(format!("the CA certificates in {} cannot be used: {error}", file.display()));
     let pem = std::fs::read(&file).map_err(|error| unusable(&error))?;
     TlsConfig::with_ca_pem(&pem).map(Some).map_err(|error| unusable(&error))
 }

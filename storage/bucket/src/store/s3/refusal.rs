@@ -54,7 +54,7 @@ impl Refusal<'_> {
             ("SlowDown" | "InternalError" | "OperationAborted", _) | (_, 429 | 500 | 502..) => {
                 (Fault::Busy, "the store is overloaded or failing".into())
             }
-            _ => (Fault::Unexpected, "the store refuses a request".into()),
+            _ => (Fault::Unexpected, "the store rejects a request".into()),
         };
         StoreError::Failed(fault, format!("{meaning} ({})", quoted(self.status, self.body)))
     }

@@ -23,7 +23,7 @@ pub(super) fn description(weir: &Site) -> String {
 /// Checks that the link is not promoted while the loads run.
 pub(super) fn check_refusal(weir: &Site, verdict: &mut Verdict) {
     let outcome = weir.run(&format!("link promote old --timeout {}s", PATIENCE.as_secs()));
-    let is_refused = outcome.as_ref().is_err_and(|error| error.to_string().contains("still takes records"));
+    let is_refused = outcome.as_ref().is_err_and(|error| error.to_string().contains("still accepts records"));
     verdict.holds("a promotion is refused while the source is written to", is_refused, || format!("{outcome:?}"));
 }
 

@@ -24,7 +24,7 @@ impl GroupCoordinatorShard {
         let records: Vec<_> =
             draft.records.iter().cloned().chain(draft.group.tombstones(&draft.id)).chain([record]).collect();
         if !effects.fit_one_batch(&records) {
-            tracing::warn!(group = %draft.id, "the records of a classic group would be larger than the log takes");
+            tracing::warn!(group = %draft.id, "the records of a classic group would be larger than the log accepts");
             return false;
         }
         tracing::info!(group = %draft.id, "a consumer group becomes a classic group");

@@ -44,7 +44,7 @@ impl GroupCoordinatorShard {
         member_id: MemberId,
         effects: &mut Effects,
     ) {
-        tracing::info!(group = %draft.id, member = %member_id, "static member is away");
+        tracing::info!(group = %draft.id, member = %member_id, "static member has left temporarily");
         let mut current = draft.member(&member_id).current.clone();
         current.epoch = STATIC_LEAVE_EPOCH;
         current.revoking.clear();

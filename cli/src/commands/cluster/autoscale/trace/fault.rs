@@ -19,7 +19,7 @@ pub(super) enum Fault {
     Binary,
     #[error("the file has more than {0}")]
     Large(String),
-    #[error("this is no range of samples from Prometheus or CloudWatch: {0}")]
+    #[error("this is not a range of samples from Prometheus or CloudWatch: {0}")]
     Export(String),
     #[error("line {0} has more cells than the table has columns")]
     Wide(u64),
@@ -69,7 +69,7 @@ impl Failure for Fault {
             Self::Wide(_) => "give each column a heading, and put quotes around a number with commas",
             Self::NoTimes => "give the column of times the heading `time`",
             Self::Time { .. } => {
-                "write seconds, or a date such as 2026-03-02 08:00:00+01:00; delete lines that are no samples"
+                "write seconds, or a date such as 2026-03-02 08:00:00+01:00; delete lines that are not samples"
             }
             Self::DateOrder { .. } => "say --dates day-first or --dates month-first",
             Self::TimeUnit { .. } => "say --time-unit seconds or --time-unit days",

@@ -88,7 +88,7 @@ async fn send(client: &HttpClient, request: &Request, token: &str) -> Result<Str
         return Ok(body);
     }
     let body = if token.is_empty() { body } else { body.replace(token, "[hidden]") };
-    Err(format!("{address} refuses ({})", quoted(answer.status, &body)))
+    Err(format!("{address} rejects the request ({})", quoted(answer.status, &body)))
 }
 
 fn lease_in_json(answer: &str) -> Result<Lease, String> {

@@ -28,7 +28,7 @@ fn is_at_rest(stage: &Stage, fleet: &Fleet) -> io::Result<()> {
     let (status, partitions) = (fleet.scaling.status()?, stage.watch.all_partitions()?);
     let needed = partitions.iter().map(|(_, state)| state.replicas.len()).fold(fleet.floor, usize::max);
     // A request for a topic that has timed out keeps its brokers for two minutes.
-    let is_needed = status.target == needed || status.reason.starts_with("a new topic asks");
+    let is_needed = status.target == needed || status.reason.starts_with("a new topic requests");
     require(is_needed && has_settled(&status), || format!("{needed} brokers are needed: {status:?}"))?;
     let added: BTreeSet<_> = status.brokers.iter().filter(|it| it.stage != "fixed").map(|it| it.broker.get()).collect();
     let folders: BTreeSet<_> = fleet.scaling.folders().into_keys().collect();
