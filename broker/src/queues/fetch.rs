@@ -114,7 +114,7 @@ impl Queue {
             }
         };
         let inspection = Inspection { settings: &settings, known_end, wall_ms: now_ms() };
-        let (batches, ends) = inspection.batches(&bytes, aborted);
+        let (batches, ends) = inspection.batches(&bytes, &aborted);
         let (Some(first), Some(last)) = (batches.first(), batches.last()) else {
             return Err(PartitionError::new(ErrorCode::CorruptMessage, format!("no whole batch at offset {offset}")));
         };

@@ -5,7 +5,7 @@ use weir_client::timestamp;
 use weir_coordinator::share::{Batch, Content, Facts, KeyHash};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
-use weir_protocol::records::{BatchHeader, RecordBuffer, RecordView, RecordViews, batches};
+use weir_protocol::records::{Aborts, BatchHeader, RecordBuffer, RecordView, RecordViews, batches};
 use weir_storage::log::{AbortedTxn, MAX_DECOMPRESSED_BYTES};
 
 use super::Queue;
@@ -77,16 +77,11 @@ pub(super) struct Inspection<'a> {
 
 impl Inspection<'_> {
     /// The whole batches of `bytes`, and the position at which each ends.
-    pub(super) fn batches(&self, bytes: &[u8], mut aborted: Vec<AbortedTxn>) -> (Vec<Batch>, Vec<usize>) {
+    pub(super) fn batches(&self, bytes: &[u8], aborted: &[AbortedTxn]) -> (Vec<Batch>, Vec<usize>) {
+        let mut aborts = Aborts::new(aborted.iter().map(|it| (it.producer_id.get(), it.first_offset.get())).collect());
         let (mut buffer, mut position) = (RecordBuffer::default(), 0);
         let inspect = |(header, batch): (BatchHeader, &[u8])| {
-            let has_begun = |it: &AbortedTxn| {
-                it.producer_id.get() == header.producer_id && it.first_offset.get() <= header.last_offset()
-            };
-            let content = if header.is_control() {
-                aborted.retain(|it| !has_begun(it));
-                Content::Listed(Vec::new())
-            } else if header.is_transactional() && aborted.iter().any(has_begun) {
+            let content = if aborts.hides(&header, batch).unwrap_or(true) {
                 Content::Listed(Vec::new())
             } else {
                 // A batch that cannot be read is delivered as it is: clients reject it.

@@ -4,11 +4,13 @@
 //! allocates or looks at a record. [`RecordIter`] gives records that share the batch's memory. [`RecordSkim`] gives
 //! only their offsets, times and sizes: it copies and keeps nothing, and decompresses through a small window.
 //! [`RecordViews`] borrows them, for callers that read the keys of many batches. [`BatchBuilder`] writes batches,
-//! [`transcode`] changes their codec, [`RetainedRecords`] leaves out the records that compaction removes.
+//! [`transcode`] changes their codec, [`RetainedRecords`] leaves out the records that compaction removes. [`Aborts`]
+//! tells which batches a reader of committed records skips.
 //!
 //! Never reads formats v0 and v1: a batch of one of them is refused by name, as a Kafka 4 broker does (KIP-724).
 //! No size, count or offset is trusted unless the bytes confirm it.
 
+mod aborts;
 pub mod batch;
 mod builder;
 mod control;
@@ -22,6 +24,7 @@ mod transcode;
 mod varint;
 mod views;
 
+pub use aborts::Aborts;
 pub use batch::{BatchError, BatchHeader, TimestampType, batches};
 pub use builder::{BatchBuilder, BuildError};
 pub use control::{ControlRecordError, ControlRecordType, EndTransactionMarker};

@@ -4,12 +4,11 @@
 //! decompressed, up to a limit, and its records are borrowed.
 
 use std::borrow::Cow;
-use std::collections::HashSet;
 
 use tokio::sync::OwnedSemaphorePermit;
 use weir_protocol::messages::fetch_response::AbortedTransaction;
 use weir_protocol::records::batch::{self, Batches};
-use weir_protocol::records::{BatchError, BatchHeader, RecordView, RecordViews, batches};
+use weir_protocol::records::{Aborts, BatchError, BatchHeader, RecordView, RecordViews, batches};
 
 use crate::web::{Memory, Refusal};
 
@@ -23,17 +22,12 @@ pub(super) const DAMAGED: u32 = 500;
 
 pub(super) struct Unpacker<'a> {
     batches: Batches<'a>,
-    /// The aborted transactions that have not begun yet, the next one last.
-    aborted: Vec<&'a AbortedTransaction>,
-    /// The producers whose present transaction is aborted.
-    hidden: HashSet<i64>,
+    aborts: Aborts,
 }
 
 impl<'a> Unpacker<'a> {
-    pub(super) fn new(bytes: &'a [u8], aborted: &'a [AbortedTransaction]) -> Self {
-        let mut aborted: Vec<_> = aborted.iter().collect();
-        aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
-        Self { batches: batches(bytes), aborted, hidden: HashSet::new() }
+    pub(super) fn new(bytes: &'a [u8], aborted: &[AbortedTransaction]) -> Self {
+        Self { batches: batches(bytes), aborts: Aborts::listed(aborted) }
     }
 
     /// The next whole batch.
@@ -44,13 +38,7 @@ impl<'a> Unpacker<'a> {
             Some(walked) => walked.map_err(damaged)?,
         };
         batch::verify_crc(whole).map_err(damaged)?;
-        while let Some(begun) = self.aborted.pop_if(|it| it.first_offset <= header.last_offset()) {
-            self.hidden.insert(begun.producer_id.0);
-        }
-        if header.is_control() {
-            self.hidden.remove(&header.producer_id);
-        }
-        let is_hidden = header.is_control() || header.is_transactional() && self.hidden.contains(&header.producer_id);
+        let is_hidden = self.aborts.hides(&header, whole).unwrap_or(true);
         let unpack = || batch::decompressed_records(&header, whole, MAX_BATCH_BYTES).map_err(|error| error.to_string());
         let records = (!is_hidden).then(unpack);
         let own_bytes = if let Some(Ok(Cow::Owned(bytes))) = &records { bytes.len() } else { 0 };

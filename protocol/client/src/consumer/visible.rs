@@ -6,14 +6,9 @@
 //! the records up to the damage, and the error after them.
 
 use bytes::Bytes;
-use std::cmp::Reverse;
-use std::collections::HashSet;
 use std::ops::Range;
 use weir_protocol::messages::fetch_response::AbortedTransaction;
-use weir_protocol::records::{
-    BatchError, BatchHeader, ControlRecordType, Record, RecordError, RecordIter, RecordViews, TimestampType, batch,
-    batches,
-};
+use weir_protocol::records::{Aborts, BatchError, Record, RecordError, RecordIter, TimestampType, batch, batches};
 
 /// The visible records of a fetched partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,42 +19,6 @@ pub struct Visible {
     pub log_append_times: Vec<Range<i64>>,
     /// The offset of the next fetch.
     pub next_offset: i64,
-}
-
-/// Most bytes that a control batch may decompress to. It has one small record.
-const MAX_CONTROL_BYTES: usize = 1 << 20;
-
-/// Follows the aborted transactions through the batches of one fetched partition.
-#[derive(Debug)]
-pub struct Aborts {
-    /// The first offsets and producers of the transactions that have not begun, the next one last.
-    ahead: Vec<(i64, i64)>,
-    producers: HashSet<i64>,
-}
-
-impl Aborts {
-    /// Begins before the first batch, with the list in the fetch's answer.
-    pub fn new(aborted: &[AbortedTransaction]) -> Self {
-        let mut ahead: Vec<_> = aborted.iter().map(|it| (it.first_offset, it.producer_id.0)).collect();
-        ahead.sort_by_key(|transaction| Reverse(transaction.0));
-        Self { ahead, producers: HashSet::new() }
-    }
-
-    /// Whether `batch` is aborted or a control batch. The caller shows it every batch in order, and may repeat the last.
-    pub fn hides(&mut self, header: &BatchHeader, batch: &[u8]) -> Result<bool, RecordError> {
-        while let Some((_, producer)) = self.ahead.pop_if(|(first_offset, _)| *first_offset <= header.last_offset()) {
-            self.producers.insert(producer);
-        }
-        if !header.is_control() {
-            return Ok(header.is_transactional() && self.producers.contains(&header.producer_id));
-        }
-        for record in RecordViews::new(header, &batch::decompressed_records(header, batch, MAX_CONTROL_BYTES)?) {
-            if ControlRecordType::from_key(record?.key) == Ok(ControlRecordType::Abort) {
-                self.producers.remove(&header.producer_id);
-            }
-        }
-        Ok(true)
-    }
 }
 
 /// Reads `bytes`, fetched at `fetch_offset`. `aborted` is `None` if the application reads uncommitted records too.
@@ -85,7 +44,7 @@ fn read(
     found: &mut Visible,
 ) -> Result<(), RecordError> {
     let fetch_offset = found.next_offset;
-    let mut aborts = Aborts::new(aborted.unwrap_or_default());
+    let mut aborts = Aborts::listed(aborted.unwrap_or_default());
     for walked in batches(bytes) {
         let (header, whole) = match walked {
             Ok(walked) => walked,

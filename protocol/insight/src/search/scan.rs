@@ -6,7 +6,7 @@
 use std::ops::{ControlFlow, Range};
 
 use weir_protocol::records::batch::verify_crc;
-use weir_protocol::records::{BatchError, BatchHeader, RecordBuffer, RecordView, RecordViews, batches};
+use weir_protocol::records::{Aborts, BatchError, BatchHeader, RecordBuffer, RecordView, RecordViews, batches};
 
 use super::matcher::Verdict;
 use super::{Direction, Found, Matcher, Scanned, Span, Step};
@@ -134,19 +134,15 @@ impl Scan<'_, '_> {
 
 impl<'a> Chunk<'a> {
     /// The whole batches, in the order of the log.
-    fn split(mut self) -> Result<Vec<Batch<'a>>, BatchError> {
+    fn split(self) -> Result<Vec<Batch<'a>>, BatchError> {
+        let mut aborts = Aborts::new(self.aborted);
         let mut whole = Vec::new();
         for batch in batches(self.batches) {
             let (header, bytes) = match batch {
                 Err(BatchError::Truncated { .. }) if !whole.is_empty() => break,
                 batch => batch?,
             };
-            let has_begun =
-                |&(producer, first): &(i64, i64)| producer == header.producer_id && first <= header.last_offset();
-            if header.is_control() {
-                self.aborted.retain(|it| !has_begun(it));
-            }
-            let is_hidden = header.is_control() || header.is_transactional() && self.aborted.iter().any(has_begun);
+            let is_hidden = aborts.hides(&header, bytes).unwrap_or(true);
             whole.push(Batch { header, bytes, is_hidden });
         }
         Ok(whole)

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use fastrand::Rng;
 use weir_protocol::compression::Codec;
-use weir_protocol::records::{BatchBuilder, Header, RecordBuffer, RecordView};
+use weir_protocol::records::{BatchBuilder, ControlRecordType, Header, RecordBuffer, RecordView};
 
 use super::*;
 
@@ -170,7 +170,8 @@ fn scans_that_stop_anywhere_find_each_committed_match_once() {
             }
             end = base + i64::from(delta) + 2;
             let mut marker = new(Codec::None, end - 1).control(true);
-            marker.append(0, None, Some(b"needle"), &[]).unwrap();
+            let kind = if is_aborted { ControlRecordType::Abort } else { ControlRecordType::Commit };
+            marker.append(0, Some(&kind.to_key()), Some(b"needle"), &[]).unwrap();
             log.extend([data.build().unwrap(), marker.build().unwrap()].concat());
             aborted.extend(is_aborted.then_some((7, base)));
         }

@@ -3,11 +3,10 @@
 //! Nothing decompressed outlives its chunk. A batch that fills several chunks is read again for each.
 
 use bytes::Bytes;
-use weir_client::Aborts;
 use weir_protocol::compression::CompressionError;
 use weir_protocol::messages::fetch_response::AbortedTransaction;
 use weir_protocol::records::{
-    BatchError, BatchHeader, Header, Record, RecordError, RecordSkim, RecordView, RecordViews, batch, batches,
+    Aborts, BatchError, BatchHeader, Header, Record, RecordError, RecordSkim, RecordView, RecordViews, batch, batches,
 };
 use weir_table::entry::Entry;
 
@@ -58,7 +57,7 @@ impl Piece {
             }
         }
         bytes.truncate(length);
-        Self { partition, position, end, last_stable_offset, batches: bytes, aborts: Aborts::new(aborted) }
+        Self { partition, position, end, last_stable_offset, batches: bytes, aborts: Aborts::listed(aborted) }
     }
 
     /// The stand-in for the records before `log_start`, which are deleted.
