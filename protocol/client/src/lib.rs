@@ -65,6 +65,7 @@ pub use connection::retry::{Attempt, RetryListener};
 pub use connection::serial::SerialConnection;
 pub use connection::versions::BrokerVersions;
 pub use connection::{Connection, PrivateCallError, dial};
+pub use consumer::batch_fetch::{EpochCheck, FetchBounds, FetchPosition, FetchedBatches, epoch_before};
 pub use consumer::visible::{Visible, visible};
 pub use consumer::{Consumer, ConsumerConfig, PolledRecords};
 pub use error::ClientError;

@@ -10,12 +10,12 @@
 //!
 //! While a partition has no leader, or its leader does not answer, the others are read on.
 
+pub(crate) mod batch_fetch;
 pub(crate) mod record_time;
 pub(crate) mod visible;
 
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
-use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use weir_protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use weir_protocol::messages::{ApiKey, FetchRequest};
 use weir_protocol::records::{Record, TimestampType};
@@ -23,6 +23,7 @@ use weir_protocol::records::{Record, TimestampType};
 use crate::cluster::offsets::{Isolation, OffsetSpec};
 use crate::cluster::topic_name;
 use crate::connection::retry::Failures;
+use crate::consumer::batch_fetch::{FetchBounds, FetchPosition};
 use crate::consumer::visible::visible;
 use crate::{Client, ClientError};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -376,13 +377,11 @@ pub(super) async fn fetch(
     let cap = if all_ids { i16::MAX } else { TOPIC_ID_VERSION - 1 };
     let version = connection.version_up_to::<FetchRequest>(cap)?;
     let by_id = version >= TOPIC_ID_VERSION;
-    let mut topics: BTreeMap<Arc<str>, Vec<FetchPartition>> = BTreeMap::new();
+    let mut topics: BTreeMap<Arc<str>, Vec<FetchPosition>> = BTreeMap::new();
     for (partition, offset, leader_epoch) in partitions {
-        let asked = FetchPartition::default()
-            .with_partition(partition.partition.get())
-            .with_current_leader_epoch(if version >= 9 { leader_epoch.get() } else { -1 })
-            .with_fetch_offset(*offset)
-            .with_partition_max_bytes(config.max_partition_bytes);
+        let leader_epoch = if version >= 9 { leader_epoch.get() } else { -1 };
+        let asked =
+            FetchPosition { partition: partition.partition.get(), leader_epoch, offset: *offset, last_epoch: None };
         topics.entry(partition.topic.clone()).or_default().push(asked);
     }
     let names: HashMap<_, _> = if by_id {
@@ -390,16 +389,13 @@ pub(super) async fn fetch(
     } else {
         HashMap::new()
     };
-    let topics = topics.into_iter().map(|(name, partitions)| {
-        let topic = FetchTopic::default().with_partitions(partitions);
+    let ConsumerConfig { isolation, max_wait, max_bytes, max_partition_bytes, .. } = *config;
+    let bounds = FetchBounds { isolation, max_wait, max_bytes, max_partition_bytes };
+    let topics = topics.into_iter().map(|(name, positions)| {
+        let topic = bounds.topic(&positions);
         if by_id { topic.with_topic_id(id_of(&name).unwrap_or_default()) } else { topic.with_topic(topic_name(&name)) }
     });
-    let request = FetchRequest::default()
-        .with_max_wait_ms(config.max_wait.as_millis().min(i32::MAX as u128) as i32)
-        .with_min_bytes(config.min_bytes)
-        .with_max_bytes(config.max_bytes)
-        .with_isolation_level(config.isolation as i8)
-        .with_topics(topics.collect());
+    let request = bounds.request(topics.collect()).with_min_bytes(config.min_bytes);
     let within = client.config().request_timeout + config.max_wait;
     let response = connection.call_within(&request, version, within).await?;
     Ok(FetchAnswer { response, names })

@@ -7,13 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use weir_client::{Client, ClientError, Isolation, OffsetSpec};
+use weir_client::{Client, ClientError, EpochCheck, FetchBounds, FetchPosition, Isolation, OffsetSpec};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
-use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use weir_protocol::messages::fetch_response::PartitionData;
-use weir_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
-use weir_protocol::messages::{FetchRequest, OffsetForLeaderEpochRequest, StrBytes, TopicName};
 
 use super::piece::{CHUNK_BYTES, Piece};
 use crate::job::Job;
@@ -27,6 +24,13 @@ pub(super) struct Wanted {
     pub(super) leader_epoch: i32,
     /// Whether this leader is known to have the records before the position.
     pub(super) is_checked: bool,
+}
+
+impl Wanted {
+    fn fetch_position(&self, last_epoch: Option<i32>) -> FetchPosition {
+        let Self { partition, leader_epoch, position, .. } = *self;
+        FetchPosition { partition, leader_epoch, offset: position.offset, last_epoch }
+    }
 }
 
 /// The outcome for one partition.
@@ -92,49 +96,33 @@ impl Fetch {
         if unchecked.is_empty() {
             return Ok(());
         }
-        let partitions = unchecked.values().map(|(wanted, epoch)| {
-            OffsetForLeaderPartition::default()
-                .with_partition(wanted.partition)
-                .with_current_leader_epoch(wanted.leader_epoch)
-                .with_leader_epoch(*epoch)
-        });
-        let name = TopicName(StrBytes::from_string(self.job.definition.topic.clone()));
-        let topic = OffsetForLeaderTopic::default().with_topic(name).with_partitions(partitions.collect());
-        let request = OffsetForLeaderEpochRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
-        let response = self.client.ask_broker(self.leader, &request).await?;
-        for end in response.topics.iter().flat_map(|topic| &topic.partitions) {
-            let Some(&(wanted, epoch)) = unchecked.get(&end.partition) else { continue };
-            let outcome = match ErrorCode::from_code(end.error_code) {
+        let positions: Vec<_> = unchecked.values().map(|(wanted, epoch)| wanted.fetch_position(Some(*epoch))).collect();
+        let checks = self.client.check_epochs(self.leader, &self.job.definition.topic, &positions).await?;
+        for EpochCheck { partition, is_continued } in checks {
+            let (wanted, epoch) = unchecked[&partition];
+            let outcome = match is_continued {
                 // A deposed leader lacks the records of its successor, and no log was cut.
-                ErrorCode::None if wanted.leader_epoch < epoch => refusal(ErrorCode::UnknownLeaderEpoch),
-                ErrorCode::None if end.leader_epoch == epoch && end.end_offset >= wanted.position.offset => continue,
-                ErrorCode::None => Found::Cut,
-                code => refusal(code),
+                Ok(_) if wanted.leader_epoch < epoch => refusal(ErrorCode::UnknownLeaderEpoch),
+                Ok(true) => continue,
+                Ok(false) => Found::Cut,
+                Err(code) => refusal(code),
             };
-            found.insert(end.partition, outcome);
+            found.insert(partition, outcome);
         }
         Ok(())
     }
 
     /// Fetches the partitions that have no outcome yet.
     async fn fetch(&self, found: &BTreeMap<i32, Found>) -> Result<Vec<PartitionData>, ClientError> {
-        let partitions = self.wanted.iter().filter(|it| !found.contains_key(&it.partition)).map(|wanted| {
-            FetchPartition::default()
-                .with_partition(wanted.partition)
-                .with_current_leader_epoch(wanted.leader_epoch)
-                .with_fetch_offset(wanted.position.offset)
-                .with_partition_max_bytes(CHUNK_BYTES as i32)
-        });
-        let topic =
-            FetchTopic::default().with_topic_id(self.job.definition.topic_id).with_partitions(partitions.collect());
-        let request = FetchRequest::default()
-            .with_max_wait_ms(if found.is_empty() { self.max_wait.as_millis() as i32 } else { 0 })
-            .with_min_bytes(1)
-            .with_max_bytes(self.max_bytes as i32)
-            .with_isolation_level(Isolation::ReadCommitted as i8)
-            .with_topics(vec![topic]);
-        let response = self.client.ask_broker(self.leader, &request).await?;
-        Ok(response.responses.into_iter().flat_map(|topic| topic.partitions).collect())
+        let open = self.wanted.iter().filter(|it| !found.contains_key(&it.partition));
+        let positions: Vec<_> = open.map(|wanted| wanted.fetch_position(None)).collect();
+        let bounds = FetchBounds {
+            isolation: Isolation::ReadCommitted,
+            max_wait: if found.is_empty() { self.max_wait } else { Duration::ZERO },
+            max_bytes: self.max_bytes as i32,
+            max_partition_bytes: CHUNK_BYTES as i32,
+        };
+        Ok(self.client.fetch_batches(self.leader, self.job.definition.topic_id, &positions, bounds).await?.partitions)
     }
 
     /// Tells on which side of the log a position lies that the leader has refused.

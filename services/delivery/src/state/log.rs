@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use weir_admin::failure::reason;
 use weir_client::host::DELIVERIES_TOPIC;
-use weir_client::{Client, ClientConfig, ClientError, Isolation, NewRecord, OffsetSpec, visible};
+use weir_client::{
+    Client, ClientConfig, ClientError, FetchBounds, FetchPosition, Isolation, NewRecord, OffsetSpec, epoch_before,
+    visible,
+};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
-use weir_protocol::messages::FetchRequest;
-use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use weir_protocol::messages::fetch_response::PartitionData;
-use weir_protocol::records::{Record, batches};
+use weir_protocol::records::Record;
 
 use crate::halt::Halt;
 use crate::position::Position;
@@ -71,17 +72,12 @@ impl Topic {
 
     async fn fetch(&self, client: &Client, from: Cursor, wait: Duration) -> Result<PartitionData, Halt> {
         let (leader, known) = client.leader(&self.partition).await.map_err(failed)?;
-        let partition = FetchPartition::default()
-            .with_current_leader_epoch(known.leader_epoch.get())
-            .with_fetch_offset(from.position.offset)
-            .with_last_fetched_epoch(from.position.epoch.unwrap_or(-1))
-            .with_partition_max_bytes(FETCH_BYTES);
-        let request = FetchRequest::default()
-            .with_max_wait_ms(wait.as_millis() as i32)
-            .with_min_bytes(1)
-            .with_topics(vec![FetchTopic::default().with_topic_id(from.topic_id).with_partitions(vec![partition])]);
-        let response = client.ask_broker(leader, &request).await.map_err(failed)?;
-        response.responses.into_iter().flat_map(|topic| topic.partitions).next().ok_or_else(incomplete)
+        let Position { offset, epoch } = from.position;
+        let position =
+            FetchPosition { partition: 0, leader_epoch: known.leader_epoch.get(), offset, last_epoch: epoch };
+        let bounds = FetchBounds::of_partition(Isolation::ReadUncommitted, wait, FETCH_BYTES);
+        let fetched = client.fetch_batches(leader, from.topic_id, &[position], bounds).await.map_err(failed)?;
+        fetched.partitions.into_iter().next().ok_or_else(incomplete)
     }
 }
 
@@ -109,9 +105,7 @@ impl Log for Topic {
         if found.next_offset <= offset {
             return Ok(Some((Vec::new(), data.high_watermark)));
         }
-        let headers = batches(&bytes).map_while(Result::ok).map(|(header, _)| header);
-        let last = headers.take_while(|header| header.base_offset < found.next_offset).last();
-        cursor.position = Position { offset: found.next_offset, epoch: last.map(|it| it.partition_leader_epoch) };
+        cursor.position = Position { offset: found.next_offset, epoch: epoch_before(&bytes, found.next_offset) };
         Ok(Some((found.records, data.high_watermark)))
     }
 

@@ -3,15 +3,13 @@
 use std::time::Duration;
 
 use weir_client::{
-    Admin, AppendOutcome, Client, ClientConfig, ClientError, Isolation, NewRecord, NewTopic, OffsetSpec, visible,
+    Admin, AppendOutcome, Client, ClientConfig, ClientError, FetchBounds, FetchPosition, Isolation, NewRecord,
+    NewTopic, OffsetSpec, epoch_before, visible,
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use weir_protocol::messages::ApiKey;
 use weir_protocol::messages::fetch_response::PartitionData;
-use weir_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
-use weir_protocol::messages::{ApiKey, FetchRequest, OffsetForLeaderEpochRequest, StrBytes, TopicName};
-use weir_protocol::records::batches;
 
 use super::log::{Attempt, Chunk, FORMAT, Failure, Log, MAX_BATCH_BYTES, Position, Topic};
 use crate::host::{REGISTRY_FORMAT_KEY, SCHEMAS_TOPIC};
@@ -84,19 +82,13 @@ impl KafkaLog {
         offset: i64,
         wait: Duration,
     ) -> Result<PartitionData, Failure> {
-        let partition = FetchPartition::default()
-            .with_current_leader_epoch(topic.leader_epoch)
-            .with_fetch_offset(offset)
-            .with_partition_max_bytes(FETCH_BYTES);
-        let request = FetchRequest::default()
-            .with_max_wait_ms(wait.as_millis() as i32)
-            .with_min_bytes(1)
-            .with_isolation_level(Isolation::ReadCommitted as i8)
-            .with_topics(vec![FetchTopic::default().with_topic_id(topic.id).with_partitions(vec![partition])]);
+        let position = FetchPosition { partition: 0, leader_epoch: topic.leader_epoch, offset, last_epoch: None };
+        let bounds = FetchBounds::of_partition(Isolation::ReadCommitted, wait, FETCH_BYTES);
         self.update_leader(client, topic);
-        let response = client.ask_broker(client.leader(&self.partition).await?.0, &request).await?;
-        check(response.error_code)?;
-        response.responses.into_iter().flat_map(|topic| topic.partitions).next().ok_or_else(incomplete)
+        let (leader, _) = client.leader(&self.partition).await?;
+        let fetched = client.fetch_batches(leader, topic.id, &[position], bounds).await?;
+        check(fetched.error_code)?;
+        fetched.partitions.into_iter().next().ok_or_else(incomplete)
     }
 
     /// Makes `client` look the leader up again, unless it knows the one of `topic` at the address that the reader has.
@@ -141,17 +133,11 @@ impl Log for KafkaLog {
 
     fn continues(&self, topic: Topic, position: Position) -> Attempt<'_, bool> {
         Box::pin(async move {
-            let Some(epoch) = position.epoch else { return Ok(position.offset == 0) };
-            let partition = OffsetForLeaderPartition::default()
-                .with_current_leader_epoch(topic.leader_epoch)
-                .with_leader_epoch(epoch);
-            let name = TopicName(StrBytes::from_static_str(SCHEMAS_TOPIC));
-            let asked = OffsetForLeaderTopic::default().with_topic(name).with_partitions(vec![partition]);
-            let request = OffsetForLeaderEpochRequest::default().with_replica_id((-1).into()).with_topics(vec![asked]);
-            let response = self.reader.ask_broker(self.reader.leader(&self.partition).await?.0, &request).await?;
-            let end = response.topics.iter().flat_map(|topic| &topic.partitions).next().ok_or_else(incomplete)?;
-            check(end.error_code)?;
-            Ok(end.leader_epoch == epoch && end.end_offset >= position.offset)
+            let Position { offset, epoch: last_epoch @ Some(_) } = position else { return Ok(position.offset == 0) };
+            let position = FetchPosition { partition: 0, leader_epoch: topic.leader_epoch, offset, last_epoch };
+            let (leader, _) = self.reader.leader(&self.partition).await?;
+            let checks = self.reader.check_epochs(leader, SCHEMAS_TOPIC, &[position]).await?;
+            checks.first().ok_or_else(incomplete)?.is_continued.map_err(refused)
         })
     }
 
@@ -167,9 +153,7 @@ impl Log for KafkaLog {
             let found = visible(&bytes, offset, Some(&aborted), MAX_DECOMPRESSED_BYTES).map_err(|error| {
                 Failure::Lasting(errors::store(format_args!("{SCHEMAS_TOPIC} is damaged at offset {offset}: {error}")))
             })?;
-            let headers = batches(&bytes).map_while(Result::ok).map(|(header, _)| header);
-            let last = headers.take_while(|header| header.base_offset < found.next_offset).last();
-            let next = Position { offset: found.next_offset, epoch: last.map(|header| header.partition_leader_epoch) };
+            let next = Position { offset: found.next_offset, epoch: epoch_before(&bytes, found.next_offset) };
             Ok(Chunk { records: found.records, next })
         })
     }
@@ -217,8 +201,12 @@ fn already_exists(error: &ClientError) -> bool {
 fn check(code: i16) -> Result<(), Failure> {
     match ErrorCode::from_code(code) {
         ErrorCode::None => Ok(()),
-        code => Err(passing(&format!("it has answered {code:?}"))),
+        code => Err(refused(code)),
     }
+}
+
+fn refused(code: ErrorCode) -> Failure {
+    passing(&format!("it has answered {code:?}"))
 }
 
 fn incomplete() -> Failure {

@@ -5,10 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::coop::consume_budget;
-use weir_client::{Client, Isolation};
-use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
-use weir_protocol::messages::FetchRequest;
-use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use weir_client::{Client, FetchBounds, FetchPosition, FetchedBatches, Isolation};
+use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId, TopicPartition};
 use weir_protocol::messages::fetch_response::PartitionData;
 
 use crate::rest::page::Page;
@@ -29,6 +27,13 @@ pub(super) struct Fetch {
     pub(super) wait: Duration,
 }
 
+/// A fetch that borrows no metadata, so that a task can send it.
+pub(super) struct Request {
+    topic_id: TopicId,
+    positions: Vec<FetchPosition>,
+    bounds: FetchBounds,
+}
+
 /// An answer, which is charged until it is dropped.
 pub(super) struct Fetched {
     pub(super) partitions: Vec<PartitionData>,
@@ -37,32 +42,27 @@ pub(super) struct Fetched {
 
 impl Fetch {
     /// The request for partitions that `topic` has, from these offsets on.
-    pub(super) fn request(self, topic: &Topic<'_>, positions: &[(PartitionIndex, i64)]) -> FetchRequest {
-        let partitions = positions.iter().map(|(index, offset)| {
-            FetchPartition::default()
-                .with_partition(index.get())
-                .with_current_leader_epoch(topic.partitions()[index].leader_epoch.get())
-                .with_fetch_offset(*offset)
-                .with_partition_max_bytes(self.max_bytes as i32)
+    pub(super) fn request(self, topic: &Topic<'_>, positions: &[(PartitionIndex, i64)]) -> Request {
+        let positions = positions.iter().map(|&(index, offset)| {
+            let leader_epoch = topic.partitions()[&index].leader_epoch.get();
+            FetchPosition { partition: index.get(), leader_epoch, offset, last_epoch: None }
         });
-        FetchRequest::default()
-            .with_max_wait_ms(self.wait.min(MAX_WAIT).as_micros().div_ceil(1000) as i32)
-            .with_min_bytes(1)
-            .with_max_bytes(self.max_bytes as i32)
-            .with_isolation_level(self.isolation as i8)
-            .with_topics(vec![FetchTopic::default().with_topic_id(topic.id()).with_partitions(partitions.collect())])
+        let max_wait = Duration::from_millis(self.wait.min(MAX_WAIT).as_micros().div_ceil(1000) as u64);
+        let max_bytes = self.max_bytes as i32;
+        let bounds = FetchBounds { isolation: self.isolation, max_wait, max_bytes, max_partition_bytes: max_bytes };
+        Request { topic_id: topic.id(), positions: positions.collect(), bounds }
     }
 }
 
 pub(super) async fn send(
     client: &Client,
     leader: BrokerId,
-    request: FetchRequest,
+    request: Request,
     memory: &Memory,
 ) -> Result<Fetched, Refusal> {
-    let response = client.ask_broker(leader, &request).await.map_err(|error| of_client(&error))?;
-    refusals::check(response.error_code, None)?;
-    let partitions: Vec<_> = response.responses.into_iter().flat_map(|topic| topic.partitions).collect();
+    let fetched = client.fetch_batches(leader, request.topic_id, &request.positions, request.bounds).await;
+    let FetchedBatches { error_code, partitions } = fetched.map_err(|error| of_client(&error))?;
+    refusals::check(error_code, None)?;
     let bytes = partitions.iter().flat_map(|data| &data.records).map(|records| records.len()).sum();
     Ok(Fetched { partitions, _charge: memory.charge(bytes)? })
 }
