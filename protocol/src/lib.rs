@@ -11,6 +11,7 @@ pub mod acl;
 pub mod admission;
 pub mod answer;
 pub mod api;
+pub mod backoff;
 pub mod bucket;
 pub mod codec;
 pub mod compression;

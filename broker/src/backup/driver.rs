@@ -15,6 +15,7 @@ use weir_controller::decide::BackupsRequest;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BackupsRecord;
 use weir_insight::backups::KeptFor;
+use weir_protocol::backoff::Backoff;
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::ids::{BrokerId, Offset};
 
@@ -45,7 +46,7 @@ pub(super) async fn run(backups: Arc<Backups>) {
     let mut driver = Driver::default();
     let mut began = Instant::now();
     let mut due = began;
-    let mut delay = Duration::ZERO;
+    let mut backoff = Backoff::new(look_interval, period);
     let mut was_driver = false;
     loop {
         let is_driver = driving_broker(&backups.node.image()) == Some(backups.node.id());
@@ -59,18 +60,17 @@ pub(super) async fn run(backups: Arc<Backups>) {
                 if is_driver { driver.cycle(&backups).await } else { backups.check_ownership(false).await.map(drop) };
             due = match outcome {
                 Ok(()) => {
-                    delay = Duration::ZERO;
+                    backoff.reset();
                     began + period
                 }
                 Err(reason) => {
                     tracing::debug!(reason, "no backup was made");
                     backups.attempted.send_replace(Some(Err(reason.clone())));
                     backups.note(Err(reason));
-                    if let Some(trouble) = backups.trouble().filter(|_| is_driver && delay < period) {
+                    if let Some(trouble) = backups.trouble().filter(|_| is_driver && backoff.last_pause() < period) {
                         tracing::warn!("{}", trouble.what);
                     }
-                    delay = (2 * delay).clamp(look_interval, period);
-                    Instant::now() + delay
+                    Instant::now() + backoff.next_pause()
                 }
             };
         }

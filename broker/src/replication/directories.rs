@@ -13,6 +13,7 @@ use uuid::Uuid;
 use weir_controller::decide::{
     AssignReplicasToDirsRequest, ControllerResponse, MAX_ASSIGNMENTS_PER_REQUEST, ReplicaDirectory,
 };
+use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::partition::{LocalBroker, PartitionKey};
@@ -29,7 +30,7 @@ pub(super) async fn assign(
     controller: Arc<ControllerClient>,
 ) {
     let mut waiting: AHashMap<PartitionKey, Uuid> = AHashMap::new();
-    let mut retry = FIRST_RETRY;
+    let mut backoff = Backoff::new(FIRST_RETRY, LONGEST_RETRY);
     loop {
         if waiting.is_empty() {
             match placed.recv().await {
@@ -48,7 +49,7 @@ pub(super) async fn assign(
         };
         match submit(&controller, request).await {
             Ok(results) => {
-                retry = FIRST_RETRY;
+                backoff.reset();
                 for (replica, result) in assignments.iter().zip(results) {
                     waiting.remove(&(replica.topic_id, replica.partition));
                     if let Err(code) = result {
@@ -59,8 +60,7 @@ pub(super) async fn assign(
             }
             Err(code) => {
                 tracing::debug!(?code, "the controller did not take the directories of replicas; trying again");
-                tokio::time::sleep(retry).await;
-                retry = (retry * 2).min(LONGEST_RETRY);
+                tokio::time::sleep(backoff.next_pause()).await;
             }
         }
     }

@@ -11,6 +11,7 @@ use weir_controller::decide::{
     TopicIsrChanges,
 };
 use weir_controller::record::LeaderRecoveryState;
+use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, PartitionEpoch, TopicId};
 
@@ -41,7 +42,7 @@ pub(super) async fn propose(
     metrics: Arc<ReplicaMetrics>,
 ) {
     let mut waiting: AHashMap<PartitionKey, Arc<Partition>> = AHashMap::new();
-    let mut retry = FIRST_RETRY;
+    let mut backoff = Backoff::new(FIRST_RETRY, LONGEST_RETRY);
     loop {
         if waiting.is_empty() {
             match wanted.recv().await {
@@ -67,11 +68,11 @@ pub(super) async fn propose(
             }
         };
         let again = take_answer(sent, &answer, &metrics);
-        retry = if again.is_empty() { FIRST_RETRY } else { retry };
-        if !again.is_empty() {
+        if again.is_empty() {
+            backoff.reset();
+        } else {
             waiting.extend(again.into_iter().map(|partition| (partition.key(), partition)));
-            tokio::time::sleep(retry).await;
-            retry = (retry * 2).min(LONGEST_RETRY);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
     }
 }

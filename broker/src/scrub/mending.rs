@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use weir_coordinator::clock::now_ms;
+use weir_protocol::backoff::Backoff;
 use weir_storage::log::{DamagedSegment, Log, Reading, SoundCopy};
 use weir_storage::manager::usable_bytes;
 
@@ -33,7 +34,7 @@ pub(super) struct Case {
     found: Option<DamagedSegment>,
     /// The time of the next attempt.
     pub(super) due: Instant,
-    delay: Duration,
+    backoff: Backoff,
     /// Set once an attempt has confirmed the damage and failed.
     pub(super) unmended: Option<Unmended>,
 }
@@ -48,7 +49,8 @@ pub(super) enum Outcome {
 
 impl Case {
     pub(super) fn new(reading: Reading) -> Self {
-        Self { reading, found: None, due: Instant::now(), delay: FIRST_DELAY, unmended: None }
+        let backoff = Backoff::new(FIRST_DELAY, MAX_DELAY);
+        Self { reading, found: None, due: Instant::now(), backoff, unmended: None }
     }
 
     pub(super) async fn attempt(&mut self, scrub: &Scrub, (key, offset): Place) -> Outcome {
@@ -81,7 +83,7 @@ impl Case {
     }
 
     fn postpone(&mut self) -> Outcome {
-        (self.due, self.delay) = (Instant::now() + self.delay, MAX_DELAY.min(2 * self.delay));
+        self.due = Instant::now() + self.backoff.next_pause();
         Outcome::Open
     }
 }

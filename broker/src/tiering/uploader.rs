@@ -14,6 +14,7 @@ use weir_bucket::BucketError;
 use weir_bucket::layout::{Folder, Manifest};
 use weir_controller::decide::PointerChange;
 use weir_coordinator::clock::now_ms;
+use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::troubles::{Severity, Trouble};
@@ -87,8 +88,10 @@ impl Default for Uploader {
 
 pub(super) async fn run(tiering: Arc<Tiering>) {
     let interval = tiering.settings.upload_interval / 2;
-    let (look_interval, mut delay) = (LOOK_INTERVAL.min(interval / 2), Duration::ZERO);
+    let look_interval = LOOK_INTERVAL.min(interval / 2);
+    let mut backoff = Backoff::new(look_interval, MAX_RETRY_DELAY.min(2 * interval));
     loop {
+        let delay = backoff.last_pause();
         sleep(delay.max(look_interval)).await;
         let mut uploader = tiering.uploader.lock().await;
         if uploader.last_full_object.is_none_or(|filled| filled.elapsed() >= BUFFERS_KEPT) {
@@ -98,11 +101,13 @@ pub(super) async fn run(tiering: Arc<Tiering>) {
         if delay.is_zero() && uploader.last_round.elapsed() < interval && waiting_bytes < u64::from(OBJECT_BYTES) {
             continue;
         }
-        delay = match uploader.round(&tiering).await {
-            Ok(()) => Duration::ZERO,
+        match uploader.round(&tiering).await {
+            Ok(()) => backoff.reset(),
             Err(UploadError::Ended) => return,
-            Err(_) => (2 * delay).clamp(look_interval, MAX_RETRY_DELAY.min(2 * interval)),
-        };
+            Err(_) => {
+                backoff.next_pause();
+            }
+        }
     }
 }
 

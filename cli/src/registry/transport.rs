@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use weir_client::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use weir_client::http::{HttpClient, HttpError, Limits, Method, Proxies, ProxySettings, Request, StatusCode, Url};
+use weir_protocol::backoff::Backoff;
 
 use super::RegistryError;
 use crate::connection::{RegistryAccess, RegistryLogin};
@@ -126,7 +127,9 @@ impl Registry {
         route: Route,
         body: Option<Bytes>,
     ) -> Result<T, RegistryError> {
-        let (began, mut pause, mut is_told) = (Instant::now(), FIRST_PAUSE, false);
+        let began = Instant::now();
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut is_told = false;
         let (mut index, mut untried) = (self.preferred.load(Relaxed), self.urls.len());
         loop {
             let (base, headers) = (&self.urls[index], self.headers(body.is_some())?);
@@ -145,6 +148,7 @@ impl Registry {
             if !self.has_answered.load(Relaxed) || began.elapsed() >= self.patience {
                 return Err(error);
             }
+            let pause = backoff.next_pause();
             if pause == LONGEST_PAUSE && !std::mem::replace(&mut is_told, true) {
                 remark(&format!(
                     "waiting up to {} for the registry: {error}",
@@ -152,7 +156,6 @@ impl Registry {
                 ));
             }
             sleep(pause).await;
-            pause = LONGEST_PAUSE.min(pause * 2);
         }
     }
 

@@ -6,6 +6,9 @@
 use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::Duration;
+
+use weir_protocol::backoff::Backoff;
 
 use super::disk_space::{DiskSpace, Reserve};
 use super::state::{Alarm, Shared};
@@ -15,8 +18,8 @@ use crate::log::{COPIED_PIECE_BYTES, Log};
 const MAX_BYTES_PER_SECOND: i64 = 64 << 20;
 
 /// Delay before logs are tried again that were busy, could not be read, or found no room. It doubles each time.
-const FIRST_RETRY_MS: i64 = 1_000;
-const MAX_RETRY_MS: i64 = 600_000;
+const FIRST_RETRY: Duration = Duration::from_secs(1);
+const MAX_RETRY: Duration = Duration::from_secs(600);
 
 /// The running thread.
 pub(super) struct Encrypter {
@@ -47,12 +50,11 @@ impl Encrypter {
 fn run(shared: &Shared, alarm: &Alarm) {
     tracing::info!(partitions = unfinished(shared).len(), "encrypting the segments that are still in the clear");
     let pause = || alarm.wait(i64::from(COPIED_PIECE_BYTES) * 1000 / MAX_BYTES_PER_SECOND);
-    let mut retry_ms = FIRST_RETRY_MS;
+    let mut backoff = Backoff::new(FIRST_RETRY, MAX_RETRY);
     while !encrypt_all(shared, &pause) {
-        if !alarm.wait(retry_ms) {
+        if !alarm.wait(backoff.next_pause().as_millis() as i64) {
             return;
         }
-        retry_ms = (retry_ms * 2).min(MAX_RETRY_MS);
     }
     tracing::info!("every segment of the partitions in service is encrypted");
 }

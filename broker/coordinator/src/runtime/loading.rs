@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use weir_protocol::backoff::Backoff;
 use weir_protocol::ids::LeaderEpoch;
 
 use crate::DeletedTopic;
@@ -19,8 +20,7 @@ pub(super) struct Loading {
     pub(super) leader_epoch: LeaderEpoch,
     /// The number of the last load that began to read, among all loads of this runtime.
     attempt: Option<u64>,
-    /// Failures in a row.
-    failures: u32,
+    backoff: Backoff,
     /// Time of the next try, monotonic; absent while the log is being read.
     retry_at_ms: Option<i64>,
     /// Topics deleted during the load, which the shard has yet to be told of.
@@ -29,7 +29,8 @@ pub(super) struct Loading {
 
 impl Loading {
     pub(super) fn new(leader_epoch: LeaderEpoch) -> Self {
-        Loading { leader_epoch, attempt: None, failures: 0, retry_at_ms: None, deleted: Vec::new() }
+        let backoff = Backoff::new(FIRST_RETRY, LAST_RETRY);
+        Loading { leader_epoch, attempt: None, backoff, retry_at_ms: None, deleted: Vec::new() }
     }
 
     /// Notes that this broker leads in `leader_epoch`. The load `attempt`, if there is one, reads the log from now on
@@ -48,9 +49,7 @@ impl Loading {
 
     /// Notes that the log could not be read. Returns the time of the next try.
     pub(super) fn failed(&mut self, now: Now) -> i64 {
-        let delay = FIRST_RETRY.saturating_mul(1 << self.failures.min(16)).min(LAST_RETRY);
-        self.failures += 1;
-        let retry_at_ms = now.monotonic_ms + delay.as_millis() as i64;
+        let retry_at_ms = now.monotonic_ms + self.backoff.next_pause().as_millis() as i64;
         self.retry_at_ms = Some(retry_at_ms);
         retry_at_ms
     }

@@ -19,6 +19,7 @@ use weir_coordinator::transaction::Decided;
 use weir_coordinator::transaction::Partitions;
 use weir_coordinator::transaction::shard::Decision;
 use weir_coordinator::{Marker, Reply, TRANSACTION_STATE};
+use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use weir_protocol::marker_attempt::{AttemptNumber, MarkerAttempt};
@@ -51,7 +52,8 @@ pub(crate) async fn finish_transactions(
         let (marker, ticket) = (decision.marker(leader_epoch), unfinished.ticket());
         let (node, disks, decision) = (node.clone(), disks.clone(), Arc::new(decision));
         let (attempt, warn_at) = (next_attempt(&node), Instant::now() + WARNING_INTERVAL);
-        let mut finisher = Finisher { node, disks, decision, attempt, delay: FIRST_RETRY, warn_at };
+        let backoff = Backoff::new(FIRST_RETRY, LAST_RETRY);
+        let mut finisher = Finisher { node, disks, decision, attempt, backoff, warn_at };
         tokio::spawn(async move {
             if finisher.finish(marker).await.is_none() {
                 finisher.node.holds.note_abandoned();
@@ -84,7 +86,7 @@ struct Finisher {
     /// The number of the next try.
     attempt: AttemptNumber,
     /// The delay after the next failure.
-    delay: Duration,
+    backoff: Backoff,
     warn_at: Instant,
 }
 
@@ -136,8 +138,8 @@ impl Finisher {
             let id = self.decision.id.as_str();
             tracing::warn!(id, partition, error = ?code, "a transaction cannot be finished yet; it is tried again");
         }
-        let _ = tokio::time::timeout(self.delay, other_metadata_than(&self.node.controller, &self.node.image())).await;
-        self.delay = (self.delay * 2).min(LAST_RETRY);
+        let pause = self.backoff.next_pause();
+        let _ = tokio::time::timeout(pause, other_metadata_than(&self.node.controller, &self.node.image())).await;
         self.attempt = next_attempt(&self.node);
         self.at_shard(|node, it| async move { node.coordinator.awaits(&it) }).await?.then_some(())
     }

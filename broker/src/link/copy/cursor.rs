@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use weir_controller::decide::EPOCH_MARGIN;
 use weir_controller::image::StepBack;
 use weir_coordinator::clock::now_ms;
+use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::messages::fetch_response::PartitionData;
@@ -43,7 +44,7 @@ pub(super) struct Cursor {
     /// The leader epoch at the source.
     pub(super) source_epoch: LeaderEpoch,
     state: State,
-    backoff: Duration,
+    backoff: Backoff,
     /// The source's log start, while the copy's is below it.
     pending_start: Option<Offset>,
     /// The source's log start when the copy last started over.
@@ -77,7 +78,7 @@ impl Cursor {
             copy,
             source_epoch,
             state,
-            backoff: FIRST_BACKOFF,
+            backoff: Backoff::new(FIRST_BACKOFF, MAX_BACKOFF),
             pending_start: None,
             first_start: Offset::NONE,
             source_end: Offset::NONE,
@@ -103,8 +104,10 @@ impl Cursor {
     }
 
     pub(super) fn halt(&mut self, halt: Halt) {
-        let pause = if halt.is_stop() { MAX_BACKOFF } else { self.backoff };
-        (self.state, self.backoff) = (State::Due(Instant::now() + pause), (pause * 2).min(MAX_BACKOFF));
+        if halt.is_stop() {
+            self.backoff.skip_to_longest();
+        }
+        self.state = State::Due(Instant::now() + self.backoff.next_pause());
         self.copy.halt(halt);
     }
 
@@ -329,7 +332,7 @@ impl Cursor {
         let source_start = Some(Offset(answer.log_start_offset));
         self.pending_start = source_start.filter(|start| *start > position.start);
         copy.note_earlier_start(source_start.filter(|start| (Offset(0)..position.start).contains(start)));
-        self.backoff = FIRST_BACKOFF;
+        self.backoff.reset();
         taken.halt.map_or(Ok(taken.bytes), Err)
     }
 

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use uuid::Uuid;
 use weir_coordinator::clock::now_ms;
+use weir_protocol::backoff::Backoff;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{AppendError, Log, ReadError, ReadUpperBound, StorageError};
 use weir_storage::manager::MoveError;
@@ -77,7 +78,7 @@ pub(super) fn run(shared: &Shared, to: Uuid, queue: &Mutex<Queue>) {
 fn move_replica(shared: &Shared, partition: &Arc<Partition>, to: Uuid) {
     let began = Instant::now();
     let mut rate = Rate::new(began);
-    let mut retry = FIRST_RETRY;
+    let mut backoff = Backoff::new(FIRST_RETRY, LONGEST_RETRY);
     let copy_here = || -> Result<_, CopyError> {
         let moving = partition.change_move(TURN_PATIENCE, || shared.logs.moving(&partition.topic_partition()));
         // A copy in another directory belongs to the thread of that directory.
@@ -86,13 +87,12 @@ fn move_replica(shared: &Shared, partition: &Arc<Partition>, to: Uuid) {
     while !shared.stops() && !partition.is_gone() {
         match copy_here().and_then(|future| future.map_or(Ok(true), |it| copy(shared, partition, &it, &mut rate))) {
             Ok(true) => return,
-            Ok(false) => retry = FIRST_RETRY,
+            Ok(false) => backoff.reset(),
             // The move was cancelled, which is no failure.
             Err(_) if matches!(copy_here(), Ok(None)) => return,
             Err(error) => {
                 tracing::warn!(partition = %partition.topic_partition(), %error, "a replica cannot be moved yet; trying again");
-                shared.pause(retry);
-                retry = (retry * 2).min(LONGEST_RETRY);
+                shared.pause(backoff.next_pause());
             }
         }
     }

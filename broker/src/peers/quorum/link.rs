@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_client::{Address, ClientConfig, ClientError, Connection};
 use weir_controller::quorum::PeerError;
+use weir_protocol::backoff::Backoff;
 
 /// The first pause after a failed dial.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
@@ -37,15 +38,15 @@ struct Shared {
 enum State {
     /// No connection. After a failure, it holds the error and the time of the next dial.
     Idle(Option<Failure>),
-    /// A dial is under way. The duration is the pause that follows if it fails.
-    Dialling(watch::Receiver<Dialled>, Duration),
+    /// A dial is under way. The back-off gives the pause that follows if it fails.
+    Dialling(watch::Receiver<Dialled>, Backoff),
     Open(Connection),
 }
 
 #[derive(Clone)]
 struct Failure {
     error: PeerError,
-    pause: Duration,
+    backoff: Backoff,
     until: Instant,
 }
 
@@ -80,34 +81,35 @@ enum Step {
 impl Shared {
     fn open_or_dial(self: &Arc<Self>) -> Step {
         let mut state = self.state.lock();
-        let pause = match &*state {
+        let backoff = match &*state {
             State::Open(connection) if !connection.is_closed() => return Step::Open(connection.clone()),
             // A connection that worked and broke is replaced at once.
-            State::Open(_) | State::Idle(None) => FIRST_PAUSE,
+            State::Open(_) | State::Idle(None) => Backoff::new(FIRST_PAUSE, LONGEST_PAUSE),
             State::Idle(Some(failure)) if Instant::now() < failure.until => {
                 return Step::Pausing(failure.error.clone());
             }
-            State::Idle(Some(failure)) => (failure.pause * 2).min(LONGEST_PAUSE),
+            State::Idle(Some(failure)) => failure.backoff,
             State::Dialling(dialled, _) if dialled.has_changed().is_ok() => return Step::Dialling(dialled.clone()),
             // The dial's task ended with its runtime.
-            State::Dialling(_, pause) => *pause,
+            State::Dialling(_, backoff) => *backoff,
         };
         let (tell, dialled) = watch::channel(None);
-        *state = State::Dialling(dialled.clone(), pause);
+        *state = State::Dialling(dialled.clone(), backoff);
         let shared = Arc::clone(self);
         tokio::spawn(async move {
-            let outcome = shared.dial(pause).await;
+            let outcome = shared.dial(backoff).await;
             // The callers may have stopped waiting.
             let _ = tell.send(Some(outcome));
         });
         Step::Dialling(dialled)
     }
 
-    async fn dial(&self, pause: Duration) -> Result<Connection, PeerError> {
+    async fn dial(&self, mut backoff: Backoff) -> Result<Connection, PeerError> {
+        let pause = backoff.next_pause();
         let outcome = Connection::connect_with(self.address.clone(), &self.config).await.map_err(|error| why(&error));
         *self.state.lock() = match &outcome {
             Ok(connection) => State::Open(connection.clone()),
-            Err(error) => State::Idle(Some(Failure { error: error.clone(), pause, until: Instant::now() + pause })),
+            Err(error) => State::Idle(Some(Failure { error: error.clone(), backoff, until: Instant::now() + pause })),
         };
         if let Err(PeerError::Rejected(reason)) = &outcome
             && pause == FIRST_PAUSE

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use weir_bucket::{Bucket, BucketConfig, BucketError, KeyWrap, RingKeys};
+use weir_protocol::backoff::Backoff;
 use weir_storage::identity::{Owner, inspect};
 
 use crate::backup::is_taken_over;
@@ -66,15 +67,14 @@ impl Wrapping {
         let obstacle = Arc::new(Mutex::new(Some("the store has not answered yet".to_owned())));
         let (noted, (stop, stopped)) = (Arc::clone(&obstacle), mpsc::channel());
         spawn(move |runtime| {
-            let mut delay = FIRST_RETRY;
+            let mut backoff = Backoff::new(FIRST_RETRY, MAX_RETRY);
             while let Err(reason) = runtime.block_on(wrap(&bucket, &keys, &tenant)) {
                 if noted.lock().replace(reason.clone()).as_ref() != Some(&reason) {
                     tracing::warn!(%reason, "cannot wrap the bucket's keys under the current master key; it is tried again");
                 }
-                if stopped.recv_timeout(delay) != Err(mpsc::RecvTimeoutError::Timeout) {
+                if stopped.recv_timeout(backoff.next_pause()) != Err(mpsc::RecvTimeoutError::Timeout) {
                     return;
                 }
-                delay = (delay * 2).min(MAX_RETRY);
             }
             *noted.lock() = None;
             tracing::info!(master_key = %keys.master_ids()[0], "this master key opens the bucket");

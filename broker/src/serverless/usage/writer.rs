@@ -16,6 +16,7 @@ use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 use weir_client::{Client, ClientError, Producer, ProducerConfig, TaggedFields};
 use weir_coordinator::clock::now_ms;
+use weir_protocol::backoff::Backoff;
 use weir_protocol::compression::Codec;
 use weir_protocol::private_api::LEADER_INCARNATION_TAG;
 use weir_protocol::usage::USAGE_TOPIC;
@@ -151,15 +152,14 @@ impl Task {
 
     /// Writes until every record is acknowledged.
     async fn send(&mut self) {
-        let (mut attempts, mut pause) = (0, FIRST_PAUSE);
+        let mut attempts = 0;
         while !self.unsent.is_empty() {
             let Err(error) = self.send_batch().await else { continue };
             attempts += 1;
             if attempts == ATTEMPTS_BEFORE_WARNING {
                 tracing::warn!(%error, "{USAGE_TOPIC} takes no records; the usage is kept until it does");
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(self.interval());
+            sleep(Backoff::new(FIRST_PAUSE, self.interval()).pause_after(attempts - 1)).await;
         }
         // A file that stays is written again, with the same keys.
         if std::mem::take(&mut self.has_file) {

@@ -3,6 +3,8 @@
 //! Pauses double up to a maximum, give or take a fifth (KIP-144, KIP-580). Only errors that Kafka calls retriable are
 //! repeated: `max_attempts` times or, if the caller set `retry_for`, for that time.
 
+use weir_protocol::backoff::Backoff;
+
 use crate::{ClientConfig, ClientError};
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
@@ -106,7 +108,7 @@ pub(crate) fn pause(config: &ClientConfig, failed_attempts: u32) -> Duration {
 
 fn jittered(first: Duration, longest: Duration, failed_attempts: u32, random: u64) -> Duration {
     let doublings = failed_attempts.saturating_sub(1).min(16);
-    let pause = first.saturating_mul(1 << doublings).min(longest);
+    let pause = Backoff::new(first, longest).pause_after(doublings);
     let percent = 80 + (random % 41) as u32;
     pause.saturating_mul(percent) / 100
 }

@@ -11,6 +11,7 @@ use tokio::time::sleep_until;
 use weir_client::{Client, ClientError, Metadata};
 use weir_insight::Refused;
 use weir_insight::search::{MAX_ANSWER_BYTES, MAX_SPANS, Scanned, Span, Step, StepAnswer};
+use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicId};
 
@@ -58,7 +59,7 @@ pub struct Search {
     leaders: BTreeMap<i32, BrokerId>,
     refresh_at: Instant,
     next_round_at: Instant,
-    pause: Duration,
+    backoff: Backoff,
     /// Whether a broker has ever answered a step.
     is_supported: bool,
     /// The counters that belong to no partition.
@@ -82,7 +83,7 @@ impl Search {
             leaders: BTreeMap::new(),
             refresh_at: now,
             next_round_at: now,
-            pause: Duration::ZERO,
+            backoff: Backoff::new(MIN_PAUSE, MAX_PAUSE),
             is_supported: false,
             totals: Coverage::default(),
         };
@@ -210,7 +211,7 @@ impl Search {
             }
         }
         self.note(outcomes);
-        self.next_round_at = Instant::now() + self.pause.max(throttle);
+        self.next_round_at = Instant::now() + self.backoff.last_pause().max(throttle);
         self.totals.throttled += throttle;
         Ok(())
     }
@@ -239,7 +240,11 @@ impl Search {
                 has_advanced |= cursor.on_step(outcome, now, patience);
             }
         }
-        self.pause = if has_advanced { Duration::ZERO } else { (2 * self.pause).clamp(MIN_PAUSE, MAX_PAUSE) };
+        if has_advanced {
+            self.backoff.reset();
+        } else {
+            self.backoff.next_pause();
+        }
     }
 }
 

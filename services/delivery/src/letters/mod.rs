@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 use weir_client::{Admin, ClientError, NewRecord, NewTopic, Producer, ProducerConfig};
+use weir_protocol::backoff::Backoff;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 
@@ -46,15 +47,14 @@ impl Letters {
         let (job, definition) = (&self.job, &self.job.definition);
         for portion in letters.chunks(PORTION_LETTERS) {
             let mut unsent = portion.iter().map(|it| it.to_record(&definition.name, &definition.topic)).collect();
-            let mut pause = FIRST_PAUSE;
+            let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
             while let Err(error) = self.write(&mut unsent).await {
                 job.trouble(portion[0].partition, Some(self.explain(&error)));
-                if timeout(pause, job.ending()).await.is_ok() {
+                if timeout(backoff.next_pause(), job.ending()).await.is_ok() {
                     return Err(self.explain(&error));
                 }
-                pause = (pause * 2).min(LONGEST_PAUSE);
             }
-            if pause > FIRST_PAUSE {
+            if !backoff.last_pause().is_zero() {
                 job.trouble(portion[0].partition, None);
             }
             job.count(Counts { dead_letters: portion.len() as u64, ..Counts::default() });

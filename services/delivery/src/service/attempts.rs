@@ -9,6 +9,7 @@ use futures_util::FutureExt;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use weir_client::timestamp::now_ms;
+use weir_protocol::backoff::Backoff;
 
 use super::board::Slot;
 use super::{identity, targets};
@@ -34,7 +35,7 @@ pub(super) struct Attempts<'a> {
 
 impl Attempts<'_> {
     pub(super) async fn run(mut self) {
-        let mut pause = MIN_PAUSE;
+        let mut repetitions = 0_u32;
         while !self.partitions.is_empty() && !*self.is_ending.borrow() {
             let outcome = tokio::select! {
                 outcome = contain(identity::while_sole(self.node, self.attempt())) => outcome,
@@ -45,7 +46,8 @@ impl Attempts<'_> {
                 return store_stop(self.node, self.definition, halt).await;
             }
             let is_repeated = !self.slot.tally.lock().obstacles().is_empty();
-            pause = if is_repeated { MAX_PAUSE.min(2 * pause) } else { MIN_PAUSE };
+            repetitions = if is_repeated { repetitions.saturating_add(1) } else { 0 };
+            let pause = Backoff::new(MIN_PAUSE, MAX_PAUSE).pause_after(repetitions);
             self.slot.fail(self.explain(halt));
             let _ = timeout(pause.mul_f64(0.5 + fastrand::f64() / 2.0), self.is_ending.changed()).await;
         }

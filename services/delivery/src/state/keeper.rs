@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 use weir_client::host::{DELIVERIES_TOPIC, DeliveryHost};
 use weir_client::{NewRecord, OffsetSpec};
+use weir_protocol::backoff::Backoff;
 
 use super::entries::{Writes, encode};
 use super::log::{Cursor, Log, TOMBSTONE_LIFE, Topic, away};
@@ -124,7 +125,7 @@ impl<L: Log> Keeper<'_, L> {
         writes.insert(self.receipt_key.clone(), Some(encode(&receipt)));
         let record = |(key, value)| NewRecord { key: Some(Bytes::from(key)), value, ..NewRecord::default() };
         let records: Vec<_> = writes.into_iter().map(record).collect();
-        let mut pause = CONFLICT_PAUSE;
+        let mut backoff = Backoff::new(CONFLICT_PAUSE, RETRY_PAUSE);
         loop {
             if let Err(halt) = self.log.append(end, &records).await {
                 self.bear(halt).await;
@@ -133,8 +134,7 @@ impl<L: Log> Keeper<'_, L> {
             if self.cursor != Some(end) {
                 return self.replica.entries.read().get(&self.receipt_key) == Ok(Some(receipt));
             }
-            sleep(pause).await;
-            pause = RETRY_PAUSE.min(2 * pause);
+            sleep(backoff.next_pause()).await;
         }
     }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::time::{Instant, sleep, timeout};
+use weir_protocol::backoff::Backoff;
 use weir_protocol::records::Record as LogRecord;
 
 use super::log::{Failure, Position, Topic};
@@ -68,14 +69,15 @@ struct Follower<'a> {
 
 impl Follower<'_> {
     async fn serve(&mut self) {
-        let (mut tickets, mut pause) = (self.store.tickets.subscribe(), MIN_PAUSE);
+        let mut tickets = self.store.tickets.subscribe();
+        let mut backoff = Backoff::new(MIN_PAUSE, MAX_PAUSE);
         loop {
             let ticket = *tickets.borrow_and_update();
             match self.round().await {
                 Ok(()) => {
                     fitness::report_stop(&*self.store.host, None);
                     self.store.progress.send_replace(Progress { served: ticket, failed: None });
-                    pause = MIN_PAUSE;
+                    backoff.reset();
                     let _ = tickets.changed().await;
                 }
                 Err(failure) => {
@@ -83,8 +85,7 @@ impl Follower<'_> {
                         fitness::report_stop(&*self.store.host, Some(&refusal.message));
                     }
                     self.store.progress.send_modify(|progress| progress.failed = Some((ticket, failure)));
-                    let _ = tokio::join!(sleep(MIN_PAUSE), timeout(pause, tickets.changed()));
-                    pause = MAX_PAUSE.min(2 * pause);
+                    let _ = tokio::join!(sleep(MIN_PAUSE), timeout(backoff.next_pause(), tickets.changed()));
                 }
             }
         }

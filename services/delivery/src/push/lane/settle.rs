@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use weir_protocol::backoff::Backoff;
 
 use super::{Activity, Lane};
 use crate::halt::Halt;
@@ -44,7 +45,7 @@ impl Lane {
             (self.pauses, self.paused_until, self.trouble) = (0, None, None);
             return;
         };
-        let pause = FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(self.pauses)).min(MAX_PAUSE);
+        let pause = Backoff::new(FIRST_PAUSE, MAX_PAUSE).pause_after(self.pauses);
         let least = asked.unwrap_or_default().clamp(pause / 2, MAX_RETRY_AFTER);
         self.paused_until = Some(now + least + (pause / 2).mul_f64(jitter));
         (self.pauses, self.trouble) = (self.pauses.saturating_add(1), Some(halt));

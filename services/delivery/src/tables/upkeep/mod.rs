@@ -17,6 +17,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::time::sleep;
+use weir_protocol::backoff::Backoff;
 
 use self::survey::Survey;
 use self::sweep::Sweeper;
@@ -70,7 +71,7 @@ struct Failures(u32);
 
 impl Failures {
     fn stretch(&self, pause: Duration) -> Duration {
-        pause.saturating_mul(2u32.saturating_pow(self.0)).min(MAX_PAUSE_AFTER_FAILURES)
+        Backoff::new(pause, MAX_PAUSE_AFTER_FAILURES).pause_after(self.0)
     }
 
     /// Shows lasting failures, and passes on only a final one.
