@@ -13,6 +13,7 @@ pub mod answer;
 pub mod api;
 pub mod backoff;
 pub mod bucket;
+pub mod clock;
 pub mod codec;
 pub mod compression;
 pub mod crc;

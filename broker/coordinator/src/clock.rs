@@ -1,6 +1,8 @@
 //! The clocks of this machine. Cores get the time as an argument; their shells read it here.
 
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
+
+pub use weir_protocol::clock::now_ms;
 
 /// One reading of both clocks, in milliseconds.
 ///
@@ -38,9 +40,4 @@ impl Clock for SystemClock {
         let monotonic_ms = i64::try_from(self.start.elapsed().as_millis()).unwrap_or(i64::MAX);
         Now { monotonic_ms, wall_ms: now_ms() }
     }
-}
-
-/// The wall clock, in milliseconds since 1970.
-pub fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }

@@ -4,19 +4,14 @@
 //! seconds and the offset may be left out.
 
 use std::str::FromStr;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use time::{Date, Month, SignedDuration, UtcDateTime};
+pub use weir_protocol::clock::now_ms;
 
 const DAY_MS: i64 = 86_400_000;
 /// The calendar repeats after 400 years.
 const ERA_YEARS: i64 = 400;
 const ERA_MS: i64 = 146_097 * DAY_MS;
-
-/// Milliseconds since 1970 by the clock of this machine.
-pub fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
-}
 
 /// `2026-01-02T03:04:05.678Z`.
 pub fn format(timestamp_ms: i64) -> String {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use uuid::Uuid;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset, TopicPartition};
 
 use crate::encryption::MasterKeys;
@@ -176,10 +177,4 @@ impl std::fmt::Debug for LogManagerConfig {
             .field("node_id", &self.node_id)
             .finish_non_exhaustive()
     }
-}
-
-/// Milliseconds since 1970 by the system's clock.
-fn now_ms() -> i64 {
-    let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

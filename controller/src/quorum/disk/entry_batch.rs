@@ -14,9 +14,8 @@
 //!
 //! Types from 20000 on are Weir's; Kafka's tools print them as unknown control records and go on.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use weir_protocol::clock::now_ms;
 use weir_protocol::compression::{Codec, CompressionError};
 use weir_protocol::records::batch::{self, BatchHeader};
 use weir_protocol::records::{BatchBuilder, BatchError, BuildError, ControlRecordType, RecordError, RecordIter};
@@ -245,11 +244,6 @@ fn to_i64(index: u64) -> Result<i64, EntryError> {
 
 fn to_epoch(term: u64) -> Result<i32, EntryError> {
     i32::try_from(term).map_err(|_| EntryError::OutOfRange(term.into()))
-}
-
-/// Timestamp for a batch, in milliseconds since the Unix epoch. No decision depends on it.
-pub(crate) fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use uuid::Uuid;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicPartition};
 use weir_protocol::records::batch::BatchHeader;
 use weir_storage::config::{CleanupPolicy, LogConfig};
@@ -26,7 +27,7 @@ use weir_storage::encryption::Keyring;
 use weir_storage::file_cache::FileCache;
 use weir_storage::log::{Log, LogLoad, ReadUpperBound, Shutdown, StorageError};
 
-use super::entry_batch::{self, EntryError, encode_entry, log_id, now_ms};
+use super::entry_batch::{self, EntryError, encode_entry, log_id};
 use super::readable::OfNewerBuild;
 use super::snapshot_file::{SnapshotId, oldest_snapshot_end};
 use super::space::DiskSpace;

@@ -4,6 +4,7 @@
 //! and appends on the condition that no other has appended meanwhile.
 
 use bytes::Bytes;
+use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
@@ -11,7 +12,7 @@ use weir_protocol::private_api::{CONDITIONAL_ACKS, LOG_END_TAG};
 use weir_protocol::records::{BatchBuilder, BuildError};
 
 use super::produce::{delivery, exchange, produce_request};
-use super::{NewRecord, ProducerConfig, now_ms};
+use super::{NewRecord, ProducerConfig};
 use crate::{Client, ClientError};
 
 /// The outcome of [`Client::append_at`].

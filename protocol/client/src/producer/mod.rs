@@ -8,6 +8,7 @@ pub(crate) mod conditional;
 pub(crate) mod partitioner;
 pub(crate) mod produce;
 
+use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
@@ -24,7 +25,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 /// The replicas that have a record when it is acknowledged.
@@ -101,11 +102,6 @@ pub struct NewRecord {
     pub value: Option<Bytes>,
     /// The headers, in order.
     pub headers: Vec<Header>,
-}
-
-/// The timestamp of a record that has none of its own.
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }
 
 /// The place where a record was written.

@@ -10,10 +10,11 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use weir_protocol::clock::now_ms;
 
 use super::wire::{get_count, get_i8, get_log_id, get_vote, put_count, put_log_id, put_vote};
 use super::{Rpc, RpcDecodeError};
-use crate::quorum::disk::entry_batch::{EntryError, batch_size, decode_batch, encode_entry, now_ms};
+use crate::quorum::disk::entry_batch::{EntryError, batch_size, decode_batch, encode_entry};
 use crate::quorum::peers::transport::PeerRpcKind;
 use crate::quorum::raft::types::{Entry, RaftTypes};
 
