@@ -13,6 +13,7 @@ use std::collections::hash_map::Entry;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
+use weir_client::one_thread_runtime;
 use weir_controller::image::PartitionRegistration;
 use weir_protocol::ids::BrokerId;
 
@@ -164,7 +165,7 @@ impl Fetchers {
 
 impl FetchThread {
     fn spawn(index: usize, lane: Lane) -> std::io::Result<Self> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = one_thread_runtime()?;
         let handle = runtime.handle().clone();
         let (stop, mut stopped) = watch::channel(false);
         let work = move || {

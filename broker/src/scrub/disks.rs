@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
+use weir_client::one_thread_runtime;
 use weir_coordinator::clock::now_ms;
 use weir_storage::log::Reading;
 
@@ -66,7 +67,7 @@ pub(super) async fn run(scrub: Arc<Scrub>) {
 async fn on_own_thread(mut disks: Disks) -> io::Result<Disks> {
     let (done, outcome) = oneshot::channel();
     std::thread::Builder::new().name("weir-scrub".to_owned()).spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = one_thread_runtime();
         let worked = runtime.map(|runtime| runtime.block_on(disks.work()));
         // The receiver is gone if the node has stopped.
         let _ = done.send(worked.map(|()| disks));

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::PathBuf;
 
+use weir_client::one_thread_runtime;
 use weir_controller::decide::HoldDeletionsRequest;
 use weir_controller::image::StepBack;
 use weir_controller::quorum::{Controller, SubmitError};
@@ -66,7 +67,7 @@ pub(super) fn settle(config: &BrokerConfig, controller: &Controller) -> Result<(
     if controller.active_controller() == Some(controller.node_id()) {
         let cause = noted.split_whitespace().nth(1).and_then(StepBack::named).unwrap_or(StepBack::CopiedDisk);
         let hold = deletion_hold::from_now(cause, layers(config.node_id, &config.settings, &controller.image()));
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(StartError::Thread)?;
+        let runtime = one_thread_runtime().map_err(StartError::Thread)?;
         match runtime.block_on(controller.submit(HoldDeletionsRequest::Begin(hold).into())) {
             // Another controller leads by now, and has made the same decision for its own disk.
             Ok(_) | Err(SubmitError::NotController { .. }) => {}

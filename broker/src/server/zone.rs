@@ -1,5 +1,7 @@
 //! Gives a broker the zone of its Kubernetes node, if the settings ask for that.
 
+use weir_client::one_thread_runtime;
+
 use crate::config::BrokerConfig;
 use crate::process::StartError;
 use crate::serverless::provisioner::{KUBERNETES_NODE, zone_of_kubernetes_node};
@@ -10,7 +12,7 @@ pub(super) fn take_from_kubernetes(config: &mut BrokerConfig) -> Result<(), Star
     if node.is_empty() || config.rack.is_some() {
         return Ok(());
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(StartError::Thread)?;
+    let runtime = one_thread_runtime().map_err(StartError::Thread)?;
     let zone = runtime.block_on(zone_of_kubernetes_node(&config.settings))?;
     tracing::info!(node, zone = zone.as_deref().unwrap_or("none"), "the zone is that of the Kubernetes node");
     config.rack = zone;

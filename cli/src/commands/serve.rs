@@ -16,6 +16,7 @@ use weir_broker::process::{StartError, StartInterrupt};
 use weir_broker::server::Node;
 use weir_bucket::BucketConfig;
 use weir_client::host::ConsoleMode;
+use weir_client::one_thread_runtime;
 use weir_protocol::ids::BrokerId;
 use weir_services::Services;
 
@@ -118,7 +119,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
     let config = config.map_err(|error| error.to_string())?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = one_thread_runtime();
     let unwatched = |error: std::io::Error| format!("cannot wait for signals: {error}");
     let runtime = runtime.map_err(unwatched)?;
     let _entered = runtime.enter();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
 use weir_broker::config::topic_keys::{TOPIC_KEYS, UNLISTED_TOPIC_KEYS};
-use weir_client::Admin;
+use weir_client::{Admin, one_thread_runtime};
 
 use super::{ConfigFile, ConnectionOptions};
 
@@ -100,7 +100,7 @@ fn from_cluster(list: impl AsyncFn(&Admin) -> Option<Vec<String>>) -> Vec<Comple
 /// The names that `list` finds in time, given the options of the line that is being completed.
 pub(crate) fn listed(list: impl AsyncFn(ConnectionOptions) -> Option<Vec<String>>) -> Vec<CompletionCandidate> {
     let names = async { list(FIND_CLUSTER.get()?()?).await };
-    let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return Vec::new() };
+    let Ok(runtime) = one_thread_runtime() else { return Vec::new() };
     let names = runtime.block_on(async { tokio::time::timeout(PATIENCE, names).await });
     // The lookup of a host's name may still block a thread.
     runtime.shutdown_background();

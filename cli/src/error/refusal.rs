@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use weir_client::host::{DELIVERIES_TOPIC, DELIVERY_GROUP_PREFIX};
-use weir_client::{Client, ClientConfig};
+use weir_client::{Client, ClientConfig, one_thread_runtime};
 use weir_protocol::accounts::{AccountsRequest, AccountsResponse};
 use weir_protocol::acl::{ANONYMOUS, Operation, ResourceType};
 use weir_protocol::error_code::ErrorCode;
@@ -77,7 +77,7 @@ fn ask(request: &AccountsRequest) -> Option<AccountsResponse> {
     let config = CONFIG.get()?;
     let ask = async { Client::connect(config.clone()).await.ok()?.ask_accounts(request).await.ok() };
     let wait = || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+        let runtime = one_thread_runtime().ok()?;
         let told = runtime.block_on(async { tokio::time::timeout(PATIENCE, ask).await });
         runtime.shutdown_background();
         told.ok().flatten()

@@ -7,6 +7,7 @@ pub(crate) mod orphans;
 
 use std::thread::{self, JoinHandle};
 
+use weir_client::one_thread_runtime;
 use weir_schema::limits::STACK_BYTES;
 
 use crate::error::CommandError;
@@ -14,7 +15,7 @@ use crate::error::CommandError;
 /// Runs a command on this thread until it ends, or until a signal ends it.
 pub(crate) fn run(command: impl Future<Output = Result<(), CommandError>>) -> Result<(), CommandError> {
     interrupted::obey_signals();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CommandError::Runtime)?;
+    let runtime = one_thread_runtime().map_err(CommandError::Runtime)?;
     let outcome = runtime.block_on(command);
     // The lookup of a host's name may still block a thread.
     runtime.shutdown_background();

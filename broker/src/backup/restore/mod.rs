@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 use tokio::time::sleep;
 use weir_bucket::BucketError;
+use weir_client::one_thread_runtime;
 use weir_controller::decide::{ControllerResponse, RestoreRequest};
 use weir_controller::image::{MetadataImage, StepBack};
 use weir_controller::quorum::{Controller, SubmitError};
@@ -202,7 +203,7 @@ impl<'a> Restore<'a> {
 }
 
 fn runtime() -> Result<Runtime, StartError> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(StartError::Thread)
+    one_thread_runtime().map_err(StartError::Thread)
 }
 
 impl Steps<'_> {

@@ -38,6 +38,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use uuid::Uuid;
+use weir_client::one_thread_runtime;
 use weir_controller::decide::{ControllerResponse, RegisterBrokerRequest};
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::{Controller, MetadataPublisher};
@@ -169,7 +170,7 @@ impl Lifecycle {
             has_disks: true,
         };
         let (registered, is_registered) = sync_channel(1);
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(StartError::Thread)?;
+        let runtime = one_thread_runtime().map_err(StartError::Thread)?;
         let thread = std::thread::Builder::new().name("weir-life".into());
         let interrupt = interrupt.clone();
         let live = move || runtime.block_on(runner.run(&registered, &interrupt));

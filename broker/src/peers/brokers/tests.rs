@@ -7,6 +7,7 @@ use std::sync::mpsc;
 use bytes::Bytes;
 use tokio::runtime::Runtime;
 use uuid::Uuid;
+use weir_client::one_thread_runtime;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BrokerEndpoint, RegisterBrokerRecord};
 use weir_protocol::ids::BrokerEpoch;
@@ -72,7 +73,7 @@ fn serve(mut stream: TcpStream, tell: &mpsc::Sender<(TcpStream, String)>) -> std
 }
 
 fn runtime() -> Runtime {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
+    one_thread_runtime().unwrap()
 }
 
 fn ask(runtime: &Runtime, peers: &Peers, purpose: Purpose) {

@@ -12,8 +12,8 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
-use weir_client::TlsConfig;
 use weir_client::http::{HttpClient, Limits, Proxies, Url};
+use weir_client::{TlsConfig, one_thread_runtime};
 
 use super::jwk::{Key, Keys, LeftOut, Reason};
 
@@ -80,7 +80,7 @@ impl KeySet {
 
     /// Reads the keys before the first login needs them, on a thread that ends by itself.
     pub(crate) fn prefetch(self: Arc<Self>) -> std::io::Result<()> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = one_thread_runtime()?;
         let thread = std::thread::Builder::new().name("weir-token-keys".into());
         thread.spawn(move || runtime.block_on(self.renew(|_| false))).map(drop)
     }

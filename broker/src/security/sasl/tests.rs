@@ -7,6 +7,7 @@ use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use weir_client::http::Proxies;
+use weir_client::one_thread_runtime;
 use weir_controller::record::{
     AccessKeyRecord, DelegationTokenRecord, FirstCredentialsRecord, UserScramCredentialRecord,
 };
@@ -50,7 +51,7 @@ impl World {
             failure_delay: Duration::ZERO,
         };
         let listener = ListenerLogins { mechanisms: Mechanism::ALL.map(|it| (it, None)).into(), ..Default::default() };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = one_thread_runtime().unwrap();
         Self { logins, listener, image: MetadataImage::default(), now_ms: NOW_MS, runtime }
     }
 

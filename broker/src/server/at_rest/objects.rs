@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use weir_bucket::{Bucket, BucketConfig, BucketError};
+use weir_client::one_thread_runtime;
 
 /// The longest wait for a listing.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -55,7 +56,7 @@ impl PlainObjects {
     }
 
     fn list(&self) -> Count {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = one_thread_runtime();
         let counted = runtime.map_err(|error| error.to_string())?.block_on(async {
             let (bucket, mut count) = (Bucket::open(&self.bucket, None)?, 0);
             for folder in FOLDERS {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use weir_bucket::{Bucket, BucketConfig, BucketError, KeyWrap, RingKeys};
+use weir_client::one_thread_runtime;
 use weir_protocol::backoff::Backoff;
 use weir_storage::identity::{Owner, inspect};
 
@@ -104,7 +105,7 @@ async fn wrap(bucket: &BucketConfig, keys: &Arc<dyn KeyWrap>, tenant: &Tenant) -
 
 /// Runs `work` on a thread and a runtime of its own.
 fn spawn(work: impl FnOnce(&tokio::runtime::Runtime) + Send + 'static) -> io::Result<()> {
-    let run = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+    let run = move || match one_thread_runtime() {
         Ok(runtime) => work(&runtime),
         Err(error) => tracing::error!(%error, "cannot look at the keys in the bucket"),
     };

@@ -6,7 +6,7 @@ use std::time::Instant;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
-use weir_client::{Admin, Connection, Consumer, ConsumerConfig, Login, NewRecord, NewTopic};
+use weir_client::{Admin, Connection, Consumer, ConsumerConfig, Login, NewRecord, NewTopic, one_thread_runtime};
 use weir_protocol::accounts::{self, AccountsRequest};
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::compression::Codec;
@@ -73,7 +73,7 @@ impl Cluster {
             let config = BrokerConfig::new(Settings::load(None, std::iter::empty(), &settings).unwrap().0).unwrap();
             nodes.push(Node::start(config, &StartInterrupt::default()).unwrap());
         }
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = one_thread_runtime().unwrap();
         Self { nodes, runtime, dir }
     }
 
@@ -246,7 +246,7 @@ fn the_node_itself_needs_no_right_pays_no_quota_and_causes_no_audit_event() {
     });
     let stopped = Client::new(node.config().clone());
     cluster.stop();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = one_thread_runtime().unwrap();
     let error = runtime.block_on(stopped.refresh(None, false)).unwrap_err();
     assert!(error.to_string().contains("this node has stopped"), "{error}");
 }

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinSet, spawn_blocking};
-use weir_client::{Client, ClientError, NewRecord, Producer, ProducerConfig};
+use weir_client::{Client, ClientError, NewRecord, Producer, ProducerConfig, one_thread_runtime};
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
 use super::payload::Payload;
@@ -65,7 +65,7 @@ pub(super) async fn send_all(
         };
         let (started, is_connecting) = (started.clone(), is_connecting.clone());
         producers.spawn_blocking(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = one_thread_runtime();
             runtime.expect("the system has room for a thread").block_on(producer.run(is_connecting, started))
         });
     }

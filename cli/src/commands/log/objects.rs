@@ -12,6 +12,7 @@ use weir_broker::config::BrokerConfig;
 use weir_broker::config::encryption::key_wrap;
 use weir_bucket::layout::{Contained, HEADER_BYTES, LayoutError, Manifest, contents_range, decode_contents};
 use weir_bucket::{Bucket, BucketConfig, BucketError, FILES_FOLDER, Fault, TABLES_FOLDER};
+use weir_client::one_thread_runtime;
 use weir_protocol::bucket::ObjectId;
 
 use super::keys::{GIVE_KEYS, Keys};
@@ -111,7 +112,7 @@ impl Place {
             }
             bucket = node.bucket.map_or(bucket, |settings| settings.bucket);
         }
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = one_thread_runtime();
         let (runtime, bucket) =
             (runtime.map_err(CommandError::Runtime)?, Bucket::open(&bucket, keys).map_err(Unusable)?);
         let mut names = vec![self.name.clone()];
