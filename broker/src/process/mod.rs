@@ -23,6 +23,10 @@
 //! | `weir-move` | copies replicas to one log directory |
 //! | `weir-files` | recovery at the start; then opens and deletes partitions, and loads coordinators |
 //! | `weir-side` | tasks that wait for replicas; leaders' requests to the active controller; samples for the history |
+//! | `weir-bucket` | uploads, reads and sweeps of the bucket; backups |
+//! | `weir-queues` | the state, deadlines and dead letters of queues |
+//! | `weir-holds` | asks coordinators which records retention must keep for delayed queues and deliveries |
+//! | `weir-links`, `weir-link-fetch` | drive links and take their steps; fetch from one broker of a source, and append |
 //! | `weir-timers` | deadlines of coordinators |
 //! | `weir-markers`, `weir-mark-disk` | markers of decided transactions; their appends to one of several log directories |
 //! | `weir-hanging` | aborts transactions that no coordinator knows |
@@ -30,7 +34,9 @@
 //! | `weir-audit-file`, `weir-audit` | write audit events to the file and to the topic |
 //! | `weir-sense`, `weir-scale`, `weir-usage` | in serverless mode: measure the load; scale; write the usage |
 //! | `weir-http`, `weir-survey` | metrics and health; the lag of groups, and how far other replicas were compacted |
+//! | `weir-telemetry` | decodes the metrics that clients push |
 //! | `weir-web` | the services: connections of the web listener, the schema registry |
+//! | `weir-delivery`, `weir-compute` | the jobs of deliveries; their computing, at nice 10 |
 
 #[cfg(test)]
 pub(crate) mod kernel_thread;
