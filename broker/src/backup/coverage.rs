@@ -8,7 +8,7 @@
 
 use weir_controller::image::MetadataImage;
 use weir_coordinator::{TRANSACTION_STATE, is_internal};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::steps::Kind;
 use crate::cluster::administration::Administration;
@@ -92,6 +92,7 @@ pub(super) fn note(topics: &[String]) -> Option<Trouble> {
         count => format!(" and {count} more"),
     };
     (!topics.is_empty()).then(|| Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("The backups have no copy of these topics: {named}{more}"),
         effect: "A restore brings them back without their records, except for those that tiering has uploaded."
@@ -114,6 +115,7 @@ pub(crate) fn without_bucket(node: &Administration) -> Option<Trouble> {
         (false, _) => (Severity::Note, "the cluster has had a bucket"),
     };
     Some(Trouble {
+        facts: Facts::default(),
         severity,
         what: format!("This broker has no bucket.url, although {cause}"),
         effect: "The cluster makes no backup.".to_owned(),

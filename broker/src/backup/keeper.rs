@@ -16,7 +16,7 @@ use weir_controller::record::{BucketPointerRecord, BucketStateRecord};
 use weir_coordinator::clock::now_ms;
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::ids::TopicId;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::head::{Head, HeadName, Pin};
 use super::history::History;
@@ -190,6 +190,7 @@ pub(super) fn report(backups: &Backups, unusable: &[HeadName]) {
     const TROUBLE: &str = "backup heads";
     let Some(first) = unusable.first() else { return backups.node.troubles.clear(TROUBLE) };
     let trouble = Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!(
             "The heads of {} backup(s) are missing or damaged, such as {}",

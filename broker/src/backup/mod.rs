@@ -82,7 +82,7 @@ use weir_bucket::BucketError;
 use weir_client::timestamp::format as time;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::{BrokerId, Offset};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::cluster::administration::Administration;
 use crate::cluster::deletion_hold::backup_retention_ms;
@@ -230,6 +230,7 @@ impl Backups {
                          or the broker with the lowest id has no bucket.url";
         let reason = status.failure.as_deref().unwrap_or(otherwise).trim_end_matches('.');
         Some(Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("The cluster has made no backup {since} ({reason})"),
             effect: "A restore would lack all later writes, and no object in the bucket is deleted.".to_owned(),

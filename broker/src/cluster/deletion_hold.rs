@@ -9,7 +9,7 @@ use weir_controller::decide::HoldDeletionsRequest;
 use weir_controller::image::{DeletionHold, MetadataImage, StepBack};
 use weir_coordinator::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::administration::Administration;
 use crate::config::effective::Layers;
@@ -51,6 +51,7 @@ pub(crate) fn note(image: &MetadataImage) -> Option<Trouble> {
         StepBack::UnknownBackup => "the bucket has a backup that its metadata do not know",
     };
     Some(Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("Deletions are on hold until {}, because {cause}", timestamp::format(hold.until_ms)),
         effect:

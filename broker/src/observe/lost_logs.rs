@@ -8,7 +8,7 @@ use std::sync::Arc;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::broker::Broker;
 
@@ -22,6 +22,7 @@ pub(crate) fn report(broker: &Broker, image: &MetadataImage) {
     let lost = gone(broker, image);
     if !lost.is_empty() {
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("the folder of {} was gone at the start", named(lost.iter())),
             effect: "No other replica has its records. The partition has started again, empty, at offset 0.".to_owned(),
@@ -50,6 +51,7 @@ pub(crate) fn report(broker: &Broker, image: &MetadataImage) {
 /// Stray logs after a step back in time. At other times they are left from moves and deletions.
 fn forgotten(strays: &[PathBuf]) -> Option<Trouble> {
     (!strays.is_empty()).then(|| Trouble {
+        facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("the metadata have gone back in time, and lack the logs in {}", named(strays.iter().map(|it| it.display()))),
         effect: "No client can read their records, and they may be the only copy. The cluster does not delete them.".to_owned(),
@@ -82,6 +84,7 @@ fn gone(broker: &Broker, image: &MetadataImage) -> Vec<TopicPartition> {
 fn broken(logs: &[(TopicPartition, String)]) -> Option<Trouble> {
     let (first, reason) = logs.first()?;
     Some(Trouble {
+        facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("no usable log of {}", named(logs.iter().map(|(name, _)| name))),
         effect: format!(

@@ -20,7 +20,7 @@ use weir_coordinator::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 use weir_protocol::private_api::PrivateApi;
-use weir_protocol::troubles::{REPORTED_BY, Trouble};
+use weir_protocol::troubles::Trouble;
 
 use crate::peers::load_exchange::LoadExchange;
 use crate::peers::quorum::{Lane, PeerLinks};
@@ -198,8 +198,7 @@ impl ControllerClient {
         }
         let mut troubles = Vec::new();
         for (id, question) in questions {
-            let named = |it: Trouble| Trouble { what: format!("{} on controller {id}{REPORTED_BY}", it.what), ..it };
-            troubles.extend(question.await.ok().flatten().into_iter().flatten().map(named));
+            troubles.extend(question.await.ok().flatten().into_iter().flatten().map(|it| it.of_controller(id)));
         }
         troubles
     }

@@ -33,7 +33,7 @@ impl Troubles {
         if self.0.lock().raised.insert(key.to_owned(), trouble.clone()).as_ref() == Some(&trouble) {
             return;
         }
-        let Trouble { severity, what, effect, next } = trouble;
+        let Trouble { severity, what, effect, next, .. } = trouble;
         match severity {
             Severity::Problem => tracing::error!("{what}. {effect} Next: {next}"),
             Severity::Note => tracing::warn!("{what}. {effect} Next: {next}"),

@@ -17,7 +17,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::records::{BatchHeader, Header, Record, RecordIter};
 use weir_protocol::share::dead_letter;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 use weir_storage::log::MAX_DECOMPRESSED_BYTES;
 
 use super::Queue;
@@ -81,6 +81,7 @@ pub(super) fn trouble(queues: &[Arc<Queue>]) -> Option<Trouble> {
     let stuck = queues.iter().filter_map(|queue| Some((&queue.group, queue.obstacle.lock().clone()?)));
     let (group, obstacle) = stuck.min()?;
     Some(Trouble {
+        facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("The dead letters of the share group {group:?} cannot be written: {obstacle}"),
         effect: "The records wait, and retention may delete them meanwhile. Other records are delivered, unless they wait for the same key.".to_owned(),

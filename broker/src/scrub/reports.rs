@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use weir_protocol::ids::{Offset, TopicPartition};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 use weir_storage::log::{Damage, DamagedSegment, Log};
 
 use crate::process::troubles::Troubles;
@@ -72,6 +72,7 @@ pub(super) fn unmended_segments(troubles: &Troubles, unmended: &[&Unmended]) {
          up: by `weir topic trim`, or as docs/guides/recover.md describes"
     };
     let trouble = Trouble {
+        facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("records on disk are damaged: {}", first_of(named)),
         effect: "Consumers, new replicas, compaction and uploads cannot pass them here. Nothing was removed."
@@ -92,6 +93,7 @@ impl Mended {
             let last = watched.lock();
             let (segment, _) = last.as_ref().filter(|(_, at)| at.elapsed() < MENDED_SHOWN)?;
             Some(Trouble {
+                facts: Facts::default(),
                 severity: Severity::Note,
                 what: format!("damaged records were fetched again, most recently {segment}"),
                 effect: "Nothing was lost, but the disk or the memory may be failing.".to_owned(),

@@ -17,7 +17,7 @@ use weir_controller::quorum::{
     StartError as ControllerError,
 };
 use weir_protocol::private_api::DELIVERIES_TOPIC;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 use weir_protocol::usage::USAGE_TOPIC;
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
@@ -276,6 +276,7 @@ fn links(
 /// The trouble of a node that no longer applies metadata.
 pub(super) fn failure(controller: &Controller) -> Option<Trouble> {
     controller.failure().map(|failure| Trouble {
+        facts: Facts::default(),
         severity: Severity::Problem,
         what: "The metadata of this node are no longer updated".to_owned(),
         effect: format!("All else that it reports may be out of date. The cause: {failure}."),

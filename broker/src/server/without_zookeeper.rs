@@ -4,7 +4,7 @@
 //! A node that has data starts, so that its records stay within reach. So does one outside a container: people try a
 //! file of their cluster on one machine. Each says that it is alone, in its log and to `weir health`.
 
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::StartError;
 use super::data_dirs::holds_data;
@@ -22,6 +22,7 @@ pub(crate) fn check(config: &BrokerConfig, troubles: &Troubles) -> Result<(), St
     let hint =
         if signs.is_empty() { String::new() } else { format!(" These settings suggest that there are some: {signs}.") };
     let trouble = Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("this node is a cluster by itself: Weir has no ZooKeeper, and {named_by} has no effect"),
         effect: format!(

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::metering::limits::{Bound, Limits};
 use crate::process::troubles::Troubles;
@@ -41,6 +41,7 @@ fn note(bound: Bound, value: Option<u64>) -> Trouble {
         _ => raise,
     };
     Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("the limit {name}{} holds clients back", value.map_or(String::new(), |it| format!("={it}"))),
         effect: "They wait or are refused; `weir cluster usage` shows which.".to_owned(),

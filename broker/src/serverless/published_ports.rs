@@ -5,7 +5,7 @@
 //! who has given the added brokers known ports and an advertised host is trusted to publish them.
 
 use weir_controller::autoscale::{Policy, Schedule};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::cluster::client_address::ClientAddresses;
 use crate::config::BrokerConfig;
@@ -34,6 +34,15 @@ pub(crate) fn limit(policy: &mut Policy, addresses: &ClientAddresses, troubles: 
     (policy.floor, policy.ceiling, policy.schedule) = (1, 1, Schedule::default());
     let what = "the cluster adds no brokers, because clients come through a published port and would not reach them";
     let effect = "Brokers that it has added are emptied and removed.".to_owned();
-    troubles.raise(KEY, Trouble { severity: Severity::Note, what: what.to_owned(), effect, next: REMEDY.to_owned() });
+    troubles.raise(
+        KEY,
+        Trouble {
+            facts: Facts::default(),
+            severity: Severity::Note,
+            what: what.to_owned(),
+            effect,
+            next: REMEDY.to_owned(),
+        },
+    );
     Some(format!("{what}: {REMEDY}"))
 }

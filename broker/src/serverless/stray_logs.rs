@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::broker::Broker;
 
@@ -37,6 +37,7 @@ impl StrayLogs {
 fn trouble(first: &Path, others: &[PathBuf]) -> Trouble {
     let more = if others.is_empty() { String::new() } else { format!(" and {} more folders", others.len()) };
     Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("{}{more} may hold records that the metadata do not know", first.display()),
         effect:

@@ -8,7 +8,7 @@ use weir_controller::autoscale::{Fleet, Instance};
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::MetadataPublisher;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::process::troubles::Troubles;
 
@@ -43,6 +43,7 @@ impl ScalingTroubles {
             return self.troubles.clear(OUTDATED);
         }
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!(
                 "added brokers ({}) wait for a restart with the present program and settings, according to the active \
@@ -59,6 +60,7 @@ impl ScalingTroubles {
     pub(super) fn on_failed_start(&mut self, broker: BrokerId, error: &str) {
         let (cause, way_out) = error.split_once("; ").unwrap_or((error, "see `weir cluster autoscale`"));
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("added broker {broker} cannot be started: {cause}"),
             effect: "Partitions that have no other replica wait for it.".to_owned(),
@@ -97,6 +99,7 @@ impl MetadataPublisher for ModeReminder {
             return self.0.clear(MODE);
         }
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Note,
             what: "the cluster has brokers that it added by itself, and this node runs without --mode serverless"
                 .to_owned(),

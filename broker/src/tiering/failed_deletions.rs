@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use weir_bucket::BucketError;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::process::troubles::Troubles;
 
@@ -29,6 +29,7 @@ impl FailedDeletions {
         let mut last_failure = self.last_failure.lock();
         if last_failure.replace(Instant::now()).is_some() || !error.is_transient() {
             let trouble = Trouble {
+                facts: Facts::default(),
                 severity: Severity::Problem,
                 what: format!("Objects cannot be deleted from the bucket: {error}"),
                 effect: "Expired records and old backups stay there, and the bucket grows.".to_owned(),

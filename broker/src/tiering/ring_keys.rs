@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use weir_bucket::{BucketError, RingKeys};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::Tiering;
 
@@ -45,6 +45,7 @@ pub(super) async fn run(tiering: Arc<Tiering>) {
 
 fn unopened(keys: &str) -> Trouble {
     Trouble {
+        facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("this broker's master keys do not open {keys}"),
         effect: "It cannot read the objects that are encrypted with them, and keeps its local segments.".to_owned(),
@@ -57,6 +58,7 @@ fn unopened(keys: &str) -> Trouble {
 /// Only a note, because the rolling restart that switches encryption on waits for `weir health` after each node.
 fn without_master_key() -> Trouble {
     Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: "the bucket has encryption keys, and this broker has no master key".to_owned(),
         effect: "It cannot read what brokers with the key upload, and keeps its local segments.".to_owned(),

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use weir_bucket::layout::Folder;
 use weir_bucket::{Bucket, BucketError, Buffers, Listed, RingKeys};
 use weir_protocol::bucket::ObjectId;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::Figures;
 use super::failed_deletions::FailedDeletions;
@@ -222,6 +222,7 @@ impl Store {
         // This trouble covers them, and ends with the outage.
         self.deletions.clear();
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("The bucket {} fails: {error}", self.bucket.url()),
             effect: "Records stay on disk until they are uploaded, readers of old records wait, and backups can fall behind.".to_owned(),
@@ -237,6 +238,7 @@ impl Store {
     /// Reports an object that a pointer reaches and that cannot be used.
     pub(super) fn report_object(&self, error: &BucketError) {
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("An object in the bucket {} cannot be read: {error}", self.bucket.url()),
             effect: "Consumers cannot pass its records.".to_owned(),
@@ -250,6 +252,7 @@ impl Store {
     /// Reports a copy that a restored replica needs, and that cannot be used.
     pub(super) fn report_copy(&self, error: &BucketError) {
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("A backup's copy in the bucket {} cannot be read: {error}", self.bucket.url()),
             effect: "The restored partition that needs it is offline.".to_owned(),

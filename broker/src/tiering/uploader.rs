@@ -17,7 +17,7 @@ use weir_coordinator::clock::now_ms;
 use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 use weir_storage::log::Log;
 
 use super::decide::Draft;
@@ -161,6 +161,7 @@ impl Uploader {
             return tracing::debug!(reason, "an upload is repeated");
         }
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("Uploads to the bucket do not get on: {}", reason.trim_end_matches('.')),
             effect: "The records stay on disk meanwhile.".to_owned(),

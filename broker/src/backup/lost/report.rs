@@ -2,7 +2,7 @@
 
 use weir_insight::lost::Offsets;
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::Losses;
 use super::loss::{Cause, Loss, in_words, named};
@@ -58,6 +58,7 @@ impl Losses {
             "bring the objects back from a version or a copy of the bucket, and the broker uses them again"
         };
         Some(Trouble {
+            facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("records in the bucket cannot be read: {}", ranges.join("; ")),
             effect: "Consumers do not get these records, and stop at them unless the reason says otherwise. All other \

@@ -1,6 +1,6 @@
 //! The words for a bucket that is not the cluster's.
 
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::{Found, Verdict};
 use crate::backup::time;
@@ -39,12 +39,19 @@ pub(in crate::backup) fn of(verdict: Verdict, found: Found, cluster_id: &str) ->
              right bucket, and it is new or has lost objects, run `weir backup reclaim`",
         ),
     };
-    Trouble { severity: Severity::Problem, what, effect: format!("{STOPPED} {effect}"), next: next.to_owned() }
+    Trouble {
+        facts: Facts::default(),
+        severity: Severity::Problem,
+        what,
+        effect: format!("{STOPPED} {effect}"),
+        next: next.to_owned(),
+    }
 }
 
 /// The note of a read-only restore.
 pub(super) fn read_only() -> Trouble {
     Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: "This cluster is a read-only restore".to_owned(),
         effect: format!("{STOPPED} It reads the objects of another cluster, which deletes them in time."),

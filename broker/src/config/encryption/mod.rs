@@ -29,9 +29,6 @@ pub const KEY: &str = "encryption.key";
 /// The setting that names a command which prints the keys.
 pub const KEY_COMMAND: &str = "encryption.key.command";
 
-/// The first words of each trouble with a place that the current master key may not open.
-pub const UNDER_FORMER_KEY: &str = "under a former master key: ";
-
 /// The most bytes of the text. A wrong path may lead to a device without an end.
 const MAX_TEXT_BYTES: u64 = 16 * 1024;
 

@@ -10,7 +10,7 @@ use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage};
 use weir_insight::links::{CopyState, LinkDescription, LinkState, LinkedPartition, LinkedTopic, Remark};
 use weir_protocol::ids::{Offset, PartitionIndex};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::view::{Pair, View};
 use crate::link::copy::Halt;
@@ -346,7 +346,13 @@ pub(super) fn trouble(link: &LinkDescription, view: &View) -> Option<Trouble> {
         LinkState::Copying | LinkState::Promoted => return None,
     };
     let next = format!("weir link {} {name}", if link.state == LinkState::Paused { "resume" } else { "describe" });
-    Some(Trouble { severity, what: format!("link {name} {what}"), effect: effect.to_owned(), next })
+    Some(Trouble {
+        facts: Facts::default(),
+        severity,
+        what: format!("link {name} {what}"),
+        effect: effect.to_owned(),
+        next,
+    })
 }
 
 /// A name from the source as one word of a command.

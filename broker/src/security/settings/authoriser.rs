@@ -7,7 +7,7 @@ use weir_controller::image::MetadataImage;
 use weir_controller::quorum::ConfiguredVoters;
 use weir_coordinator::CONSUMER_OFFSETS;
 use weir_protocol::acl::{self, AUTHORISERS, AddressRange, STANDARD_AUTHORISER, WILDCARD_PRINCIPAL};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};
@@ -38,6 +38,7 @@ pub(super) fn read(config: &BrokerConfig, troubles: &Troubles) -> Result<Option<
     if let Some(class) = unknown_class(settings) {
         check_class(config, Layers::of_settings(settings))?;
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Note,
             what: format!("{CLASS}={class} cannot be loaded"),
             effect: "No ACL is checked, so EVERY client may do EVERYTHING.".to_owned(),

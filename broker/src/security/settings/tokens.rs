@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use weir_client::http::{http_url, system_authorities};
 use weir_client::{SslKeys, TlsConfig};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::keys::{JAAS, Keys, file_path};
 use crate::config::definition::list;
@@ -47,6 +47,7 @@ fn issuer(keys: &Keys<'_>, troubles: &Troubles) -> Option<String> {
         let effect = "Every token that the provider's keys have signed logs in. Where tenants share these keys, that \
                       includes the tokens of other tenants, under user names of their choice.";
         let trouble = Trouble {
+            facts: Facts::default(),
             severity: Severity::Note,
             what: format!("the listener {listener} takes tokens of any issuer"),
             effect: effect.to_owned(),
@@ -70,6 +71,7 @@ fn audience(keys: &Keys<'_>, troubles: &Troubles) -> Audience {
     let effect = "A token that names an audience is refused. One that names none logs in, also if it was made for \
                   another service.";
     let trouble = Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("the listener {listener} expects no audience in tokens"),
         effect: effect.to_owned(),

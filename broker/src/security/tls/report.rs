@@ -1,6 +1,7 @@
 //! Puts TLS settings that were not taken, and those in use that nodes refuse, on the node's list of troubles.
 
-use weir_protocol::troubles::{ABOUT_TLS, Severity, Trouble};
+use weir_protocol::troubles::sentences::ABOUT_TLS;
+use weir_protocol::troubles::{Facts, Kind, Severity, Trouble};
 
 use super::in_use::InUse;
 use crate::process::troubles::Troubles;
@@ -31,6 +32,7 @@ fn shared<'a>(in_use: &'a [InUse], used: &'a InUse, of: fn(&InUse) -> Option<&st
 
 fn not_taken(listeners: &str, reason: &str) -> Trouble {
     Trouble {
+        facts: Facts::of(Kind::Tls),
         severity: Severity::Problem,
         what: format!("{ABOUT_TLS} of {listeners} have changed and are not taken"),
         effect: format!(
@@ -49,6 +51,7 @@ fn flawed(listeners: &str, flaw: &str, is_alone: bool) -> Trouble {
         (Severity::Problem, "This node cannot work with the others over new connections.")
     };
     Trouble {
+        facts: Facts::of(Kind::Tls),
         severity,
         what: format!("{ABOUT_TLS} of {listeners} do not let nodes connect"),
         effect: format!("The reason: {flaw}. {effect}"),

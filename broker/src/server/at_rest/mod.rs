@@ -6,12 +6,12 @@ mod ring_keys;
 use std::sync::Arc;
 
 use weir_controller::quorum::Controller;
-use weir_protocol::troubles::{IN_THE_CLEAR, Severity, Trouble, WITHOUT_MASTER_KEY};
+use weir_protocol::troubles::sentences::{IN_THE_CLEAR, UNDER_FORMER_KEY, WITHOUT_MASTER_KEY};
+use weir_protocol::troubles::{Facts, Kind, Severity, Trouble};
 use weir_storage::identity::{self, Owner};
 use weir_storage::inspect::PlainBytes;
 
 use crate::config::BrokerConfig;
-use crate::config::encryption::UNDER_FORMER_KEY;
 use crate::process::StartError;
 use crate::process::troubles::Troubles;
 use objects::PlainObjects;
@@ -90,6 +90,7 @@ pub(super) fn tend_bucket(
 
 fn under_former_key(place: &str, next: &str) -> Trouble {
     Trouble {
+        facts: Facts::at(Kind::UnderFormerKey, place),
         severity: Severity::Problem,
         what: format!("{UNDER_FORMER_KEY}{place}"),
         effect: "Their data may be lost if the former master key is removed now.".to_owned(),
@@ -99,6 +100,7 @@ fn under_former_key(place: &str, next: &str) -> Trouble {
 
 fn without_key() -> Trouble {
     Trouble {
+        facts: Facts::of(Kind::WithoutMasterKey),
         severity: Severity::Note,
         what: WITHOUT_MASTER_KEY.to_owned(),
         effect: "The node stores records and metadata in the clear.".to_owned(),
@@ -108,6 +110,7 @@ fn without_key() -> Trouble {
 
 fn in_the_clear(what: &str, next: &str) -> Trouble {
     Trouble {
+        facts: Facts::at(Kind::InTheClear, what),
         severity: Severity::Problem,
         what: format!("{IN_THE_CLEAR}{what}"),
         effect: "They were written without a master key, and can be read without one.".to_owned(),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::{Instance, Roster};
 
@@ -49,6 +49,7 @@ pub(super) fn kept_disks(mut disks: impl Iterator<Item = String>) -> Option<Trou
         count => format!(" and {count} more"),
     };
     Some(Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("{first}{more} may hold records that the metadata do not know"),
         effect: "The cluster does not delete them: after a restore of the controllers they may be the only copy."

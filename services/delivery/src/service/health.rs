@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use weir_admin::text::quantity::{duration, rough_duration};
 use weir_client::host::{DeliveryFigures, DeliveryState};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::board::{Board, Slot};
 use crate::api::Obstacle;
@@ -34,12 +34,14 @@ pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64
     let is_recent = |time_ms: Option<i64>| time_ms.is_some_and(|time_ms| age(time_ms, now_ms) < RECENT);
     let stop = stop.as_ref().map(|stop| held_up(&format!("delivery {name} has stopped"), stop, now_ms));
     let gap = is_recent(progress.gap_ms).then(|| Trouble {
+        facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("delivery {name} has skipped records that were deleted before it read them"),
         effect: format!("The target has a gap. Skipped offsets in all: {}.", progress.counts.skipped),
         next: format!("raise the retention of the topic {topic}, or delivery.retention.hold.ms"),
     });
     let letters = is_recent(progress.letter_ms).then(|| Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("delivery {name} has set records aside in the last hour"),
         effect: format!("The target lacks them. Dead letters in all: {}.", progress.counts.dead_letters),
@@ -57,6 +59,7 @@ fn of_share(slot: &Slot, now_ms: i64) -> Option<Trouble> {
     let interval = options.get("interval").and_then(|text| duration(text).ok()).unwrap_or_default();
     let delay = age(view.behind_since_ms?, now_ms);
     (delay > interval + MAX_DELAY).then(|| Trouble {
+        facts: Facts::default(),
         severity: Severity::Note,
         what: format!("delivery {name} lags by more than {}", rough_duration(delay)),
         effect: RECORDS_WAIT.to_owned(),
@@ -66,6 +69,7 @@ fn of_share(slot: &Slot, now_ms: i64) -> Option<Trouble> {
 
 fn held_up(subject: &str, Obstacle { halt, since_ms, .. }: &Obstacle, now_ms: i64) -> Trouble {
     Trouble {
+        facts: Facts::default(),
         severity: if halt.is_final || age(*since_ms, now_ms) >= MAX_WAIT { Severity::Problem } else { Severity::Note },
         what: format!("{subject}: {}", halt.cause),
         effect: RECORDS_WAIT.to_owned(),

@@ -1,6 +1,6 @@
 //! Decides whether the registry may write to the topic, and tells the operator of lasting problems.
 
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::log::{FORMAT, Topic};
 use crate::host::Host;
@@ -73,5 +73,11 @@ pub(super) fn report_stop(host: &dyn Host, reason: Option<&str>) {
 }
 
 fn trouble(severity: Severity, what: &str, effect: &str, next: &str) -> Trouble {
-    Trouble { severity, what: what.to_owned(), effect: effect.to_owned(), next: next.to_owned() }
+    Trouble {
+        facts: Facts::default(),
+        severity,
+        what: what.to_owned(),
+        effect: effect.to_owned(),
+        next: next.to_owned(),
+    }
 }

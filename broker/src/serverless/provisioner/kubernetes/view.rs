@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::ROLE;
 use crate::serverless::provisioner::strangers::kept_disks;
@@ -278,6 +278,7 @@ impl View {
         let (name, field) =
             (&self.set.metadata.name, ["whenScaled", "whenDeleted"].into_iter().find(|it| self.deletes(it))?);
         Some(Trouble {
+            facts: Facts::default(),
             severity: Severity::Note,
             what: format!(
                 "StatefulSet {name} has persistentVolumeClaimRetentionPolicy.{field}: Delete, and needs Retain"

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_protocol::troubles::{Facts, Severity, Trouble};
 use weir_storage::identity::META_PROPERTIES_FILE;
 
 use crate::config::kafka_images::DEFAULTS_VARIABLE;
@@ -139,6 +139,7 @@ impl Folders {
     pub(super) fn warning(&self) -> Option<Trouble> {
         let outside = self.outside.as_ref().filter(|place| brokers_in(place).is_ok_and(|found| !found.is_empty()))?;
         Some(Trouble {
+            facts: Facts::default(),
             severity: Severity::Note,
             what: format!("added brokers keep records in {}, outside the volumes of log.dirs", outside.display()),
             effect: "A new container, or a copy of those volumes, lacks these records.".to_owned(),

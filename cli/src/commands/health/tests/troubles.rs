@@ -4,7 +4,7 @@ use weir_admin::finding::{Outcome, Severity};
 use weir_admin::health::NoAnswer;
 use weir_admin::health::checks::troubles::*;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
+use weir_protocol::troubles::{Facts, Trouble};
 
 use super::found;
 use super::samples::*;
@@ -12,6 +12,7 @@ use super::samples::*;
 #[test]
 fn a_trouble_that_several_brokers_have_is_told_once() {
     let trouble = |severity, what: &str| Trouble {
+        facts: Facts::default(),
         severity,
         what: what.into(),
         effect: "It hurts.".into(),

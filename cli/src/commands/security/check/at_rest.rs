@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_admin::finding::{Outcome, Severity, named};
-use weir_broker::config::encryption::{KEY, KEY_COMMAND, KEY_FILE, UNDER_FORMER_KEY};
-use weir_protocol::troubles::{IN_THE_CLEAR, REPORTED_BY, Trouble, WITHOUT_MASTER_KEY};
+use weir_broker::config::encryption::{KEY, KEY_COMMAND, KEY_FILE};
+use weir_protocol::ids::BrokerId;
+use weir_protocol::troubles::{Facts, Kind, Trouble};
 
 use super::found;
 use super::survey::{BrokerSettings, Survey};
@@ -17,8 +18,8 @@ pub(super) fn master_keys(survey: &Survey) -> Outcome {
     }
     let has_key = |broker: &BrokerSettings| [KEY_FILE, KEY, KEY_COMMAND].iter().any(|key| !broker.text(key).is_empty());
     let brokers: BTreeSet<_> = survey.brokers.iter().filter(|(_, it)| !has_key(it)).map(|(id, _)| *id).collect();
-    let controllers = reported(survey, WITHOUT_MASTER_KEY).into_keys();
-    let controllers = controllers.filter_map(|what| Some(what.strip_prefix(" on ")?.to_owned()));
+    let controllers = reported(survey, Kind::WithoutMasterKey).filter_map(|(_, trouble)| trouble.facts.node);
+    let controllers: BTreeSet<_> = controllers.map(|id| format!("controller {id}")).collect();
     let nodes = (!brokers.is_empty()).then(|| named(&brokers)).into_iter().chain(controllers).collect();
     let severity = if brokers.len() == survey.brokers.len() { Severity::Note } else { Severity::Problem };
     let effect = "Records, users and settings can be read from their disks, and from what they upload to a bucket.";
@@ -28,30 +29,31 @@ pub(super) fn master_keys(survey: &Survey) -> Outcome {
 
 /// Files and objects from before the key.
 pub(super) fn plain_data(survey: &Survey) -> Outcome {
-    places(survey, IN_THE_CLEAR, "data are still in the clear")
+    places(survey, Kind::InTheClear, "data are still in the clear")
 }
 
 /// Directories and buckets whose ring keys the current master key has not wrapped.
 pub(super) fn former_keys(survey: &Survey) -> Outcome {
-    places(survey, UNDER_FORMER_KEY, "a former master key may still be needed")
+    places(survey, Kind::UnderFormerKey, "a former master key may still be needed")
 }
 
-/// A problem with the places whose troubles begin with `words`. Each kind of place has its own way out.
-fn places(survey: &Survey, words: &str, what: &str) -> Outcome {
-    let reported = reported(survey, words);
+/// A problem with the places that have troubles of this kind. Each kind of place has its own way out.
+fn places(survey: &Survey, kind: Kind, what: &str) -> Outcome {
+    let place = |broker: BrokerId, Facts { place, node, .. }: &Facts| match node {
+        Some(controller) => format!("{place} on controller {controller}"),
+        None => format!("{place} (broker {broker})"),
+    };
+    let reported: BTreeMap<_, _> = reported(survey, kind).map(|(broker, it)| (place(broker, &it.facts), it)).collect();
     let Some(first) = reported.values().next() else { return Outcome::Well };
     let next: BTreeSet<_> = reported.values().map(|trouble| trouble.next.as_str()).collect();
     let (places, next) = (reported.keys().cloned().collect(), Vec::from_iter(next).join("; and "));
     found(Severity::Problem, what, places, &first.effect, &next)
 }
 
-/// The troubles that begin with `words`, each by the rest of its words and its node. Every broker repeats those of the
-/// nodes that are only controllers.
-fn reported<'a>(survey: &'a Survey, words: &str) -> BTreeMap<String, &'a Trouble> {
-    let all = survey.troubles.iter().flat_map(|(id, answer)| answer.iter().flatten().map(move |trouble| (id, trouble)));
-    let found = all.filter_map(|(id, trouble)| {
-        let what = trouble.what.strip_prefix(words)?;
-        Some((what.strip_suffix(REPORTED_BY).map_or_else(|| format!("{what} (broker {id})"), str::to_owned), trouble))
-    });
-    found.collect()
+/// The troubles of this kind, each with the broker that has reported it. Every broker repeats those of the nodes that are
+/// only controllers.
+fn reported(survey: &Survey, kind: Kind) -> impl Iterator<Item = (BrokerId, &Trouble)> {
+    let all =
+        survey.troubles.iter().flat_map(|(id, answer)| answer.iter().flatten().map(move |trouble| (*id, trouble)));
+    all.filter(move |(_, trouble)| trouble.facts.kind == kind)
 }

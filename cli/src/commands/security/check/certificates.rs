@@ -1,7 +1,7 @@
 //! The check of what brokers report about their certificates.
 
 use weir_admin::finding::Outcome;
-use weir_protocol::troubles::{ABOUT_TLS, Severity};
+use weir_protocol::troubles::{Kind, Severity};
 
 use super::found;
 use super::survey::Survey;
@@ -9,7 +9,7 @@ use super::survey::Survey;
 /// Certificates, trust stores and revocation lists that were not taken, or that nodes refuse. The gravest is explained.
 pub(super) fn refused(survey: &Survey) -> Outcome {
     let all = survey.troubles.iter().flat_map(|(id, answer)| answer.iter().flatten().map(move |trouble| (id, trouble)));
-    let all: Vec<_> = all.filter(|(_, trouble)| trouble.what.starts_with(ABOUT_TLS)).collect();
+    let all: Vec<_> = all.filter(|(_, trouble)| trouble.facts.kind == Kind::Tls).collect();
     let Some((_, gravest)) = all.iter().min_by_key(|(_, trouble)| trouble.severity != Severity::Problem) else {
         let silence = survey.troubles.iter().find_map(|(id, it)| Some(format!("broker {id}: {}", it.as_ref().err()?)));
         return silence.map_or(Outcome::Well, Outcome::Unanswered);

@@ -113,10 +113,9 @@ fn found(severity: Severity, what: &str, objects: Vec<String>, effect: &str, nex
 
 #[cfg(test)]
 mod tests {
-    use weir_broker::config::encryption::UNDER_FORMER_KEY;
     use weir_protocol::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
     use weir_protocol::ids::BrokerId;
-    use weir_protocol::troubles::{IN_THE_CLEAR, REPORTED_BY, Trouble, WITHOUT_MASTER_KEY};
+    use weir_protocol::troubles::{Facts, Kind, Trouble};
 
     use super::survey::BrokerSettings;
     use super::*;
@@ -204,19 +203,24 @@ mod tests {
 
     #[test]
     fn a_cluster_that_is_encrypted_in_part_has_a_problem_and_one_without_any_key_a_note() {
-        let trouble =
-            |what: String| Trouble { severity: Severity::Note, what, effect: "E.".into(), next: "wait".into() };
-        let of_controller = || trouble(format!("{WITHOUT_MASTER_KEY} on controller 3{REPORTED_BY}"));
+        let trouble = |facts| Trouble {
+            facts,
+            severity: Severity::Note,
+            what: "any words".into(),
+            effect: "E.".into(),
+            next: "wait".into(),
+        };
+        let of_controller = || trouble(Facts::of(Kind::WithoutMasterKey)).of_controller(BrokerId(3));
         let mut survey = survey("encryption.key.file= encryption.key.command=[hidden]");
         assert!(Report::new(&survey).secure);
         survey.troubles.insert(BrokerId(1), Ok(vec![of_controller()]));
         survey
             .troubles
-            .insert(BrokerId(2), Ok(vec![of_controller(), trouble(format!("{IN_THE_CLEAR}5 bytes of logs"))]));
+            .insert(BrokerId(2), Ok(vec![of_controller(), trouble(Facts::at(Kind::InTheClear, "5 bytes of logs"))]));
         let expected =
             ["nothing is encrypted at rest: controller 3", "data are still in the clear: 5 bytes of logs (broker 2)"];
         assert_eq!((findings(&survey), Report::new(&survey).secure), (expected.map(String::from).to_vec(), false));
-        survey.troubles = [(BrokerId(1), Ok(vec![trouble(format!("{UNDER_FORMER_KEY}the bucket"))]))].into();
+        survey.troubles = [(BrokerId(1), Ok(vec![trouble(Facts::at(Kind::UnderFormerKey, "the bucket"))]))].into();
         assert_eq!(findings(&survey), ["a former master key may still be needed: the bucket (broker 1)"]);
         survey.troubles.clear();
         survey.brokers.values_mut().for_each(|broker| broker.0.retain(|key, _| !key.starts_with("encryption.")));

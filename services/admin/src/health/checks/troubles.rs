@@ -25,7 +25,7 @@ pub fn reported(survey: &Survey) -> Vec<Outcome> {
         ];
     }
     let finding = |(trouble, objects): (&Trouble, _)| {
-        let Trouble { severity, what, effect, next } = trouble.clone();
+        let Trouble { severity, what, effect, next, .. } = trouble.clone();
         Outcome::Found(Finding { severity, what, objects, effect, next })
     };
     found.into_iter().map(finding).collect()
