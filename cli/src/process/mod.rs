@@ -5,6 +5,7 @@ pub(crate) mod interrupted;
 pub(crate) mod keepers;
 pub(crate) mod orphans;
 
+use std::pin::Pin;
 use std::thread::{self, JoinHandle};
 
 use weir_client::one_thread_runtime;
@@ -14,6 +15,11 @@ use crate::error::CommandError;
 
 /// Runs a command on this thread until it ends, or until a signal ends it.
 pub(crate) fn run(command: impl Future<Output = Result<(), CommandError>>) -> Result<(), CommandError> {
+    run_boxed(Box::pin(command))
+}
+
+/// Not generic, so that the runtime's code is compiled once for all commands.
+fn run_boxed(command: Pin<Box<dyn Future<Output = Result<(), CommandError>> + '_>>) -> Result<(), CommandError> {
     interrupted::obey_signals();
     let runtime = one_thread_runtime().map_err(CommandError::Runtime)?;
     let outcome = runtime.block_on(command);

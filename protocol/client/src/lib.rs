@@ -21,6 +21,9 @@
 //! [`http`] is the client for services that speak HTTP. [`host`] is what a client inside a node gets from that node,
 //! and [`validator`] is what the node gets from it.
 //!
+//! Calls that are not made for each record return boxed futures. The body of an `async fn` is compiled again in every crate
+//! that awaits it, and that of a boxed future only here.
+//!
 //! The client never reads a response beyond the configured frame limit. Within that limit every answer is walked before
 //! it is decoded ([`weir_protocol::response::decode`]), so the other end can neither crash the client nor make it allocate
 //! without end.

@@ -1,5 +1,6 @@
 //! DescribeAcls, CreateAcls and DeleteAcls (KIP-140).
 
+use futures_util::future::BoxFuture;
 use weir_protocol::acl::{ANY, Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::messages::create_acls_request::AclCreation;
 use weir_protocol::messages::delete_acls_request::DeleteAclsFilter;
@@ -16,87 +17,94 @@ const SUBJECT: &str = "the ACLs";
 
 impl Admin {
     /// The ACLs that `filter` selects, in order. Those with a value of a newer protocol are left out.
-    pub async fn describe_acls(&self, filter: &AclFilter) -> Result<Vec<Acl>, ClientError> {
-        let request = DescribeAclsRequest::default()
-            .with_resource_type_filter(filter.resource_type.map_or(ANY, ResourceType::code))
-            .with_resource_name_filter(filter.name.as_deref().map(text))
-            .with_pattern_type_filter(filter.pattern.code())
-            .with_principal_filter(filter.principal.as_deref().map(text))
-            .with_host_filter(filter.host.as_deref().map(text))
-            .with_operation(filter.operation.map_or(ANY, Operation::code))
-            .with_permission_type(filter.permission.map_or(ANY, Permission::code));
-        let response = self.client().retry(|_| self.client().ask_any(&request)).await?;
-        self.check_code(ApiKey::DescribeAcls, SUBJECT, response.error_code, response.error_message.as_ref())?;
-        let entries = response.resources.iter().flat_map(|resource| resource.acls.iter().map(move |it| (resource, it)));
-        let known = entries.filter_map(|(resource, entry)| {
-            Some(Acl {
-                resource_type: ResourceType::from_code(resource.resource_type)?,
-                pattern_type: PatternType::from_code(resource.pattern_type)?,
-                name: resource.resource_name.as_str().into(),
-                principal: entry.principal.as_str().into(),
-                host: entry.host.as_str().into(),
-                operation: Operation::from_code(entry.operation)?,
-                permission: Permission::from_code(entry.permission_type)?,
-            })
-        });
-        let mut acls: Vec<Acl> = known.collect();
-        acls.sort();
-        Ok(acls)
+    pub fn describe_acls<'a>(&'a self, filter: &'a AclFilter) -> BoxFuture<'a, Result<Vec<Acl>, ClientError>> {
+        Box::pin(async move {
+            let request = DescribeAclsRequest::default()
+                .with_resource_type_filter(filter.resource_type.map_or(ANY, ResourceType::code))
+                .with_resource_name_filter(filter.name.as_deref().map(text))
+                .with_pattern_type_filter(filter.pattern.code())
+                .with_principal_filter(filter.principal.as_deref().map(text))
+                .with_host_filter(filter.host.as_deref().map(text))
+                .with_operation(filter.operation.map_or(ANY, Operation::code))
+                .with_permission_type(filter.permission.map_or(ANY, Permission::code));
+            let response = self.client().retry(|_| self.client().ask_any(&request)).await?;
+            self.check_code(ApiKey::DescribeAcls, SUBJECT, response.error_code, response.error_message.as_ref())?;
+            let entries =
+                response.resources.iter().flat_map(|resource| resource.acls.iter().map(move |it| (resource, it)));
+            let known = entries.filter_map(|(resource, entry)| {
+                Some(Acl {
+                    resource_type: ResourceType::from_code(resource.resource_type)?,
+                    pattern_type: PatternType::from_code(resource.pattern_type)?,
+                    name: resource.resource_name.as_str().into(),
+                    principal: entry.principal.as_str().into(),
+                    host: entry.host.as_str().into(),
+                    operation: Operation::from_code(entry.operation)?,
+                    permission: Permission::from_code(entry.permission_type)?,
+                })
+            });
+            let mut acls: Vec<Acl> = known.collect();
+            acls.sort();
+            Ok(acls)
+        })
     }
 
     /// Creates ACLs; one that exists is no error. After an error, some of them may have been created.
-    pub async fn create_acls(&self, acls: &[Acl]) -> Result<(), ClientError> {
-        let creation = |acl: &Acl| {
-            AclCreation::default()
-                .with_resource_type(acl.resource_type.code())
-                .with_resource_name(text(&acl.name))
-                .with_resource_pattern_type(acl.pattern_type.code())
-                .with_principal(text(&acl.principal))
-                .with_host(text(&acl.host))
-                .with_operation(acl.operation.code())
-                .with_permission_type(acl.permission.code())
-        };
-        for part in acls.chunks(ACLS_PER_REQUEST) {
-            let request = CreateAclsRequest::default().with_creations(part.iter().map(creation).collect());
-            let code = |response: &CreateAclsResponse| retry_code(response.results.iter().map(|it| it.error_code));
-            let results = self.client().ask_controller(&request, code).await?.results;
-            for result in &results {
-                self.check_code(ApiKey::CreateAcls, SUBJECT, result.error_code, result.error_message.as_ref())?;
+    pub fn create_acls<'a>(&'a self, acls: &'a [Acl]) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let creation = |acl: &Acl| {
+                AclCreation::default()
+                    .with_resource_type(acl.resource_type.code())
+                    .with_resource_name(text(&acl.name))
+                    .with_resource_pattern_type(acl.pattern_type.code())
+                    .with_principal(text(&acl.principal))
+                    .with_host(text(&acl.host))
+                    .with_operation(acl.operation.code())
+                    .with_permission_type(acl.permission.code())
+            };
+            for part in acls.chunks(ACLS_PER_REQUEST) {
+                let request = CreateAclsRequest::default().with_creations(part.iter().map(creation).collect());
+                let code = |response: &CreateAclsResponse| retry_code(response.results.iter().map(|it| it.error_code));
+                let results = self.client().ask_controller(&request, code).await?.results;
+                for result in &results {
+                    self.check_code(ApiKey::CreateAcls, SUBJECT, result.error_code, result.error_message.as_ref())?;
+                }
+                if results.len() < part.len() {
+                    return Err(self.missing(ApiKey::CreateAcls, "an ACL"));
+                }
             }
-            if results.len() < part.len() {
-                return Err(self.missing(ApiKey::CreateAcls, "an ACL"));
-            }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Deletes exactly these ACLs; one that is gone is no error. After an error, some of them may have been deleted.
-    pub async fn delete_acls(&self, acls: &[Acl]) -> Result<(), ClientError> {
-        let filter = |acl: &Acl| {
-            DeleteAclsFilter::default()
-                .with_resource_type_filter(acl.resource_type.code())
-                .with_resource_name_filter(Some(text(&acl.name)))
-                .with_pattern_type_filter(acl.pattern_type.code())
-                .with_principal_filter(Some(text(&acl.principal)))
-                .with_host_filter(Some(text(&acl.host)))
-                .with_operation(acl.operation.code())
-                .with_permission_type(acl.permission.code())
-        };
-        for part in acls.chunks(ACLS_PER_REQUEST) {
-            let request = DeleteAclsRequest::default().with_filters(part.iter().map(filter).collect());
-            let code =
-                |response: &DeleteAclsResponse| retry_code(response.filter_results.iter().map(|it| it.error_code));
-            let results = self.client().ask_controller(&request, code).await?.filter_results;
-            for result in &results {
-                self.check_code(ApiKey::DeleteAcls, SUBJECT, result.error_code, result.error_message.as_ref())?;
-                for acl in &result.matching_acls {
-                    self.check_code(ApiKey::DeleteAcls, SUBJECT, acl.error_code, acl.error_message.as_ref())?;
+    pub fn delete_acls<'a>(&'a self, acls: &'a [Acl]) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let filter = |acl: &Acl| {
+                DeleteAclsFilter::default()
+                    .with_resource_type_filter(acl.resource_type.code())
+                    .with_resource_name_filter(Some(text(&acl.name)))
+                    .with_pattern_type_filter(acl.pattern_type.code())
+                    .with_principal_filter(Some(text(&acl.principal)))
+                    .with_host_filter(Some(text(&acl.host)))
+                    .with_operation(acl.operation.code())
+                    .with_permission_type(acl.permission.code())
+            };
+            for part in acls.chunks(ACLS_PER_REQUEST) {
+                let request = DeleteAclsRequest::default().with_filters(part.iter().map(filter).collect());
+                let code =
+                    |response: &DeleteAclsResponse| retry_code(response.filter_results.iter().map(|it| it.error_code));
+                let results = self.client().ask_controller(&request, code).await?.filter_results;
+                for result in &results {
+                    self.check_code(ApiKey::DeleteAcls, SUBJECT, result.error_code, result.error_message.as_ref())?;
+                    for acl in &result.matching_acls {
+                        self.check_code(ApiKey::DeleteAcls, SUBJECT, acl.error_code, acl.error_message.as_ref())?;
+                    }
+                }
+                if results.len() < part.len() {
+                    return Err(self.missing(ApiKey::DeleteAcls, "an ACL"));
                 }
             }
-            if results.len() < part.len() {
-                return Err(self.missing(ApiKey::DeleteAcls, "an ACL"));
-            }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }

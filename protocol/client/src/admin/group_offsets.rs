@@ -3,6 +3,7 @@
 //!
 //! Commits only for groups without members: members commit their offsets themselves.
 
+use futures_util::future::BoxFuture;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, TopicPartition};
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -70,15 +71,19 @@ fn coordinator_code(codes: impl IntoIterator<Item = i16>) -> ErrorCode {
 
 impl Admin {
     /// OffsetFetch: the committed offsets of each group, in all topics. A group that does not exist has none.
-    pub async fn committed_offsets(&self, groups: &[&str]) -> GroupResults<CommittedOffsets> {
-        let offsets = self.whole_offsets(groups).await;
-        offsets.into_iter().map(|(group, offsets)| (group, offsets.map(bare))).collect()
+    pub fn committed_offsets<'a>(&'a self, groups: &'a [&'a str]) -> BoxFuture<'a, GroupResults<CommittedOffsets>> {
+        Box::pin(async move {
+            let offsets = self.whole_offsets(groups).await;
+            offsets.into_iter().map(|(group, offsets)| (group, offsets.map(bare))).collect()
+        })
     }
 
     /// The same with their leader epochs and metadata.
-    pub async fn whole_offsets(&self, groups: &[&str]) -> GroupResults<WholeOffsets> {
-        let ask = |broker, groups| self.fetch_offsets(broker, groups, None);
-        self.client().ask_coordinators(ApiKey::OffsetFetch, groups, ask).await
+    pub fn whole_offsets<'a>(&'a self, groups: &'a [&'a str]) -> BoxFuture<'a, GroupResults<WholeOffsets>> {
+        Box::pin(async move {
+            let ask = |broker, groups| self.fetch_offsets(broker, groups, None);
+            self.client().ask_coordinators(ApiKey::OffsetFetch, groups, ask).await
+        })
     }
 
     /// The committed offsets of a group in these partitions, once no open transaction is about to change them (KIP-447).
@@ -174,53 +179,59 @@ impl Admin {
 
     /// OffsetCommit for a group without members, which is created if it does not exist. A group that has members
     /// refuses every partition with [`ErrorCode::UnknownMemberId`].
-    pub async fn commit_offsets(
-        &self,
-        group: &str,
-        offsets: &CommittedOffsets,
-    ) -> Result<ItemResults<TopicPartition, ()>, ClientError> {
-        let partitions = offsets.iter().map(|(partition, offset)| {
-            let index = partition.partition.get();
-            (
-                partition,
-                OffsetCommitRequestPartition::default().with_partition_index(index).with_committed_offset(*offset),
-            )
-        });
-        let topics = by_topic(partitions)
-            .map(|(name, partitions)| OffsetCommitRequestTopic::default().with_name(name).with_partitions(partitions));
-        let request = OffsetCommitRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
-        let code = |response: &OffsetCommitResponse| {
-            coordinator_code(response.topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code))
-        };
-        let response = self.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await?;
-        let answers = response
-            .topics
-            .iter()
-            .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.name, it.partition_index, it.error_code)));
-        Ok(self.partition_results(ApiKey::OffsetCommit, answers))
+    pub fn commit_offsets<'a>(
+        &'a self,
+        group: &'a str,
+        offsets: &'a CommittedOffsets,
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        Box::pin(async move {
+            let partitions = offsets.iter().map(|(partition, offset)| {
+                let index = partition.partition.get();
+                (
+                    partition,
+                    OffsetCommitRequestPartition::default().with_partition_index(index).with_committed_offset(*offset),
+                )
+            });
+            let topics = by_topic(partitions).map(|(name, partitions)| {
+                OffsetCommitRequestTopic::default().with_name(name).with_partitions(partitions)
+            });
+            let request = OffsetCommitRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
+            let code = |response: &OffsetCommitResponse| {
+                coordinator_code(response.topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code))
+            };
+            let response = self.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await?;
+            let answers = response
+                .topics
+                .iter()
+                .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.name, it.partition_index, it.error_code)));
+            Ok(self.partition_results(ApiKey::OffsetCommit, answers))
+        })
     }
 
     /// OffsetDelete: forgets the offsets of a group in these partitions. It is no error if there are none, so a repetition
     /// succeeds.
-    pub async fn delete_offsets(
-        &self,
-        group: &str,
-        partitions: &[TopicPartition],
-    ) -> Result<ItemResults<TopicPartition, ()>, ClientError> {
-        let partitions = partitions.iter().map(|partition| {
-            (partition, OffsetDeleteRequestPartition::default().with_partition_index(partition.partition.get()))
-        });
-        let topics = by_topic(partitions)
-            .map(|(name, partitions)| OffsetDeleteRequestTopic::default().with_name(name).with_partitions(partitions));
-        let request = OffsetDeleteRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
-        let code = |response: &OffsetDeleteResponse| coordinator_code([response.error_code]);
-        let response = self.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await?;
-        self.check_code(ApiKey::OffsetDelete, group, response.error_code, None)?;
-        let answers = response
-            .topics
-            .iter()
-            .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.name, it.partition_index, it.error_code)));
-        Ok(self.partition_results(ApiKey::OffsetDelete, answers))
+    pub fn delete_offsets<'a>(
+        &'a self,
+        group: &'a str,
+        partitions: &'a [TopicPartition],
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        Box::pin(async move {
+            let partitions = partitions.iter().map(|partition| {
+                (partition, OffsetDeleteRequestPartition::default().with_partition_index(partition.partition.get()))
+            });
+            let topics = by_topic(partitions).map(|(name, partitions)| {
+                OffsetDeleteRequestTopic::default().with_name(name).with_partitions(partitions)
+            });
+            let request = OffsetDeleteRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
+            let code = |response: &OffsetDeleteResponse| coordinator_code([response.error_code]);
+            let response = self.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await?;
+            self.check_code(ApiKey::OffsetDelete, group, response.error_code, None)?;
+            let answers = response
+                .topics
+                .iter()
+                .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.name, it.partition_index, it.error_code)));
+            Ok(self.partition_results(ApiKey::OffsetDelete, answers))
+        })
     }
 
     fn partition_results<'a>(

@@ -1,5 +1,6 @@
 //! Groups and their members: ListGroups, DescribeGroups, ConsumerGroupDescribe (KIP-848), DeleteGroups.
 
+use futures_util::future::BoxFuture;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::consumer_group_describe_response::{
@@ -99,8 +100,8 @@ fn reported(value: &str) -> Option<String> {
 
 impl Admin {
     /// ListGroups at every broker, each of which lists the groups that it coordinates. Fails unless all answer.
-    pub async fn list_groups(&self) -> Result<BTreeMap<String, GroupListing>, ClientError> {
-        self.client().retry(|_| self.list_groups_once()).await
+    pub fn list_groups(&self) -> BoxFuture<'_, Result<BTreeMap<String, GroupListing>, ClientError>> {
+        Box::pin(async move { self.client().retry(|_| self.list_groups_once()).await })
     }
 
     async fn list_groups_once(&self) -> Result<BTreeMap<String, GroupListing>, ClientError> {
@@ -128,24 +129,31 @@ impl Admin {
 
     /// DescribeGroups, and ConsumerGroupDescribe for the groups that are of the new protocol. A group that does not
     /// exist, or is of another type, is refused with [`ErrorCode::GroupIdNotFound`].
-    pub async fn describe_groups(&self, groups: &[&str]) -> GroupResults<GroupDescription> {
-        let (classic, consumer) = (ApiKey::DescribeGroups, ApiKey::ConsumerGroupDescribe);
-        let ask = |broker, groups| self.describe_classic_groups(broker, groups);
-        let mut described = self.client().ask_coordinators(classic, groups, ask).await;
-        let ask = |broker, groups| self.describe_consumer_groups(broker, groups);
-        let answers = self.client().ask_coordinators(consumer, &not_found(&described), ask).await;
-        add_answers(&mut described, answers);
-        described
+    pub fn describe_groups<'a>(&'a self, groups: &'a [&'a str]) -> BoxFuture<'a, GroupResults<GroupDescription>> {
+        Box::pin(async move {
+            let (classic, consumer) = (ApiKey::DescribeGroups, ApiKey::ConsumerGroupDescribe);
+            let ask = |broker, groups| self.describe_classic_groups(broker, groups);
+            let mut described = self.client().ask_coordinators(classic, groups, ask).await;
+            let ask = |broker, groups| self.describe_consumer_groups(broker, groups);
+            let answers = self.client().ask_coordinators(consumer, &not_found(&described), ask).await;
+            add_answers(&mut described, answers);
+            described
+        })
     }
 
     /// [`Admin::describe_groups`] for share groups and streams groups too.
-    pub async fn describe_groups_of_any_type(&self, groups: &[&str]) -> GroupResults<GroupDescription> {
-        let mut described = self.describe_groups(groups).await;
-        let answers = self.describe_share_groups(&not_found(&described)).await;
-        add_answers(&mut described, answers);
-        let answers = self.describe_streams_groups(&not_found(&described)).await;
-        add_answers(&mut described, answers);
-        described
+    pub fn describe_groups_of_any_type<'a>(
+        &'a self,
+        groups: &'a [&'a str],
+    ) -> BoxFuture<'a, GroupResults<GroupDescription>> {
+        Box::pin(async move {
+            let mut described = self.describe_groups(groups).await;
+            let answers = self.describe_share_groups(&not_found(&described)).await;
+            add_answers(&mut described, answers);
+            let answers = self.describe_streams_groups(&not_found(&described)).await;
+            add_answers(&mut described, answers);
+            described
+        })
     }
 
     async fn describe_classic_groups(
@@ -184,13 +192,15 @@ impl Admin {
     }
 
     /// DeleteGroups: forgets groups without members, and their offsets. A repetition that finds no group has succeeded.
-    pub async fn delete_groups(&self, groups: &[&str]) -> GroupResults<()> {
-        let ask = |broker, groups| self.delete_groups_of(broker, groups);
-        let on_repetition = |error: ClientError| match error.code() {
-            Some(ErrorCode::GroupIdNotFound) => Ok(()),
-            _ => Err(error),
-        };
-        self.client().change_at_coordinators(ApiKey::DeleteGroups, groups, ask, on_repetition).await
+    pub fn delete_groups<'a>(&'a self, groups: &'a [&'a str]) -> BoxFuture<'a, GroupResults<()>> {
+        Box::pin(async move {
+            let ask = |broker, groups| self.delete_groups_of(broker, groups);
+            let on_repetition = |error: ClientError| match error.code() {
+                Some(ErrorCode::GroupIdNotFound) => Ok(()),
+                _ => Err(error),
+            };
+            self.client().change_at_coordinators(ApiKey::DeleteGroups, groups, ask, on_repetition).await
+        })
     }
 
     async fn delete_groups_of(

@@ -1,6 +1,7 @@
 //! Contents of brokers' log directories, and moves of replicas between those of one broker (KIP-113, KIP-827). Weir's
 //! brokers also tell how far the logs are compacted, and compact them at once ([`weir_protocol::log_cleaning`]).
 
+use futures_util::future::BoxFuture;
 use weir_protocol::disk_forecast::{FULL_IN_TAG, decode_full_in};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
@@ -60,25 +61,30 @@ pub enum CleaningAnswer {
 
 impl Admin {
     /// DescribeLogDirs: the directories of this broker, with every replica in them.
-    pub async fn describe_log_dirs(&self, broker: BrokerId) -> Result<Vec<LogDir>, ClientError> {
-        self.ask_for_log_dirs(broker, DescribeLogDirsRequest::default().with_topics(None)).await
+    pub fn describe_log_dirs(&self, broker: BrokerId) -> BoxFuture<'_, Result<Vec<LogDir>, ClientError>> {
+        Box::pin(
+            async move { self.ask_for_log_dirs(broker, DescribeLogDirsRequest::default().with_topics(None)).await },
+        )
     }
 
     /// DescribeLogDirs: the directories of this broker, with its replicas of `partitions`, or with every replica. Weir's
     /// brokers tell how far each is compacted.
-    pub async fn describe_cleaning(
-        &self,
+    pub fn describe_cleaning<'a>(
+        &'a self,
         broker: BrokerId,
-        partitions: Option<&[TopicPartition]>,
-    ) -> Result<Vec<LogDir>, ClientError> {
-        let topics = partitions.map(|partitions| {
-            let topic = |(name, indexes)| DescribableLogDirTopic::default().with_topic(name).with_partitions(indexes);
-            by_topic(partitions.iter().map(|it| (it, it.partition.get()))).map(topic).collect()
-        });
-        let request = DescribeLogDirsRequest::default()
-            .with_topics(topics)
-            .with_unknown_tagged_field(LOG_CLEANING_TAG, Bytes::new());
-        self.ask_for_log_dirs(broker, request).await
+        partitions: Option<&'a [TopicPartition]>,
+    ) -> BoxFuture<'a, Result<Vec<LogDir>, ClientError>> {
+        Box::pin(async move {
+            let topics = partitions.map(|partitions| {
+                let topic =
+                    |(name, indexes)| DescribableLogDirTopic::default().with_topic(name).with_partitions(indexes);
+                by_topic(partitions.iter().map(|it| (it, it.partition.get()))).map(topic).collect()
+            });
+            let request = DescribeLogDirsRequest::default()
+                .with_topics(topics)
+                .with_unknown_tagged_field(LOG_CLEANING_TAG, Bytes::new());
+            self.ask_for_log_dirs(broker, request).await
+        })
     }
 
     async fn ask_for_log_dirs(
@@ -93,41 +99,45 @@ impl Admin {
     }
 
     /// AlterReplicaLogDirs: moves this broker's replicas of `partitions` to its directory at `path`.
-    pub async fn move_to_log_dir(
-        &self,
+    pub fn move_to_log_dir<'a>(
+        &'a self,
         broker: BrokerId,
-        path: &str,
-        partitions: &[TopicPartition],
-    ) -> Result<ItemResults<TopicPartition, ()>, ClientError> {
-        let dir = log_dir_with(path, partitions);
-        let answers = self.alter_log_dirs(broker, dir).await?.into_iter().map(|(partition, answer)| {
-            let subject = partition.to_string();
-            let done = self.check_code(ApiKey::AlterReplicaLogDirs, &subject, answer.error_code, None);
-            (partition, done)
-        });
-        Ok(answers.collect())
+        path: &'a str,
+        partitions: &'a [TopicPartition],
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        Box::pin(async move {
+            let dir = log_dir_with(path, partitions);
+            let answers = self.alter_log_dirs(broker, dir).await?.into_iter().map(|(partition, answer)| {
+                let subject = partition.to_string();
+                let done = self.check_code(ApiKey::AlterReplicaLogDirs, &subject, answer.error_code, None);
+                (partition, done)
+            });
+            Ok(answers.collect())
+        })
     }
 
     /// Asks a broker to compact its replicas of `partitions` now, whatever their settings say about the time.
-    pub async fn clean_now(
-        &self,
+    pub fn clean_now<'a>(
+        &'a self,
         broker: BrokerId,
-        partitions: &[TopicPartition],
-    ) -> Result<ItemResults<TopicPartition, CleaningAnswer>, ClientError> {
-        let dir = log_dir_with("", partitions).with_unknown_tagged_field(LOG_CLEANING_TAG, Bytes::new());
-        let answers = self.alter_log_dirs(broker, dir).await?.into_iter().map(|(partition, answer)| {
-            let reason = answer.unknown_tagged_fields.get(&LOG_CLEANING_TAG);
-            let answered = match (ErrorCode::from_code(answer.error_code), reason) {
-                (ErrorCode::None, _) => Ok(CleaningAnswer::Accepted),
-                (_, Some(reason)) => Ok(CleaningAnswer::Refused(String::from_utf8_lossy(reason).into_owned())),
-                (ErrorCode::LogDirNotFound, None) => Ok(CleaningAnswer::NotOffered),
-                (_, None) => self
-                    .check_code(ApiKey::AlterReplicaLogDirs, &partition.to_string(), answer.error_code, None)
-                    .map(|()| CleaningAnswer::Accepted),
-            };
-            (partition, answered)
-        });
-        Ok(answers.collect())
+        partitions: &'a [TopicPartition],
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, CleaningAnswer>, ClientError>> {
+        Box::pin(async move {
+            let dir = log_dir_with("", partitions).with_unknown_tagged_field(LOG_CLEANING_TAG, Bytes::new());
+            let answers = self.alter_log_dirs(broker, dir).await?.into_iter().map(|(partition, answer)| {
+                let reason = answer.unknown_tagged_fields.get(&LOG_CLEANING_TAG);
+                let answered = match (ErrorCode::from_code(answer.error_code), reason) {
+                    (ErrorCode::None, _) => Ok(CleaningAnswer::Accepted),
+                    (_, Some(reason)) => Ok(CleaningAnswer::Refused(String::from_utf8_lossy(reason).into_owned())),
+                    (ErrorCode::LogDirNotFound, None) => Ok(CleaningAnswer::NotOffered),
+                    (_, None) => self
+                        .check_code(ApiKey::AlterReplicaLogDirs, &partition.to_string(), answer.error_code, None)
+                        .map(|()| CleaningAnswer::Accepted),
+                };
+                (partition, answered)
+            });
+            Ok(answers.collect())
+        })
     }
 
     /// AlterReplicaLogDirs, for one directory.

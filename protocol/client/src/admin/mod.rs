@@ -20,6 +20,7 @@ pub(crate) mod troubles;
 pub(crate) mod usage;
 pub(crate) mod users;
 
+use futures_util::future::BoxFuture;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
@@ -205,50 +206,54 @@ impl Admin {
     }
 
     /// CreateTopics. With `validate_only` nothing is changed.
-    pub async fn create_topics(
-        &self,
-        topics: &[NewTopic],
+    pub fn create_topics<'a>(
+        &'a self,
+        topics: &'a [NewTopic],
         validate_only: bool,
-    ) -> Result<ItemResults<String, CreatableTopicResult>, ClientError> {
-        let wanted = topics.iter().map(|topic| {
-            let config = |(name, value): &(String, String)| {
-                CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
+    ) -> BoxFuture<'a, Result<ItemResults<String, CreatableTopicResult>, ClientError>> {
+        Box::pin(async move {
+            let wanted = topics.iter().map(|topic| {
+                let config = |(name, value): &(String, String)| {
+                    CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
+                };
+                let assignment = |(index, replicas): (i32, &Vec<BrokerId>)| {
+                    CreatableReplicaAssignment::default()
+                        .with_partition_index(index)
+                        .with_broker_ids(wire_ids(replicas))
+                };
+                CreatableTopic::default()
+                    .with_assignments((0..).zip(&topic.assignments).map(assignment).collect())
+                    .with_name(topic_name(&topic.name))
+                    .with_num_partitions(topic.partitions.unwrap_or(-1))
+                    .with_replication_factor(topic.replication_factor.unwrap_or(-1))
+                    .with_configs(topic.configs.iter().map(config).collect())
+            });
+            let request = CreateTopicsRequest::default()
+                .with_topics(wanted.collect())
+                .with_timeout_ms(self.timeout_ms())
+                .with_validate_only(validate_only);
+            let code = |response: &weir_protocol::messages::CreateTopicsResponse| {
+                retry_code(response.topics.iter().map(|topic| topic.error_code))
             };
-            let assignment = |(index, replicas): (i32, &Vec<BrokerId>)| {
-                CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(wire_ids(replicas))
-            };
-            CreatableTopic::default()
-                .with_assignments((0..).zip(&topic.assignments).map(assignment).collect())
-                .with_name(topic_name(&topic.name))
-                .with_num_partitions(topic.partitions.unwrap_or(-1))
-                .with_replication_factor(topic.replication_factor.unwrap_or(-1))
-                .with_configs(topic.configs.iter().map(config).collect())
-        });
-        let request = CreateTopicsRequest::default()
-            .with_topics(wanted.collect())
-            .with_timeout_ms(self.timeout_ms())
-            .with_validate_only(validate_only);
-        let code = |response: &weir_protocol::messages::CreateTopicsResponse| {
-            retry_code(response.topics.iter().map(|topic| topic.error_code))
-        };
-        let (response, is_repetition) = self.client.change(&request, code).await?;
-        let mut results = Vec::new();
-        for topic in response.topics {
-            let name = topic.name.to_string();
-            self.client.invalidate(&name);
-            let mut code = topic.error_code;
-            if is_repetition
-                && !validate_only
-                && code == ErrorCode::TopicAlreadyExists.code()
-                && let Some(wanted) = topics.iter().find(|wanted| wanted.name == name)
-                && self.exists_as(wanted).await
-            {
-                code = ErrorCode::None.code();
+            let (response, is_repetition) = self.client.change(&request, code).await?;
+            let mut results = Vec::new();
+            for topic in response.topics {
+                let name = topic.name.to_string();
+                self.client.invalidate(&name);
+                let mut code = topic.error_code;
+                if is_repetition
+                    && !validate_only
+                    && code == ErrorCode::TopicAlreadyExists.code()
+                    && let Some(wanted) = topics.iter().find(|wanted| wanted.name == name)
+                    && self.exists_as(wanted).await
+                {
+                    code = ErrorCode::None.code();
+                }
+                let checked = self.check_code(ApiKey::CreateTopics, &name, code, topic.error_message.as_ref());
+                results.push((name, checked.map(|()| topic)));
             }
-            let checked = self.check_code(ApiKey::CreateTopics, &name, code, topic.error_message.as_ref());
-            results.push((name, checked.map(|()| topic)));
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 
     /// Whether a topic has the partitions, replicas and configs that `wanted` names. A topic that was there before the
@@ -274,104 +279,121 @@ impl Admin {
     }
 
     /// DeleteTopics.
-    pub async fn delete_topics(&self, topics: &[TopicSelector]) -> Result<ItemResults<String, ()>, ClientError> {
-        let by_name: Option<Vec<_>> = topics
-            .iter()
-            .map(|topic| match topic {
-                TopicSelector::Name(name) => Some(topic_name(name)),
-                TopicSelector::Id(_) => None,
-            })
-            .collect();
-        let states = topics.iter().map(|topic| match topic {
-            TopicSelector::Name(name) => DeleteTopicState::default().with_name(Some(topic_name(name))),
-            TopicSelector::Id(id) => DeleteTopicState::default().with_name(None).with_topic_id(*id),
-        });
-        let states: Vec<_> = states.collect();
-        let controller = self.client.metadata().controller;
-        let speaks_states = match controller {
-            Some(id) => self.client.connection(id).await?.version_up_to::<DeleteTopicsRequest>(i16::MAX)? >= 6,
-            None => true,
-        };
-        let request = DeleteTopicsRequest::default().with_timeout_ms(self.timeout_ms());
-        let request = match by_name {
-            // Before version 6 a request cannot name topics by id.
-            Some(names) if !speaks_states => request.with_topic_names(names),
-            _ => request.with_topics(states),
-        };
-        let code = |response: &weir_protocol::messages::DeleteTopicsResponse| {
-            retry_code(response.responses.iter().map(|topic| topic.error_code))
-        };
-        let (response, is_repetition) = self.client.change(&request, code).await?;
-        let item = |topic: weir_protocol::messages::delete_topics_response::DeletableTopicResult| {
-            let name = topic.name.map_or_else(|| topic.topic_id.to_string(), |name| name.to_string());
-            self.client.invalidate(&name);
-            let code = code_of_change(topic.error_code, is_repetition, ErrorCode::UnknownTopicOrPartition);
-            let code = code_of_change(code, is_repetition, ErrorCode::UnknownTopicId);
-            let done = self.check_code(ApiKey::DeleteTopics, &name, code, topic.error_message.as_ref());
-            (name, done)
-        };
-        Ok(response.responses.into_iter().map(item).collect())
+    pub fn delete_topics<'a>(
+        &'a self,
+        topics: &'a [TopicSelector],
+    ) -> BoxFuture<'a, Result<ItemResults<String, ()>, ClientError>> {
+        Box::pin(async move {
+            let by_name: Option<Vec<_>> = topics
+                .iter()
+                .map(|topic| match topic {
+                    TopicSelector::Name(name) => Some(topic_name(name)),
+                    TopicSelector::Id(_) => None,
+                })
+                .collect();
+            let states = topics.iter().map(|topic| match topic {
+                TopicSelector::Name(name) => DeleteTopicState::default().with_name(Some(topic_name(name))),
+                TopicSelector::Id(id) => DeleteTopicState::default().with_name(None).with_topic_id(*id),
+            });
+            let states: Vec<_> = states.collect();
+            let controller = self.client.metadata().controller;
+            let speaks_states = match controller {
+                Some(id) => self.client.connection(id).await?.version_up_to::<DeleteTopicsRequest>(i16::MAX)? >= 6,
+                None => true,
+            };
+            let request = DeleteTopicsRequest::default().with_timeout_ms(self.timeout_ms());
+            let request = match by_name {
+                // Before version 6 a request cannot name topics by id.
+                Some(names) if !speaks_states => request.with_topic_names(names),
+                _ => request.with_topics(states),
+            };
+            let code = |response: &weir_protocol::messages::DeleteTopicsResponse| {
+                retry_code(response.responses.iter().map(|topic| topic.error_code))
+            };
+            let (response, is_repetition) = self.client.change(&request, code).await?;
+            let item = |topic: weir_protocol::messages::delete_topics_response::DeletableTopicResult| {
+                let name = topic.name.map_or_else(|| topic.topic_id.to_string(), |name| name.to_string());
+                self.client.invalidate(&name);
+                let code = code_of_change(topic.error_code, is_repetition, ErrorCode::UnknownTopicOrPartition);
+                let code = code_of_change(code, is_repetition, ErrorCode::UnknownTopicId);
+                let done = self.check_code(ApiKey::DeleteTopics, &name, code, topic.error_message.as_ref());
+                (name, done)
+            };
+            Ok(response.responses.into_iter().map(item).collect())
+        })
     }
 
     /// Every topic of the cluster, with its partitions.
-    pub async fn list_topics(&self) -> Result<BTreeMap<Arc<str>, TopicMetadata>, ClientError> {
-        Ok(self.client.refresh(None, false).await?.topics.clone())
+    pub fn list_topics(&self) -> BoxFuture<'_, Result<BTreeMap<Arc<str>, TopicMetadata>, ClientError>> {
+        Box::pin(async move { Ok(self.client.refresh(None, false).await?.topics.clone()) })
     }
 
     /// Fresh metadata of these topics.
-    pub async fn describe_topics(&self, names: &[&str]) -> Result<ItemResults<String, TopicMetadata>, ClientError> {
-        let metadata = self.client.refresh(Some(names), false).await?;
-        let item = |name: &&str| {
-            let found = match metadata.topics.get(*name) {
-                None => Err(ClientError::UnknownTopicOrPartition { subject: format!("topic {name}") }),
-                Some(topic) => {
-                    self.check_code(ApiKey::Metadata, name, topic.error.code(), None).map(|()| topic.clone())
-                }
+    pub fn describe_topics<'a>(
+        &'a self,
+        names: &'a [&'a str],
+    ) -> BoxFuture<'a, Result<ItemResults<String, TopicMetadata>, ClientError>> {
+        Box::pin(async move {
+            let metadata = self.client.refresh(Some(names), false).await?;
+            let item = |name: &&str| {
+                let found = match metadata.topics.get(*name) {
+                    None => Err(ClientError::UnknownTopicOrPartition { subject: format!("topic {name}") }),
+                    Some(topic) => {
+                        self.check_code(ApiKey::Metadata, name, topic.error.code(), None).map(|()| topic.clone())
+                    }
+                };
+                ((*name).to_owned(), found)
             };
-            ((*name).to_owned(), found)
-        };
-        Ok(names.iter().map(item).collect())
+            Ok(names.iter().map(item).collect())
+        })
     }
 
     /// CreatePartitions: raises a topic's partitions to `count`.
-    pub async fn create_partitions(&self, topic: &str, count: i32, validate_only: bool) -> Result<(), ClientError> {
-        self.create_partitions_on(topic, count, None, validate_only).await
+    pub fn create_partitions<'a>(
+        &'a self,
+        topic: &'a str,
+        count: i32,
+        validate_only: bool,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move { self.create_partitions_on(topic, count, None, validate_only).await })
     }
 
     /// The same with the replicas of each new partition; with `None` the cluster chooses them.
-    pub async fn create_partitions_on(
-        &self,
-        topic: &str,
+    pub fn create_partitions_on<'a>(
+        &'a self,
+        topic: &'a str,
         count: i32,
-        assignments: Option<&[Vec<BrokerId>]>,
+        assignments: Option<&'a [Vec<BrokerId>]>,
         validate_only: bool,
-    ) -> Result<(), ClientError> {
-        let assignment =
-            |replicas: &Vec<BrokerId>| CreatePartitionsAssignment::default().with_broker_ids(wire_ids(replicas));
-        let grown = CreatePartitionsTopic::default()
-            .with_name(topic_name(topic))
-            .with_count(count)
-            .with_assignments(assignments.map(|partitions| partitions.iter().map(assignment).collect()));
-        let request = CreatePartitionsRequest::default()
-            .with_topics(vec![grown])
-            .with_timeout_ms(self.timeout_ms())
-            .with_validate_only(validate_only);
-        let code = |response: &weir_protocol::messages::CreatePartitionsResponse| {
-            retry_code(response.results.iter().map(|result| result.error_code))
-        };
-        let (response, is_repetition) = self.client.change(&request, code).await?;
-        self.client.invalidate(topic);
-        let Some(result) = response.results.first() else {
-            return Err(self.missing(ApiKey::CreatePartitions, topic));
-        };
-        // The controller also refuses a count that is too small with this code.
-        if is_repetition && !validate_only && result.error_code == ErrorCode::InvalidPartitions.code() {
-            let metadata = self.client.metadata_of(topic).await?;
-            if metadata.topics.get(topic).is_some_and(|topic| topic.partitions.len() == count as usize) {
-                return Ok(());
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let assignment =
+                |replicas: &Vec<BrokerId>| CreatePartitionsAssignment::default().with_broker_ids(wire_ids(replicas));
+            let grown = CreatePartitionsTopic::default()
+                .with_name(topic_name(topic))
+                .with_count(count)
+                .with_assignments(assignments.map(|partitions| partitions.iter().map(assignment).collect()));
+            let request = CreatePartitionsRequest::default()
+                .with_topics(vec![grown])
+                .with_timeout_ms(self.timeout_ms())
+                .with_validate_only(validate_only);
+            let code = |response: &weir_protocol::messages::CreatePartitionsResponse| {
+                retry_code(response.results.iter().map(|result| result.error_code))
+            };
+            let (response, is_repetition) = self.client.change(&request, code).await?;
+            self.client.invalidate(topic);
+            let Some(result) = response.results.first() else {
+                return Err(self.missing(ApiKey::CreatePartitions, topic));
+            };
+            // The controller also refuses a count that is too small with this code.
+            if is_repetition && !validate_only && result.error_code == ErrorCode::InvalidPartitions.code() {
+                let metadata = self.client.metadata_of(topic).await?;
+                if metadata.topics.get(topic).is_some_and(|topic| topic.partitions.len() == count as usize) {
+                    return Ok(());
+                }
             }
-        }
-        self.check_code(ApiKey::CreatePartitions, topic, result.error_code, result.error_message.as_ref())
+            self.check_code(ApiKey::CreatePartitions, topic, result.error_code, result.error_message.as_ref())
+        })
     }
 
     pub(super) fn missing(&self, api: ApiKey, subject: &str) -> ClientError {
@@ -379,60 +401,67 @@ impl Admin {
     }
 
     /// DescribeConfigs: every config of each resource, with synonyms.
-    pub async fn describe_configs(
-        &self,
-        resources: &[ConfigResource],
-    ) -> Result<ItemResults<ConfigResource, Vec<DescribeConfigsResourceResult>>, ClientError> {
-        let mut results = Vec::new();
-        for resource in resources {
+    pub fn describe_configs<'a>(
+        &'a self,
+        resources: &'a [ConfigResource],
+    ) -> BoxFuture<'a, Result<ItemResults<ConfigResource, Vec<DescribeConfigsResourceResult>>, ClientError>> {
+        Box::pin(async move {
+            let mut results = Vec::new();
+            for resource in resources {
+                let (kind, name) = resource.wire();
+                let asked = DescribeConfigsResource::default()
+                    .with_resource_type(kind)
+                    .with_resource_name(name)
+                    .with_configuration_keys(None);
+                let request = DescribeConfigsRequest::default().with_resources(vec![asked]).with_include_synonyms(true);
+                let answer = self.ask_configs(resource, &request).await?;
+                let Some(first) = answer.results.into_iter().next() else {
+                    results.push((resource.clone(), Err(self.missing(ApiKey::DescribeConfigs, &resource.to_string()))));
+                    continue;
+                };
+                let subject = resource.to_string();
+                let checked =
+                    self.check_code(ApiKey::DescribeConfigs, &subject, first.error_code, first.error_message.as_ref());
+                results.push((resource.clone(), checked.map(|()| first.configs)));
+            }
+            Ok(results)
+        })
+    }
+
+    /// ListConfigResources (KIP-1142): the groups and the subscriptions to client metrics that have configs.
+    pub fn configured_resources(&self) -> BoxFuture<'_, Result<Vec<ConfigResource>, ClientError>> {
+        Box::pin(async move {
+            let types = vec![CLIENT_METRICS_RESOURCE, GROUP_RESOURCE];
+            let request = ListConfigResourcesRequest::default().with_resource_types(types);
+            let response = self.client.retry(|_| self.client.ask_any(&request)).await?;
+            self.check_code(ApiKey::ListConfigResources, "the cluster", response.error_code, None)?;
+            let resources = response.config_resources.iter().filter_map(|it| match it.resource_type {
+                CLIENT_METRICS_RESOURCE => Some(ConfigResource::ClientMetrics(it.resource_name.to_string())),
+                GROUP_RESOURCE => Some(ConfigResource::Group(it.resource_name.to_string())),
+                _ => None,
+            });
+            Ok(resources.collect())
+        })
+    }
+
+    /// DescribeConfigs: the meaning of one config in the cluster's words, if it tells (KIP-569).
+    pub fn config_documentation<'a>(
+        &'a self,
+        resource: &'a ConfigResource,
+        config: &'a str,
+    ) -> BoxFuture<'a, Result<Option<String>, ClientError>> {
+        Box::pin(async move {
             let (kind, name) = resource.wire();
             let asked = DescribeConfigsResource::default()
                 .with_resource_type(kind)
                 .with_resource_name(name)
-                .with_configuration_keys(None);
-            let request = DescribeConfigsRequest::default().with_resources(vec![asked]).with_include_synonyms(true);
+                .with_configuration_keys(Some(vec![text(config)]));
+            let request =
+                DescribeConfigsRequest::default().with_resources(vec![asked]).with_include_documentation(true);
             let answer = self.ask_configs(resource, &request).await?;
-            let Some(first) = answer.results.into_iter().next() else {
-                results.push((resource.clone(), Err(self.missing(ApiKey::DescribeConfigs, &resource.to_string()))));
-                continue;
-            };
-            let subject = resource.to_string();
-            let checked =
-                self.check_code(ApiKey::DescribeConfigs, &subject, first.error_code, first.error_message.as_ref());
-            results.push((resource.clone(), checked.map(|()| first.configs)));
-        }
-        Ok(results)
-    }
-
-    /// ListConfigResources (KIP-1142): the groups and the subscriptions to client metrics that have configs.
-    pub async fn configured_resources(&self) -> Result<Vec<ConfigResource>, ClientError> {
-        let types = vec![CLIENT_METRICS_RESOURCE, GROUP_RESOURCE];
-        let request = ListConfigResourcesRequest::default().with_resource_types(types);
-        let response = self.client.retry(|_| self.client.ask_any(&request)).await?;
-        self.check_code(ApiKey::ListConfigResources, "the cluster", response.error_code, None)?;
-        let resources = response.config_resources.iter().filter_map(|it| match it.resource_type {
-            CLIENT_METRICS_RESOURCE => Some(ConfigResource::ClientMetrics(it.resource_name.to_string())),
-            GROUP_RESOURCE => Some(ConfigResource::Group(it.resource_name.to_string())),
-            _ => None,
-        });
-        Ok(resources.collect())
-    }
-
-    /// DescribeConfigs: the meaning of one config in the cluster's words, if it tells (KIP-569).
-    pub async fn config_documentation(
-        &self,
-        resource: &ConfigResource,
-        config: &str,
-    ) -> Result<Option<String>, ClientError> {
-        let (kind, name) = resource.wire();
-        let asked = DescribeConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(name)
-            .with_configuration_keys(Some(vec![text(config)]));
-        let request = DescribeConfigsRequest::default().with_resources(vec![asked]).with_include_documentation(true);
-        let answer = self.ask_configs(resource, &request).await?;
-        let mut configs = answer.results.into_iter().flat_map(|result| result.configs);
-        Ok(configs.find_map(|found| found.documentation).map(|documentation| documentation.to_string()))
+            let mut configs = answer.results.into_iter().flat_map(|result| result.configs);
+            Ok(configs.find_map(|found| found.documentation).map(|documentation| documentation.to_string()))
+        })
     }
 
     async fn ask_configs(
@@ -452,95 +481,107 @@ impl Admin {
 
     /// DescribeConfigs of many topics at once: the values that are set on the topics themselves, for these config
     /// names.
-    pub async fn values_set_on_topics(
-        &self,
-        topics: &[&str],
-        names: &[&str],
-    ) -> Result<BTreeMap<String, Vec<DescribeConfigsResourceResult>>, ClientError> {
-        let mut values = self.values_on_topics(topics, names).await?;
-        values.values_mut().for_each(|configs| configs.retain(|config| config.config_source == TOPIC_CONFIG_SOURCE));
-        Ok(values)
+    pub fn values_set_on_topics<'a>(
+        &'a self,
+        topics: &'a [&'a str],
+        names: &'a [&'a str],
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Vec<DescribeConfigsResourceResult>>, ClientError>> {
+        Box::pin(async move {
+            let mut values = self.values_on_topics(topics, names).await?;
+            values
+                .values_mut()
+                .for_each(|configs| configs.retain(|config| config.config_source == TOPIC_CONFIG_SOURCE));
+            Ok(values)
+        })
     }
 
     /// DescribeConfigs of many topics at once: the values that apply to them, for these config names.
-    pub async fn values_on_topics(
-        &self,
-        topics: &[&str],
-        names: &[&str],
-    ) -> Result<BTreeMap<String, Vec<DescribeConfigsResourceResult>>, ClientError> {
-        let mut values = BTreeMap::new();
-        for topics in topics.chunks(RESOURCES_PER_REQUEST) {
-            let resource = |topic: &&str| {
-                let (kind, name) = ConfigResource::Topic((*topic).to_owned()).wire();
-                let names = names.iter().copied().map(text).collect();
-                DescribeConfigsResource::default()
-                    .with_resource_type(kind)
-                    .with_resource_name(name)
-                    .with_configuration_keys(Some(names))
-            };
-            let request = DescribeConfigsRequest::default().with_resources(topics.iter().map(resource).collect());
-            let response = self.client.ask_any(&request).await?;
-            // A topic that has been deleted in the meantime has no configs.
-            values.extend(response.results.into_iter().map(|it| (it.resource_name.to_string(), it.configs)));
-        }
-        Ok(values)
+    pub fn values_on_topics<'a>(
+        &'a self,
+        topics: &'a [&'a str],
+        names: &'a [&'a str],
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Vec<DescribeConfigsResourceResult>>, ClientError>> {
+        Box::pin(async move {
+            let mut values = BTreeMap::new();
+            for topics in topics.chunks(RESOURCES_PER_REQUEST) {
+                let resource = |topic: &&str| {
+                    let (kind, name) = ConfigResource::Topic((*topic).to_owned()).wire();
+                    let names = names.iter().copied().map(text).collect();
+                    DescribeConfigsResource::default()
+                        .with_resource_type(kind)
+                        .with_resource_name(name)
+                        .with_configuration_keys(Some(names))
+                };
+                let request = DescribeConfigsRequest::default().with_resources(topics.iter().map(resource).collect());
+                let response = self.client.ask_any(&request).await?;
+                // A topic that has been deleted in the meantime has no configs.
+                values.extend(response.results.into_iter().map(|it| (it.resource_name.to_string(), it.configs)));
+            }
+            Ok(values)
+        })
     }
 
     /// IncrementalAlterConfigs (KIP-339): these changes to one resource, all or none.
-    pub async fn alter_configs(
-        &self,
-        resource: &ConfigResource,
-        changes: &[(String, ConfigChange)],
+    pub fn alter_configs<'a>(
+        &'a self,
+        resource: &'a ConfigResource,
+        changes: &'a [(String, ConfigChange)],
         validate_only: bool,
-    ) -> Result<(), ClientError> {
-        let (kind, name) = resource.wire();
-        let change = |(name, change): &(String, ConfigChange)| {
-            let (operation, value) = change.wire();
-            AlterableConfig::default().with_name(text(name)).with_config_operation(operation).with_value(value)
-        };
-        let altered = AlterConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(name)
-            .with_configs(changes.iter().map(change).collect());
-        let request =
-            IncrementalAlterConfigsRequest::default().with_resources(vec![altered]).with_validate_only(validate_only);
-        let code = |response: &weir_protocol::messages::IncrementalAlterConfigsResponse| {
-            retry_code(response.responses.iter().map(|response| response.error_code))
-        };
-        let response = match resource {
-            ConfigResource::Broker(id) => self.client.ask_broker(*id, &request).await?,
-            _ => self.client.ask_controller(&request, code).await?,
-        };
-        let subject = resource.to_string();
-        let Some(first) = response.responses.first() else {
-            return Err(self.missing(ApiKey::IncrementalAlterConfigs, &subject));
-        };
-        self.check_code(ApiKey::IncrementalAlterConfigs, &subject, first.error_code, first.error_message.as_ref())
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let (kind, name) = resource.wire();
+            let change = |(name, change): &(String, ConfigChange)| {
+                let (operation, value) = change.wire();
+                AlterableConfig::default().with_name(text(name)).with_config_operation(operation).with_value(value)
+            };
+            let altered = AlterConfigsResource::default()
+                .with_resource_type(kind)
+                .with_resource_name(name)
+                .with_configs(changes.iter().map(change).collect());
+            let request = IncrementalAlterConfigsRequest::default()
+                .with_resources(vec![altered])
+                .with_validate_only(validate_only);
+            let code = |response: &weir_protocol::messages::IncrementalAlterConfigsResponse| {
+                retry_code(response.responses.iter().map(|response| response.error_code))
+            };
+            let response = match resource {
+                ConfigResource::Broker(id) => self.client.ask_broker(*id, &request).await?,
+                _ => self.client.ask_controller(&request, code).await?,
+            };
+            let subject = resource.to_string();
+            let Some(first) = response.responses.first() else {
+                return Err(self.missing(ApiKey::IncrementalAlterConfigs, &subject));
+            };
+            self.check_code(ApiKey::IncrementalAlterConfigs, &subject, first.error_code, first.error_message.as_ref())
+        })
     }
 
     /// DeleteRecords: deletes everything before these offsets (-1: the high watermark). Returns the new log start
     /// offsets. Asks again where a leader has changed or did not answer, because a repetition deletes nothing more.
-    pub async fn delete_records(
-        &self,
-        before: &[(TopicPartition, i64)],
-    ) -> Result<ItemResults<TopicPartition, i64>, ClientError> {
-        let mut results = Vec::new();
-        let mut left = before.to_vec();
-        for attempt in 1.. {
-            let is_last = attempt >= self.client.config().max_attempts;
-            let answers = self.delete_records_once(&left).await;
-            let may_succeed = |answer: &Result<i64, ClientError>| answer.as_ref().is_err_and(ClientError::is_retriable);
-            let (again, done): (Vec<_>, Vec<_>) =
-                answers.into_iter().partition(|(_, answer)| !is_last && may_succeed(answer));
-            results.extend(done);
-            if again.is_empty() {
-                break;
+    pub fn delete_records<'a>(
+        &'a self,
+        before: &'a [(TopicPartition, i64)],
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, i64>, ClientError>> {
+        Box::pin(async move {
+            let mut results = Vec::new();
+            let mut left = before.to_vec();
+            for attempt in 1.. {
+                let is_last = attempt >= self.client.config().max_attempts;
+                let answers = self.delete_records_once(&left).await;
+                let may_succeed =
+                    |answer: &Result<i64, ClientError>| answer.as_ref().is_err_and(ClientError::is_retriable);
+                let (again, done): (Vec<_>, Vec<_>) =
+                    answers.into_iter().partition(|(_, answer)| !is_last && may_succeed(answer));
+                results.extend(done);
+                if again.is_empty() {
+                    break;
+                }
+                left.retain(|(partition, _)| again.iter().any(|(it, _)| it == partition));
+                left.iter().for_each(|(partition, _)| self.client.invalidate(&partition.topic));
+                tokio::time::sleep(retry::pause(self.client.config(), attempt)).await;
             }
-            left.retain(|(partition, _)| again.iter().any(|(it, _)| it == partition));
-            left.iter().for_each(|(partition, _)| self.client.invalidate(&partition.topic));
-            tokio::time::sleep(retry::pause(self.client.config(), attempt)).await;
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 
     /// One result for each partition, whichever leaders answer.
@@ -585,17 +626,19 @@ impl Admin {
     }
 
     /// DescribeCluster: id, controller and brokers, including fenced ones if the cluster reports them (KIP-1073).
-    pub async fn describe_cluster(&self) -> Result<DescribeClusterResponse, ClientError> {
-        let asked = DescribeClusterRequest::default();
-        let is_too_old = |error: &ClientError| matches!(error, ClientError::Encode { .. });
-        let response = match self.client.ask_any(&asked.clone().with_include_fenced_brokers(true)).await {
-            Err(ClientError::NoBroker { attempts }) if attempts.iter().any(|(_, error)| is_too_old(error)) => {
-                self.client.ask_any(&asked).await?
-            }
-            answer => answer?,
-        };
-        let message = response.error_message.as_ref();
-        self.check_code(ApiKey::DescribeCluster, "the cluster", response.error_code, message)?;
-        Ok(response)
+    pub fn describe_cluster(&self) -> BoxFuture<'_, Result<DescribeClusterResponse, ClientError>> {
+        Box::pin(async move {
+            let asked = DescribeClusterRequest::default();
+            let is_too_old = |error: &ClientError| matches!(error, ClientError::Encode { .. });
+            let response = match self.client.ask_any(&asked.clone().with_include_fenced_brokers(true)).await {
+                Err(ClientError::NoBroker { attempts }) if attempts.iter().any(|(_, error)| is_too_old(error)) => {
+                    self.client.ask_any(&asked).await?
+                }
+                answer => answer?,
+            };
+            let message = response.error_message.as_ref();
+            self.check_code(ApiKey::DescribeCluster, "the cluster", response.error_code, message)?;
+            Ok(response)
+        })
     }
 }

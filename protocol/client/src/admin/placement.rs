@@ -1,5 +1,6 @@
 //! Moves of replicas (KIP-455) and elections of leaders (KIP-460).
 
+use futures_util::future::BoxFuture;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
@@ -40,99 +41,110 @@ impl Admin {
     /// AlterPartitionReassignments: gives each partition these replicas; `None` cancels its move. If the answer to a
     /// cancellation is lost, its repetition may fail because there is no move: nothing tells whether that was cancelled or
     /// has ended.
-    pub async fn move_partitions(
-        &self,
-        moves: &[(TopicPartition, Option<Vec<BrokerId>>)],
-    ) -> Result<ItemResults<TopicPartition, ()>, ClientError> {
-        let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
-        for (partition, replicas) in moves {
-            let replicas = replicas.as_ref().map(|ids| ids.iter().map(|id| WireBrokerId(id.get())).collect());
-            let asked = ReassignablePartition::default()
-                .with_partition_index(partition.partition.get())
-                .with_replicas(replicas);
-            topics.entry(&partition.topic).or_default().push(asked);
-        }
-        let topics = topics.into_iter().map(|(name, partitions)| {
-            ReassignableTopic::default().with_name(topic_name(name)).with_partitions(partitions)
-        });
-        let request = AlterPartitionReassignmentsRequest::default()
-            .with_timeout_ms(self.timeout_ms())
-            .with_topics(topics.collect());
-        let code = |response: &AlterPartitionReassignmentsResponse| retry_code([response.error_code]);
-        let response = self.client().ask_controller(&request, code).await?;
-        let api = ApiKey::AlterPartitionReassignments;
-        self.check_code(api, "the moves", response.error_code, response.error_message.as_ref())?;
-        let mut results = Vec::new();
-        for topic in response.responses {
-            for answer in topic.partitions {
-                let partition = TopicPartition::new(&**topic.name, PartitionIndex(answer.partition_index));
-                let subject = partition.to_string();
-                let done = self.check_code(api, &subject, answer.error_code, answer.error_message.as_ref());
-                results.push((partition, done));
+    pub fn move_partitions<'a>(
+        &'a self,
+        moves: &'a [(TopicPartition, Option<Vec<BrokerId>>)],
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        Box::pin(async move {
+            let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
+            for (partition, replicas) in moves {
+                let replicas = replicas.as_ref().map(|ids| ids.iter().map(|id| WireBrokerId(id.get())).collect());
+                let asked = ReassignablePartition::default()
+                    .with_partition_index(partition.partition.get())
+                    .with_replicas(replicas);
+                topics.entry(&partition.topic).or_default().push(asked);
             }
-        }
-        Ok(results)
+            let topics = topics.into_iter().map(|(name, partitions)| {
+                ReassignableTopic::default().with_name(topic_name(name)).with_partitions(partitions)
+            });
+            let request = AlterPartitionReassignmentsRequest::default()
+                .with_timeout_ms(self.timeout_ms())
+                .with_topics(topics.collect());
+            let code = |response: &AlterPartitionReassignmentsResponse| retry_code([response.error_code]);
+            let response = self.client().ask_controller(&request, code).await?;
+            let api = ApiKey::AlterPartitionReassignments;
+            self.check_code(api, "the moves", response.error_code, response.error_message.as_ref())?;
+            let mut results = Vec::new();
+            for topic in response.responses {
+                for answer in topic.partitions {
+                    let partition = TopicPartition::new(&**topic.name, PartitionIndex(answer.partition_index));
+                    let subject = partition.to_string();
+                    let done = self.check_code(api, &subject, answer.error_code, answer.error_message.as_ref());
+                    results.push((partition, done));
+                }
+            }
+            Ok(results)
+        })
     }
 
     /// ListPartitionReassignments: every move that is under way.
-    pub async fn list_reassignments(&self) -> Result<Vec<Reassignment>, ClientError> {
-        let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(self.timeout_ms()).with_topics(None);
-        let code = |response: &ListPartitionReassignmentsResponse| retry_code([response.error_code]);
-        let response = self.client().ask_controller(&request, code).await?;
-        let message = response.error_message.as_ref();
-        self.check_code(ApiKey::ListPartitionReassignments, "the moves", response.error_code, message)?;
-        let ids = |ids: &[WireBrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
-        let moves = response.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().map(move |partition| Reassignment {
-                partition: TopicPartition::new(&**topic.name, PartitionIndex(partition.partition_index)),
-                replicas: ids(&partition.replicas),
-                adding: ids(&partition.adding_replicas),
-                removing: ids(&partition.removing_replicas),
-            })
-        });
-        Ok(moves.collect())
+    pub fn list_reassignments(&self) -> BoxFuture<'_, Result<Vec<Reassignment>, ClientError>> {
+        Box::pin(async move {
+            let request =
+                ListPartitionReassignmentsRequest::default().with_timeout_ms(self.timeout_ms()).with_topics(None);
+            let code = |response: &ListPartitionReassignmentsResponse| retry_code([response.error_code]);
+            let response = self.client().ask_controller(&request, code).await?;
+            let message = response.error_message.as_ref();
+            self.check_code(ApiKey::ListPartitionReassignments, "the moves", response.error_code, message)?;
+            let ids = |ids: &[WireBrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
+            let moves = response.topics.iter().flat_map(|topic| {
+                topic.partitions.iter().map(move |partition| Reassignment {
+                    partition: TopicPartition::new(&**topic.name, PartitionIndex(partition.partition_index)),
+                    replicas: ids(&partition.replicas),
+                    adding: ids(&partition.adding_replicas),
+                    removing: ids(&partition.removing_replicas),
+                })
+            });
+            Ok(moves.collect())
+        })
     }
 
     /// ElectLeaders, for these partitions or for all. Partitions that need no election are left out of the result.
-    pub async fn elect_leaders(
-        &self,
+    pub fn elect_leaders<'a>(
+        &'a self,
         election: Election,
-        partitions: Option<&[TopicPartition]>,
-    ) -> Result<ItemResults<TopicPartition, ()>, ClientError> {
-        let topics = partitions.map(|partitions| {
-            let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-            for partition in partitions {
-                topics.entry(&partition.topic).or_default().push(partition.partition.get());
-            }
-            let topic = |(name, partitions)| {
-                TopicPartitions::default().with_topic(topic_name(name)).with_partitions(partitions)
-            };
-            topics.into_iter().map(topic).collect()
-        });
-        let kind = match election {
-            Election::Preferred => 0,
-            Election::Unclean => 1,
-        };
-        let request = ElectLeadersRequest::default()
-            .with_election_type(kind)
-            .with_topic_partitions(topics)
-            .with_timeout_ms(self.timeout_ms());
-        let code = |response: &ElectLeadersResponse| retry_code([response.error_code]);
-        let response = self.client().ask_controller(&request, code).await?;
-        self.check_code(ApiKey::ElectLeaders, "the elections", response.error_code, None)?;
-        let mut results = Vec::new();
-        for topic in response.replica_election_results {
-            for answer in topic.partition_result {
-                if ErrorCode::from_code(answer.error_code) == ErrorCode::ElectionNotNeeded {
-                    continue;
+        partitions: Option<&'a [TopicPartition]>,
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        Box::pin(async move {
+            let topics = partitions.map(|partitions| {
+                let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+                for partition in partitions {
+                    topics.entry(&partition.topic).or_default().push(partition.partition.get());
                 }
-                let partition = TopicPartition::new(&**topic.topic, PartitionIndex(answer.partition_id));
-                let subject = partition.to_string();
-                let done =
-                    self.check_code(ApiKey::ElectLeaders, &subject, answer.error_code, answer.error_message.as_ref());
-                results.push((partition, done));
+                let topic = |(name, partitions)| {
+                    TopicPartitions::default().with_topic(topic_name(name)).with_partitions(partitions)
+                };
+                topics.into_iter().map(topic).collect()
+            });
+            let kind = match election {
+                Election::Preferred => 0,
+                Election::Unclean => 1,
+            };
+            let request = ElectLeadersRequest::default()
+                .with_election_type(kind)
+                .with_topic_partitions(topics)
+                .with_timeout_ms(self.timeout_ms());
+            let code = |response: &ElectLeadersResponse| retry_code([response.error_code]);
+            let response = self.client().ask_controller(&request, code).await?;
+            self.check_code(ApiKey::ElectLeaders, "the elections", response.error_code, None)?;
+            let mut results = Vec::new();
+            for topic in response.replica_election_results {
+                for answer in topic.partition_result {
+                    if ErrorCode::from_code(answer.error_code) == ErrorCode::ElectionNotNeeded {
+                        continue;
+                    }
+                    let partition = TopicPartition::new(&**topic.topic, PartitionIndex(answer.partition_id));
+                    let subject = partition.to_string();
+                    let done = self.check_code(
+                        ApiKey::ElectLeaders,
+                        &subject,
+                        answer.error_code,
+                        answer.error_message.as_ref(),
+                    );
+                    results.push((partition, done));
+                }
             }
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 }

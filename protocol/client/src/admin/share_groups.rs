@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::alter_share_group_offsets_request::{
@@ -42,9 +43,11 @@ pub type ShareOffsets = BTreeMap<TopicPartition, ShareProgress>;
 impl Admin {
     /// ShareGroupDescribe. A group that does not exist, or is of another type, is refused with
     /// [`ErrorCode::GroupIdNotFound`].
-    pub async fn describe_share_groups(&self, groups: &[&str]) -> GroupResults<GroupDescription> {
-        let ask = |broker, groups| self.describe_share_groups_of(broker, groups);
-        self.client().ask_coordinators(ApiKey::ShareGroupDescribe, groups, ask).await
+    pub fn describe_share_groups<'a>(&'a self, groups: &'a [&'a str]) -> BoxFuture<'a, GroupResults<GroupDescription>> {
+        Box::pin(async move {
+            let ask = |broker, groups| self.describe_share_groups_of(broker, groups);
+            self.client().ask_coordinators(ApiKey::ShareGroupDescribe, groups, ask).await
+        })
     }
 
     async fn describe_share_groups_of(
@@ -65,9 +68,11 @@ impl Admin {
     }
 
     /// DescribeShareGroupOffsets: the progress of each group, in all topics. A group that does not exist has none.
-    pub async fn share_offsets(&self, groups: &[&str]) -> GroupResults<ShareOffsets> {
-        let ask = |broker, groups| self.share_offsets_of(broker, groups);
-        self.client().ask_coordinators(ApiKey::DescribeShareGroupOffsets, groups, ask).await
+    pub fn share_offsets<'a>(&'a self, groups: &'a [&'a str]) -> BoxFuture<'a, GroupResults<ShareOffsets>> {
+        Box::pin(async move {
+            let ask = |broker, groups| self.share_offsets_of(broker, groups);
+            self.client().ask_coordinators(ApiKey::DescribeShareGroupOffsets, groups, ask).await
+        })
     }
 
     async fn share_offsets_of(
@@ -90,58 +95,62 @@ impl Admin {
 
     /// AlterShareGroupOffsets: lets a group without members begin anew at these offsets. The group is created if it does not
     /// exist, and refuses with [`ErrorCode::NonEmptyGroup`] if it has members.
-    pub async fn alter_share_offsets(
-        &self,
-        group: &str,
-        offsets: &CommittedOffsets,
-    ) -> Result<ItemResults<TopicPartition, ()>, ClientError> {
-        const API: ApiKey = ApiKey::AlterShareGroupOffsets;
-        let partitions = offsets.iter().map(|(partition, offset)| {
-            let index = partition.partition.get();
-            (partition, AlteredPartition::default().with_partition_index(index).with_start_offset(*offset))
-        });
-        let topics = by_topic(partitions)
-            .map(|(name, partitions)| AlteredTopic::default().with_topic_name(name).with_partitions(partitions));
-        let request =
-            AlterShareGroupOffsetsRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
-        // The coordinator may learn of a new topic later than the caller has.
-        let code = |response: &AlterShareGroupOffsetsResponse| {
-            let of_partitions = response.responses.iter().flat_map(|it| &it.partitions).map(|it| it.error_code);
-            let mut codes = [response.error_code].into_iter().chain(of_partitions).map(ErrorCode::from_code);
-            codes.find(|code| code.is_retriable()).unwrap_or(ErrorCode::None)
-        };
-        let response = self.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await?;
-        self.check_code(API, group, response.error_code, response.error_message.as_ref())?;
-        let mut results = Vec::new();
-        for topic in &response.responses {
-            for it in &topic.partitions {
-                let partition = TopicPartition::new(&**topic.topic_name, it.partition_index);
-                let done = self.check_code(API, &partition.to_string(), it.error_code, it.error_message.as_ref());
-                results.push((partition, done));
+    pub fn alter_share_offsets<'a>(
+        &'a self,
+        group: &'a str,
+        offsets: &'a CommittedOffsets,
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        Box::pin(async move {
+            const API: ApiKey = ApiKey::AlterShareGroupOffsets;
+            let partitions = offsets.iter().map(|(partition, offset)| {
+                let index = partition.partition.get();
+                (partition, AlteredPartition::default().with_partition_index(index).with_start_offset(*offset))
+            });
+            let topics = by_topic(partitions)
+                .map(|(name, partitions)| AlteredTopic::default().with_topic_name(name).with_partitions(partitions));
+            let request =
+                AlterShareGroupOffsetsRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
+            // The coordinator may learn of a new topic later than the caller has.
+            let code = |response: &AlterShareGroupOffsetsResponse| {
+                let of_partitions = response.responses.iter().flat_map(|it| &it.partitions).map(|it| it.error_code);
+                let mut codes = [response.error_code].into_iter().chain(of_partitions).map(ErrorCode::from_code);
+                codes.find(|code| code.is_retriable()).unwrap_or(ErrorCode::None)
+            };
+            let response = self.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await?;
+            self.check_code(API, group, response.error_code, response.error_message.as_ref())?;
+            let mut results = Vec::new();
+            for topic in &response.responses {
+                for it in &topic.partitions {
+                    let partition = TopicPartition::new(&**topic.topic_name, it.partition_index);
+                    let done = self.check_code(API, &partition.to_string(), it.error_code, it.error_message.as_ref());
+                    results.push((partition, done));
+                }
             }
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 
     /// DeleteShareGroupOffsets: a group without members forgets these topics.
-    pub async fn delete_share_offsets(
-        &self,
-        group: &str,
-        topics: &[&str],
-    ) -> Result<ItemResults<String, ()>, ClientError> {
-        const API: ApiKey = ApiKey::DeleteShareGroupOffsets;
-        let topics = topics.iter().map(|name| DeletedTopic::default().with_topic_name(topic_name(name)));
-        let request =
-            DeleteShareGroupOffsetsRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
-        let code = |response: &DeleteShareGroupOffsetsResponse| ErrorCode::from_code(response.error_code);
-        let response = self.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await?;
-        self.check_code(API, group, response.error_code, response.error_message.as_ref())?;
-        let results = response.responses.iter().map(|topic| {
-            let name = topic.topic_name.to_string();
-            let done = self.check_code(API, &name, topic.error_code, topic.error_message.as_ref());
-            (name, done)
-        });
-        Ok(results.collect())
+    pub fn delete_share_offsets<'a>(
+        &'a self,
+        group: &'a str,
+        topics: &'a [&'a str],
+    ) -> BoxFuture<'a, Result<ItemResults<String, ()>, ClientError>> {
+        Box::pin(async move {
+            const API: ApiKey = ApiKey::DeleteShareGroupOffsets;
+            let topics = topics.iter().map(|name| DeletedTopic::default().with_topic_name(topic_name(name)));
+            let request =
+                DeleteShareGroupOffsetsRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
+            let code = |response: &DeleteShareGroupOffsetsResponse| ErrorCode::from_code(response.error_code);
+            let response = self.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await?;
+            self.check_code(API, group, response.error_code, response.error_message.as_ref())?;
+            let results = response.responses.iter().map(|topic| {
+                let name = topic.topic_name.to_string();
+                let done = self.check_code(API, &name, topic.error_code, topic.error_message.as_ref());
+                (name, done)
+            });
+            Ok(results.collect())
+        })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::streams_group_describe_response::{self as wire, DescribedGroup, Member, TaskIds};
 use weir_protocol::messages::{ApiKey, StreamsGroupDescribeRequest};
@@ -45,9 +46,14 @@ pub struct StreamsMember {
 impl Admin {
     /// StreamsGroupDescribe. The partitions of a member are the sources of its active tasks. A group that does not exist, or
     /// is of another type, is refused with `GROUP_ID_NOT_FOUND`.
-    pub async fn describe_streams_groups(&self, groups: &[&str]) -> GroupResults<GroupDescription> {
-        let ask = |broker, groups| self.describe_streams_groups_of(broker, groups);
-        self.client().ask_coordinators(ApiKey::StreamsGroupDescribe, groups, ask).await
+    pub fn describe_streams_groups<'a>(
+        &'a self,
+        groups: &'a [&'a str],
+    ) -> BoxFuture<'a, GroupResults<GroupDescription>> {
+        Box::pin(async move {
+            let ask = |broker, groups| self.describe_streams_groups_of(broker, groups);
+            self.client().ask_coordinators(ApiKey::StreamsGroupDescribe, groups, ask).await
+        })
     }
 
     async fn describe_streams_groups_of(

@@ -1,6 +1,7 @@
 //! Transactions as an administrator sees them: ListTransactions, DescribeTransactions, DescribeProducers (KIP-664),
 //! and their abort.
 
+use futures_util::future::BoxFuture;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::describe_producers_request::TopicRequest;
@@ -71,84 +72,100 @@ impl TransactionDescription {
 impl Admin {
     /// The unfinished transactions of all brokers, or with `all` every transactional id, in the order of the ids. Fails
     /// unless all brokers answer.
-    pub async fn list_transactions(&self, all: bool) -> Result<Vec<TransactionDescription>, ClientError> {
-        let once = async || {
-            let metadata = self.client().refresh(Some(&[]), false).await?;
-            try_join_all(metadata.brokers.keys().map(|broker| self.transactions_of(*broker, all))).await
-        };
-        let mut listed: Vec<_> = self.client().retry(|_| once()).await?.into_iter().flatten().collect();
-        listed.sort_by(|one, other| one.id.cmp(&other.id));
-        Ok(listed)
+    pub fn list_transactions(&self, all: bool) -> BoxFuture<'_, Result<Vec<TransactionDescription>, ClientError>> {
+        Box::pin(async move {
+            let once = async || {
+                let metadata = self.client().refresh(Some(&[]), false).await?;
+                try_join_all(metadata.brokers.keys().map(|broker| self.transactions_of(*broker, all))).await
+            };
+            let mut listed: Vec<_> = self.client().retry(|_| once()).await?.into_iter().flatten().collect();
+            listed.sort_by(|one, other| one.id.cmp(&other.id));
+            Ok(listed)
+        })
     }
 
     /// The same of the ids that `broker` coordinates, in its order. Asks once.
-    pub async fn transactions_of(
+    pub fn transactions_of(
         &self,
         broker: BrokerId,
         all: bool,
-    ) -> Result<Vec<TransactionDescription>, ClientError> {
-        let states = UNFINISHED.into_iter().filter(|_| !all).map(StrBytes::from_static_str);
-        let request = ListTransactionsRequest::default().with_state_filters(states.collect());
-        let listed = self.client().ask_broker(broker, &request).await?;
-        self.check_code(ApiKey::ListTransactions, &format!("broker {broker}"), listed.error_code, None)?;
-        let mut described = Vec::new();
-        for part in listed.transaction_states.chunks(IDS_PER_REQUEST) {
-            let request = describe(part.iter().map(|state| state.transactional_id.clone()).collect());
-            for state in self.client().ask_broker(broker, &request).await?.transaction_states {
-                if ErrorCode::from_code(state.error_code) != ErrorCode::TransactionalIdNotFound {
-                    self.check_code(ApiKey::DescribeTransactions, &state.transactional_id, state.error_code, None)?;
-                    described.push(TransactionDescription::new(state));
+    ) -> BoxFuture<'_, Result<Vec<TransactionDescription>, ClientError>> {
+        Box::pin(async move {
+            let states = UNFINISHED.into_iter().filter(|_| !all).map(StrBytes::from_static_str);
+            let request = ListTransactionsRequest::default().with_state_filters(states.collect());
+            let listed = self.client().ask_broker(broker, &request).await?;
+            self.check_code(ApiKey::ListTransactions, &format!("broker {broker}"), listed.error_code, None)?;
+            let mut described = Vec::new();
+            for part in listed.transaction_states.chunks(IDS_PER_REQUEST) {
+                let request = describe(part.iter().map(|state| state.transactional_id.clone()).collect());
+                for state in self.client().ask_broker(broker, &request).await?.transaction_states {
+                    if ErrorCode::from_code(state.error_code) != ErrorCode::TransactionalIdNotFound {
+                        self.check_code(ApiKey::DescribeTransactions, &state.transactional_id, state.error_code, None)?;
+                        described.push(TransactionDescription::new(state));
+                    }
                 }
             }
-        }
-        described.retain(|transaction| all || transaction.is_unfinished());
-        Ok(described)
+            described.retain(|transaction| all || transaction.is_unfinished());
+            Ok(described)
+        })
     }
 
     /// DescribeTransactions for one id. One that is unknown is refused with [`ErrorCode::TransactionalIdNotFound`].
-    pub async fn describe_transaction(&self, id: &str) -> Result<TransactionDescription, ClientError> {
-        let (api, request) = (ApiKey::DescribeTransactions, describe(vec![transactional_id(id)]));
-        let code = |response: &DescribeTransactionsResponse| {
-            ErrorCode::from_code(response.transaction_states.first().map_or(0, |state| state.error_code))
-        };
-        let response = self.client().ask_coordinator(CoordinatorKind::Transaction, id, &request, code).await?;
-        let state = response.transaction_states.into_iter().next().ok_or_else(|| self.missing(api, id))?;
-        self.check_code(api, id, state.error_code, None)?;
-        Ok(TransactionDescription::new(state))
+    pub fn describe_transaction<'a>(
+        &'a self,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<TransactionDescription, ClientError>> {
+        Box::pin(async move {
+            let (api, request) = (ApiKey::DescribeTransactions, describe(vec![transactional_id(id)]));
+            let code = |response: &DescribeTransactionsResponse| {
+                ErrorCode::from_code(response.transaction_states.first().map_or(0, |state| state.error_code))
+            };
+            let response = self.client().ask_coordinator(CoordinatorKind::Transaction, id, &request, code).await?;
+            let state = response.transaction_states.into_iter().next().ok_or_else(|| self.missing(api, id))?;
+            self.check_code(api, id, state.error_code, None)?;
+            Ok(TransactionDescription::new(state))
+        })
     }
 
     /// DescribeProducers: the producers that `broker` knows in its replicas of these partitions. Asks once.
-    pub async fn describe_producers(
-        &self,
+    pub fn describe_producers<'a>(
+        &'a self,
         broker: BrokerId,
-        partitions: &[TopicPartition],
-    ) -> Result<Vec<(TopicPartition, ProducerState)>, ClientError> {
-        let topics = by_topic(partitions.iter().map(|it| (it, it.partition.get())));
-        let topics =
-            topics.map(|(name, indexes)| TopicRequest::default().with_name(name).with_partition_indexes(indexes));
-        let request = DescribeProducersRequest::default().with_topics(topics.collect());
-        let mut producers = Vec::new();
-        for topic in self.client().ask_broker(broker, &request).await?.topics {
-            for answer in topic.partitions {
-                let partition = TopicPartition::new(&**topic.name, answer.partition_index);
-                let (code, message) = (answer.error_code, answer.error_message.as_ref());
-                self.check_code(ApiKey::DescribeProducers, &partition.to_string(), code, message)?;
-                producers.extend(answer.active_producers.into_iter().map(|producer| (partition.clone(), producer)));
+        partitions: &'a [TopicPartition],
+    ) -> BoxFuture<'a, Result<Vec<(TopicPartition, ProducerState)>, ClientError>> {
+        Box::pin(async move {
+            let topics = by_topic(partitions.iter().map(|it| (it, it.partition.get())));
+            let topics =
+                topics.map(|(name, indexes)| TopicRequest::default().with_name(name).with_partition_indexes(indexes));
+            let request = DescribeProducersRequest::default().with_topics(topics.collect());
+            let mut producers = Vec::new();
+            for topic in self.client().ask_broker(broker, &request).await?.topics {
+                for answer in topic.partitions {
+                    let partition = TopicPartition::new(&**topic.name, answer.partition_index);
+                    let (code, message) = (answer.error_code, answer.error_message.as_ref());
+                    self.check_code(ApiKey::DescribeProducers, &partition.to_string(), code, message)?;
+                    producers.extend(answer.active_producers.into_iter().map(|producer| (partition.clone(), producer)));
+                }
             }
-        }
-        Ok(producers)
+            Ok(producers)
+        })
     }
 
     /// Takes a transactional id from its producer, as a new producer would. An open transaction is aborted; one that is
     /// committed already is finished.
-    pub async fn fence_producer(&self, transaction: &TransactionDescription) -> Result<(), ClientError> {
-        let id = &transaction.id;
-        let request = InitProducerIdRequest::default()
-            .with_transactional_id(Some(transactional_id(id)))
-            .with_transaction_timeout_ms(transaction.timeout_ms);
-        let code = |response: &InitProducerIdResponse| ErrorCode::from_code(response.error_code);
-        let response = self.client().ask_coordinator(CoordinatorKind::Transaction, id, &request, code).await?;
-        self.check_code(ApiKey::InitProducerId, id, response.error_code, None)
+    pub fn fence_producer<'a>(
+        &'a self,
+        transaction: &'a TransactionDescription,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let id = &transaction.id;
+            let request = InitProducerIdRequest::default()
+                .with_transactional_id(Some(transactional_id(id)))
+                .with_transaction_timeout_ms(transaction.timeout_ms);
+            let code = |response: &InitProducerIdResponse| ErrorCode::from_code(response.error_code);
+            let response = self.client().ask_coordinator(CoordinatorKind::Transaction, id, &request, code).await?;
+            self.check_code(ApiKey::InitProducerId, id, response.error_code, None)
+        })
     }
 }
 

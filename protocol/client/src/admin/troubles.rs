@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use weir_protocol::api::ApiKey;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterRequest;
@@ -12,21 +13,23 @@ use crate::{Admin, ClientError};
 
 impl Admin {
     /// DescribeCluster at one broker: the age of the newest complete backup, if it knows of one.
-    pub async fn backup_age(&self, broker: BrokerId) -> Result<Option<Duration>, ClientError> {
-        let request = DescribeClusterRequest::default().with_unknown_tagged_field(BACKUP_AGE_TAG, Bytes::new());
-        let response = self.client().ask_broker(broker, &request).await?;
-        let field = response.unknown_tagged_fields.get(&BACKUP_AGE_TAG).and_then(|field| field.first_chunk());
-        Ok(field.map(|age_ms| Duration::from_millis(i64::from_be_bytes(*age_ms).max(0).unsigned_abs())))
+    pub fn backup_age(&self, broker: BrokerId) -> BoxFuture<'_, Result<Option<Duration>, ClientError>> {
+        Box::pin(async move {
+            let request = DescribeClusterRequest::default().with_unknown_tagged_field(BACKUP_AGE_TAG, Bytes::new());
+            let response = self.client().ask_broker(broker, &request).await?;
+            let field = response.unknown_tagged_fields.get(&BACKUP_AGE_TAG).and_then(|field| field.first_chunk());
+            Ok(field.map(|age_ms| Duration::from_millis(i64::from_be_bytes(*age_ms).max(0).unsigned_abs())))
+        })
     }
 
     /// DescribeCluster at one broker: its troubles. A broker that does not know the question has none.
-    pub async fn troubles(&self, broker: BrokerId) -> Result<Vec<Trouble>, ClientError> {
-        self.ask_for_troubles(broker, Bytes::new()).await
+    pub fn troubles(&self, broker: BrokerId) -> BoxFuture<'_, Result<Vec<Trouble>, ClientError>> {
+        Box::pin(async move { self.ask_for_troubles(broker, Bytes::new()).await })
     }
 
     /// [`Self::troubles`], and what the broker and the controllers have not encrypted.
-    pub async fn security_troubles(&self, broker: BrokerId) -> Result<Vec<Trouble>, ClientError> {
-        self.ask_for_troubles(broker, Bytes::from_static(FOR_SECURITY_CHECK)).await
+    pub fn security_troubles(&self, broker: BrokerId) -> BoxFuture<'_, Result<Vec<Trouble>, ClientError>> {
+        Box::pin(async move { self.ask_for_troubles(broker, Bytes::from_static(FOR_SECURITY_CHECK)).await })
     }
 
     async fn ask_for_troubles(&self, broker: BrokerId, question: Bytes) -> Result<Vec<Trouble>, ClientError> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use weir_protocol::accounts::{AccountsRequest, AccountsResponse, VERSION};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_user_scram_credentials_request::{
@@ -45,46 +46,58 @@ impl From<PrivateCallError> for PrivateApiError {
 
 impl Admin {
     /// DescribeUserScramCredentials: all users.
-    pub async fn scram_users(&self) -> Result<ScramUsers, ClientError> {
-        let (api, request) = (ApiKey::DescribeUserScramCredentials, DescribeUserScramCredentialsRequest::default());
-        // No name stands for all too. Kafka never answers a null list from a user who lacks the right.
-        let request = request.with_users(Some(Vec::new()));
-        let response = self.client().retry(|_| self.client().ask_any(&request)).await?;
-        self.check_code(api, "the users", response.error_code, response.error_message.as_ref())?;
-        let mut users = ScramUsers::new();
-        for user in response.results {
-            self.check_code(api, &user.user, user.error_code, user.error_message.as_ref())?;
-            let credentials = user.credential_infos.iter();
-            let known = credentials.filter_map(|it| Some((ScramMechanism::from_code(it.mechanism)?, it.iterations)));
-            users.insert(user.user.to_string(), known.collect());
-        }
-        Ok(users)
+    pub fn scram_users(&self) -> BoxFuture<'_, Result<ScramUsers, ClientError>> {
+        Box::pin(async move {
+            let (api, request) = (ApiKey::DescribeUserScramCredentials, DescribeUserScramCredentialsRequest::default());
+            // No name stands for all too. Kafka never answers a null list from a user who lacks the right.
+            let request = request.with_users(Some(Vec::new()));
+            let response = self.client().retry(|_| self.client().ask_any(&request)).await?;
+            self.check_code(api, "the users", response.error_code, response.error_message.as_ref())?;
+            let mut users = ScramUsers::new();
+            for user in response.results {
+                self.check_code(api, &user.user, user.error_code, user.error_message.as_ref())?;
+                let credentials = user.credential_infos.iter();
+                let known =
+                    credentials.filter_map(|it| Some((ScramMechanism::from_code(it.mechanism)?, it.iterations)));
+                users.insert(user.user.to_string(), known.collect());
+            }
+            Ok(users)
+        })
     }
 
     /// Sets one credential. Only the salted password leaves this process.
-    pub async fn set_password(
-        &self,
-        user: &str,
+    pub fn set_password<'a>(
+        &'a self,
+        user: &'a str,
         mechanism: ScramMechanism,
-        password: &Secret,
+        password: &'a Secret,
         iterations: i32,
-    ) -> Result<(), ClientError> {
-        let salt = scram::new_salt();
-        let salted = mechanism.salt_password(password.expose(), &salt, iterations);
-        let upsertion = ScramCredentialUpsertion::default()
-            .with_name(text(user))
-            .with_mechanism(mechanism.code())
-            .with_iterations(iterations)
-            .with_salt(salt.into())
-            .with_salted_password(Bytes::copy_from_slice(salted.expose()));
-        self.alter_credential(user, AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion])).await
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let salt = scram::new_salt();
+            let salted = mechanism.salt_password(password.expose(), &salt, iterations);
+            let upsertion = ScramCredentialUpsertion::default()
+                .with_name(text(user))
+                .with_mechanism(mechanism.code())
+                .with_iterations(iterations)
+                .with_salt(salt.into())
+                .with_salted_password(Bytes::copy_from_slice(salted.expose()));
+            self.alter_credential(user, AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion]))
+                .await
+        })
     }
 
     /// Deletes one credential.
-    pub async fn delete_password(&self, user: &str, mechanism: ScramMechanism) -> Result<(), ClientError> {
-        let deletion = ScramCredentialDeletion::default().with_name(text(user));
-        let deletions = vec![deletion.with_mechanism(mechanism.code())];
-        self.alter_credential(user, AlterUserScramCredentialsRequest::default().with_deletions(deletions)).await
+    pub fn delete_password<'a>(
+        &'a self,
+        user: &'a str,
+        mechanism: ScramMechanism,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let deletion = ScramCredentialDeletion::default().with_name(text(user));
+            let deletions = vec![deletion.with_mechanism(mechanism.code())];
+            self.alter_credential(user, AlterUserScramCredentialsRequest::default().with_deletions(deletions)).await
+        })
     }
 
     /// A request may change only one credential of a user.
@@ -100,34 +113,41 @@ impl Admin {
 
 impl Client {
     /// Calls one of Weir's own APIs at any broker, once, on a connection of its own. Returns the broker and its answer.
-    pub async fn ask_private(
-        &self,
+    pub fn ask_private<'a>(
+        &'a self,
         api: PrivateApi,
         version: i16,
-        body: &[u8],
-    ) -> Result<(Address, Bytes), PrivateApiError> {
-        let (connection, _) = self.dedicated().any_connection::<DescribeUserScramCredentialsRequest>().await?;
-        let answer = connection.call_private(api, version, body, self.config().request_timeout).await?;
-        Ok((connection.address().clone(), answer))
+        body: &'a [u8],
+    ) -> BoxFuture<'a, Result<(Address, Bytes), PrivateApiError>> {
+        Box::pin(async move {
+            let (connection, _) = self.dedicated().any_connection::<DescribeUserScramCredentialsRequest>().await?;
+            let answer = connection.call_private(api, version, body, self.config().request_timeout).await?;
+            Ok((connection.address().clone(), answer))
+        })
     }
 
     /// Asks any broker once, on a connection of its own. A refusal names the API of Kafka that needs the same right.
-    pub async fn ask_accounts(&self, request: &AccountsRequest) -> Result<AccountsResponse, PrivateApiError> {
-        let unanswered = |error: &dyn std::fmt::Display| PrivateApiError::Unanswered(error.to_string());
-        let body = serde_json::to_vec(request).map_err(|error| unanswered(&error))?;
-        let (address, answer) = self.ask_private(PrivateApi::Accounts, VERSION, &body).await?;
-        // The parser's error could quote a secret.
-        match serde_json::from_slice(&answer).map_err(|_| unanswered(&"the broker's answer cannot be read"))? {
-            AccountsResponse::Refused(code, message) => {
-                let api = match request {
-                    AccountsRequest::ListAccessKeys => ApiKey::DescribeUserScramCredentials,
-                    _ => ApiKey::AlterUserScramCredentials,
-                };
-                let subject = "the access keys".to_owned();
-                let message = Some(message).filter(|message| !message.is_empty());
-                Err(ClientError::Refused { address, api, subject, code, message }.into())
+    pub fn ask_accounts<'a>(
+        &'a self,
+        request: &'a AccountsRequest,
+    ) -> BoxFuture<'a, Result<AccountsResponse, PrivateApiError>> {
+        Box::pin(async move {
+            let unanswered = |error: &dyn std::fmt::Display| PrivateApiError::Unanswered(error.to_string());
+            let body = serde_json::to_vec(request).map_err(|error| unanswered(&error))?;
+            let (address, answer) = self.ask_private(PrivateApi::Accounts, VERSION, &body).await?;
+            // The parser's error could quote a secret.
+            match serde_json::from_slice(&answer).map_err(|_| unanswered(&"the broker's answer cannot be read"))? {
+                AccountsResponse::Refused(code, message) => {
+                    let api = match request {
+                        AccountsRequest::ListAccessKeys => ApiKey::DescribeUserScramCredentials,
+                        _ => ApiKey::AlterUserScramCredentials,
+                    };
+                    let subject = "the access keys".to_owned();
+                    let message = Some(message).filter(|message| !message.is_empty());
+                    Err(ClientError::Refused { address, api, subject, code, message }.into())
+                }
+                response => Ok(response),
             }
-            response => Ok(response),
-        }
+        })
     }
 }

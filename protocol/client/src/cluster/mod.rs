@@ -9,6 +9,7 @@ pub(crate) mod offsets;
 
 pub use coordinators::GroupResults;
 
+use futures_util::future::BoxFuture;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -99,24 +100,30 @@ impl Client {
 
     /// Asks any broker for the metadata of `topics`, or of every topic. With `create` the broker creates missing
     /// topics.
-    pub async fn refresh(&self, topics: Option<&[&str]>, create: bool) -> Result<Arc<Metadata>, ClientError> {
-        let names = topics.map(|names| {
-            let topic = |name: &&str| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
-            names.iter().map(topic).collect()
-        });
-        let request = MetadataRequest::default().with_topics(names).with_allow_auto_topic_creation(create);
-        let response = self.ask_any(&request).await?;
-        let mut known = lock(&self.inner.known);
-        let mut metadata = Metadata::clone(&known.metadata);
-        metadata.merge(&response, topics.is_none());
-        let now = Instant::now();
-        known.topics_at.extend(metadata.topics.iter().filter_map(|(name, topic)| {
-            let asked = topics.is_none_or(|names| names.contains(&&**name));
-            (asked && topic.error.is_none()).then(|| (name.clone(), now))
-        }));
-        known.unreached.clear();
-        known.metadata = Arc::new(metadata);
-        Ok(known.metadata.clone())
+    pub fn refresh<'a>(
+        &'a self,
+        topics: Option<&'a [&'a str]>,
+        create: bool,
+    ) -> BoxFuture<'a, Result<Arc<Metadata>, ClientError>> {
+        Box::pin(async move {
+            let names = topics.map(|names| {
+                let topic = |name: &&str| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
+                names.iter().map(topic).collect()
+            });
+            let request = MetadataRequest::default().with_topics(names).with_allow_auto_topic_creation(create);
+            let response = self.ask_any(&request).await?;
+            let mut known = lock(&self.inner.known);
+            let mut metadata = Metadata::clone(&known.metadata);
+            metadata.merge(&response, topics.is_none());
+            let now = Instant::now();
+            known.topics_at.extend(metadata.topics.iter().filter_map(|(name, topic)| {
+                let asked = topics.is_none_or(|names| names.contains(&&**name));
+                (asked && topic.error.is_none()).then(|| (name.clone(), now))
+            }));
+            known.unreached.clear();
+            known.metadata = Arc::new(metadata);
+            Ok(known.metadata.clone())
+        })
     }
 
     /// Whether the metadata of `topic` needs no refresh: it is neither missing nor old, and has not proved wrong.
@@ -210,15 +217,17 @@ impl Client {
     }
 
     /// The connection to `address`, dialled and negotiated if it is not open.
-    pub async fn connection_to(&self, address: &Address) -> Result<Connection, ClientError> {
-        let slot = lock(&self.inner.connections).entry(address.clone()).or_default().clone();
-        let mut slot = slot.lock().await;
-        if let Some(connection) = slot.as_ref().filter(|connection| !connection.is_closed()) {
-            return Ok(connection.clone());
-        }
-        let connection = Connection::connect_with(address.clone(), &self.inner.config).await?;
-        connection.negotiate().await?;
-        Ok(slot.insert(connection).clone())
+    pub fn connection_to<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Result<Connection, ClientError>> {
+        Box::pin(async move {
+            let slot = lock(&self.inner.connections).entry(address.clone()).or_default().clone();
+            let mut slot = slot.lock().await;
+            if let Some(connection) = slot.as_ref().filter(|connection| !connection.is_closed()) {
+                return Ok(connection.clone());
+            }
+            let connection = Connection::connect_with(address.clone(), &self.inner.config).await?;
+            connection.negotiate().await?;
+            Ok(slot.insert(connection).clone())
+        })
     }
 
     /// Address of `broker` for an error to name; the first bootstrap address if the broker is unknown.
@@ -370,24 +379,30 @@ impl Client {
     }
 
     /// The coordinator of `key`, cached or found with FindCoordinator.
-    pub async fn coordinator(&self, kind: CoordinatorKind, key: &str) -> Result<BrokerId, ClientError> {
-        let entry = (kind, key.to_owned());
-        if let Some(&broker) = lock(&self.inner.known).coordinators.get(&entry) {
-            return Ok(broker);
-        }
-        let name = StrBytes::from_string(key.to_owned());
-        let (connection, version) = self.any_connection::<FindCoordinatorRequest>().await?;
-        // From version 4 on a request asks for several keys (KIP-699).
-        let request = FindCoordinatorRequest::default().with_key_type(if version >= 1 { kind as i8 } else { 0 });
-        let request = if version >= 4 { request.with_coordinator_keys(vec![name]) } else { request.with_key(name) };
-        let response = connection.call(&request, version).await?;
-        let (broker, code, message) = found_coordinator(&response, version);
-        if code.is_none() {
-            lock(&self.inner.known).coordinators.insert(entry, broker);
-            return Ok(broker);
-        }
-        let (address, api, subject) = (connection.address().clone(), ApiKey::FindCoordinator, key.to_owned());
-        Err(ClientError::Refused { address, api, subject, code, message })
+    pub fn coordinator<'a>(
+        &'a self,
+        kind: CoordinatorKind,
+        key: &'a str,
+    ) -> BoxFuture<'a, Result<BrokerId, ClientError>> {
+        Box::pin(async move {
+            let entry = (kind, key.to_owned());
+            if let Some(&broker) = lock(&self.inner.known).coordinators.get(&entry) {
+                return Ok(broker);
+            }
+            let name = StrBytes::from_string(key.to_owned());
+            let (connection, version) = self.any_connection::<FindCoordinatorRequest>().await?;
+            // From version 4 on a request asks for several keys (KIP-699).
+            let request = FindCoordinatorRequest::default().with_key_type(if version >= 1 { kind as i8 } else { 0 });
+            let request = if version >= 4 { request.with_coordinator_keys(vec![name]) } else { request.with_key(name) };
+            let response = connection.call(&request, version).await?;
+            let (broker, code, message) = found_coordinator(&response, version);
+            if code.is_none() {
+                lock(&self.inner.known).coordinators.insert(entry, broker);
+                return Ok(broker);
+            }
+            let (address, api, subject) = (connection.address().clone(), ApiKey::FindCoordinator, key.to_owned());
+            Err(ClientError::Refused { address, api, subject, code, message })
+        })
     }
 
     pub(super) async fn any_connection<R: Request>(&self) -> Result<(Connection, i16), ClientError> {

@@ -1,6 +1,7 @@
 //! ListOffsets (KIP-79): the first and last offsets of partitions, and the offset of a time. Each leader is asked for
 //! its own partitions.
 
+use futures_util::future::BoxFuture;
 use weir_protocol::bucket::{BUCKET_USAGE_TAG, BucketUsage};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
@@ -69,12 +70,12 @@ impl OffsetSpec {
 
 impl Client {
     /// Looks up offsets at every leader concerned, and retries retriable errors.
-    pub async fn list_offsets(
-        &self,
-        wanted: &[(TopicPartition, OffsetSpec)],
+    pub fn list_offsets<'a>(
+        &'a self,
+        wanted: &'a [(TopicPartition, OffsetSpec)],
         isolation: Isolation,
-    ) -> Result<HashMap<TopicPartition, ListedOffset>, ClientError> {
-        self.retry(|_| self.list_offsets_once(wanted, isolation)).await
+    ) -> BoxFuture<'a, Result<HashMap<TopicPartition, ListedOffset>, ClientError>> {
+        Box::pin(async move { self.retry(|_| self.list_offsets_once(wanted, isolation)).await })
     }
 
     async fn list_offsets_once(

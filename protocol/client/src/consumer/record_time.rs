@@ -1,6 +1,7 @@
 //! The time of the record at an offset. A ListOffsets request finds an offset by its time but not the other way round,
 //! so one batch is fetched.
 
+use futures_util::future::BoxFuture;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::ApiKey;
@@ -21,17 +22,23 @@ impl Client {
     /// The timestamp of the first record at or after `offset`, if it has one. If retention has deleted the record at
     /// `offset`, the first one that is left counts. `None` also if the next batches hold no record, but only the marks
     /// of transactions.
-    pub async fn record_time(&self, partition: &TopicPartition, offset: i64) -> Result<Option<i64>, ClientError> {
-        let found = self.retry(|_| self.fetch_record_time(partition, offset)).await;
-        match found {
-            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                let earliest = [(partition.clone(), OffsetSpec::Earliest)];
-                let listed = self.list_offsets(&earliest, Isolation::ReadUncommitted).await?;
-                let earliest = listed.values().find_map(|listed| listed.offset).unwrap_or(0);
-                self.fetch_record_time(partition, earliest).await
+    pub fn record_time<'a>(
+        &'a self,
+        partition: &'a TopicPartition,
+        offset: i64,
+    ) -> BoxFuture<'a, Result<Option<i64>, ClientError>> {
+        Box::pin(async move {
+            let found = self.retry(|_| self.fetch_record_time(partition, offset)).await;
+            match found {
+                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                    let earliest = [(partition.clone(), OffsetSpec::Earliest)];
+                    let listed = self.list_offsets(&earliest, Isolation::ReadUncommitted).await?;
+                    let earliest = listed.values().find_map(|listed| listed.offset).unwrap_or(0);
+                    self.fetch_record_time(partition, earliest).await
+                }
+                found => found,
             }
-            found => found,
-        }
+        })
     }
 
     async fn fetch_record_time(&self, partition: &TopicPartition, offset: i64) -> Result<Option<i64>, ClientError> {

@@ -4,6 +4,7 @@
 //! and appends on the condition that no other has appended meanwhile.
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
@@ -30,26 +31,30 @@ impl Client {
     ///
     /// Makes one attempt. After an error the records may be in the log, or still arrive there, but only at `log_end`. A
     /// leader that does not know conditions writes nothing, and answers INVALID_REQUIRED_ACKS.
-    pub async fn append_at(
-        &self,
-        partition: &TopicPartition,
+    pub fn append_at<'a>(
+        &'a self,
+        partition: &'a TopicPartition,
         topic_id: TopicId,
         log_end: i64,
-        records: &[NewRecord],
-    ) -> Result<AppendOutcome, ClientError> {
-        let batch = batch(records).map_err(|source| ClientError::Build { partition: partition.clone(), source })?;
-        let Err(mut error) = self.send_at(partition, topic_id, log_end, batch).await else {
-            return Ok(AppendOutcome::Appended);
-        };
-        match &mut error {
-            ClientError::Refused { code: ErrorCode::OffsetOutOfRange, .. } => return Ok(AppendOutcome::EndsElsewhere),
-            ClientError::Refused { code: ErrorCode::InvalidRequiredAcks, message, .. } => {
-                *message = Some("the leader is of an earlier release, and needs an upgrade".to_owned());
+        records: &'a [NewRecord],
+    ) -> BoxFuture<'a, Result<AppendOutcome, ClientError>> {
+        Box::pin(async move {
+            let batch = batch(records).map_err(|source| ClientError::Build { partition: partition.clone(), source })?;
+            let Err(mut error) = self.send_at(partition, topic_id, log_end, batch).await else {
+                return Ok(AppendOutcome::Appended);
+            };
+            match &mut error {
+                ClientError::Refused { code: ErrorCode::OffsetOutOfRange, .. } => {
+                    return Ok(AppendOutcome::EndsElsewhere);
+                }
+                ClientError::Refused { code: ErrorCode::InvalidRequiredAcks, message, .. } => {
+                    *message = Some("the leader is of an earlier release, and needs an upgrade".to_owned());
+                }
+                _ => {}
             }
-            _ => {}
-        }
-        self.invalidate(&partition.topic);
-        Err(error)
+            self.invalidate(&partition.topic);
+            Err(error)
+        })
     }
 
     async fn send_at(&self, to: &TopicPartition, id: TopicId, log_end: i64, batch: Bytes) -> Result<(), ClientError> {

@@ -8,6 +8,7 @@ pub(crate) mod conditional;
 pub(crate) mod partitioner;
 pub(crate) mod produce;
 
+use futures_util::future::BoxFuture;
 use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
@@ -161,25 +162,27 @@ impl Producer {
     }
 
     /// Writes `records` to `topic`. Returns for each, in order, where it was written or why it was not.
-    pub async fn send(&mut self, topic: &str, records: &[NewRecord]) -> Vec<Outcome> {
-        let prepared = match self.prepare(topic, records).await {
-            Ok(queues) => queues,
-            Err(error) => return vec![Err(Arc::new(error)); records.len()],
-        };
-        let mut outcomes = Outcomes { by_record: vec![None; records.len()] };
-        let mut queues = prepared;
-        while !queues.is_empty() {
-            let pause = self.round(topic, &mut queues, &mut outcomes).await;
-            queues.retain(|_, queue| !queue.batches.is_empty());
-            if !pause.is_zero() {
-                tokio::time::sleep(pause).await;
+    pub fn send<'a>(&'a mut self, topic: &'a str, records: &'a [NewRecord]) -> BoxFuture<'a, Vec<Outcome>> {
+        Box::pin(async move {
+            let prepared = match self.prepare(topic, records).await {
+                Ok(queues) => queues,
+                Err(error) => return vec![Err(Arc::new(error)); records.len()],
+            };
+            let mut outcomes = Outcomes { by_record: vec![None; records.len()] };
+            let mut queues = prepared;
+            while !queues.is_empty() {
+                let pause = self.round(topic, &mut queues, &mut outcomes).await;
+                queues.retain(|_, queue| !queue.batches.is_empty());
+                if !pause.is_zero() {
+                    tokio::time::sleep(pause).await;
+                }
             }
-        }
-        if outcomes.any_failed() {
-            // A failed batch leaves a gap in its partition's sequences, so the next call begins with a new producer id.
-            self.identity = None;
-        }
-        outcomes.finish()
+            if outcomes.any_failed() {
+                // A failed batch leaves a gap in its partition's sequences, so the next call begins with a new producer id.
+                self.identity = None;
+            }
+            outcomes.finish()
+        })
     }
 
     async fn prepare(&mut self, topic: &str, records: &[NewRecord]) -> Result<Queues, ClientError> {
