@@ -16,7 +16,7 @@ use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_protocol::own_topics::USAGE_TOPIC;
 use weir_storage::manager::LogManager;
 
 use weir_coordinator::group::GroupCoordinator;

@@ -1,16 +1,11 @@
-//! Places in the bucket, as the metadata and the objects name them, and the tagged field in which a leader tells what a
-//! partition has there.
+//! Places in the bucket, as the metadata and the objects name them.
 
 use std::fmt;
 use std::ops::Range;
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{ReadError, Reader, Writer};
-
-/// The tag of [`BucketUsage`] in a partition of a ListOffsets response. It comes with the last uploaded offset (-5).
-pub const BUCKET_USAGE_TAG: i32 = 20_003;
 
 /// The id of an object, which is never used for another content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -65,33 +60,5 @@ impl Extent {
     pub fn read(input: &mut Reader<'_>) -> Result<Self, ReadError> {
         let object = ObjectId { sweep: input.i32()?.cast_unsigned(), random: input.i64()?.cast_unsigned() };
         Ok(Self { object, position: input.i32()?.cast_unsigned(), length: input.i32()?.cast_unsigned() })
-    }
-}
-
-/// The share of a partition that is in the bucket, and the share that waits for its upload.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BucketUsage {
-    /// Size of the batches in the bucket.
-    pub uploaded_bytes: i64,
-    /// Size of the batches that are only on disk.
-    pub pending_bytes: i64,
-    /// The time of the oldest record that is only on disk, in milliseconds since 1970; -1 if there is none.
-    pub oldest_pending_ms: i64,
-}
-
-impl BucketUsage {
-    /// The content of the tagged field. A later release may add numbers at the end.
-    pub fn encode(&self) -> Bytes {
-        let mut out = Writer::flexible(Vec::new());
-        out.i64(self.uploaded_bytes);
-        out.i64(self.pending_bytes);
-        out.i64(self.oldest_pending_ms);
-        out.freeze()
-    }
-
-    /// Reads the tagged field.
-    pub fn decode(bytes: &[u8]) -> Result<Self, ReadError> {
-        let mut input = Reader::flexible(bytes);
-        Ok(Self { uploaded_bytes: input.i64()?, pending_bytes: input.i64()?, oldest_pending_ms: input.i64()? })
     }
 }

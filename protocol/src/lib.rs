@@ -6,7 +6,6 @@
 //! - A request makes the broker allocate at most a small multiple of its own size. Only a zstd batch with a window of
 //!   over 8 MiB may take more: 64 times its compressed size, and 128 MiB at most.
 
-pub mod accounts;
 pub mod acl;
 pub mod admission;
 pub mod answer;
@@ -17,21 +16,17 @@ pub mod clock;
 pub mod codec;
 pub mod compression;
 pub mod crc;
-pub mod disk_forecast;
 pub mod error_code;
 pub mod fetch_response;
 pub mod frame;
 pub mod ids;
 pub mod link;
-pub mod log_cleaning;
 pub mod marker_attempt;
 pub mod messages;
-pub mod private_api;
+pub mod own_topics;
 pub mod quota;
 pub mod records;
 pub mod request;
 pub mod response;
 pub mod sasl;
 pub mod share;
-pub mod troubles;
-pub mod usage;

@@ -1,19 +1,10 @@
-//! The settings of a link, and the tagged fields that links use. A link copies topics of another cluster, its source.
+//! The settings of a link, and the origin of its topics. A link copies topics of another cluster, its source.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::TopicId;
-
-/// A tagged field of DescribeConfigs that only Weir knows. If the request has it, empty, each topic that a link has
-/// copied has it too, with its [`Provenance`] as JSON.
-pub const PROVENANCE_TAG: i32 = 10_000;
-
-/// A tagged field of a topic in OffsetCommit that only Weir knows: its offsets are copied from another cluster. It holds
-/// a time in milliseconds, as an int64. An offset that the group itself has committed since then stays, and the answer
-/// for that partition is UNKNOWN_MEMBER_ID.
-pub const COPIED_OFFSETS_TAG: i32 = 10_000;
 
 /// The operator's choices for a link.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -36,7 +36,7 @@ impl AttemptNumber {
 }
 
 impl MarkerAttempt {
-    /// Appends it to a field of [`MARKER_ATTEMPT_TAG`](crate::private_api::MARKER_ATTEMPT_TAG).
+    /// Appends it to a field of `MARKER_ATTEMPT_TAG`.
     pub fn write(&self, field: &mut Vec<u8>) {
         field.put_u128(self.topic_id.as_u128());
         field.put_i32(self.leader_epoch.get());

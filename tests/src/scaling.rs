@@ -12,7 +12,8 @@ use rand::seq::IteratorRandom;
 use rustix::process::{Pid, Signal, kill_process};
 use weir_controller::autoscale::Status;
 use weir_controller::decide::ApiError;
-use weir_protocol::private_api::{self, PrivateApi};
+use weir_insight::framing;
+use weir_insight::numbers::PrivateApi;
 
 use crate::process::complaints;
 use crate::wire::Wire;
@@ -46,7 +47,7 @@ impl Scaling {
     /// The active controller's explanation.
     pub fn status(&self) -> io::Result<Status> {
         let mut wire = self.connect()?;
-        wire.stream().write_all(&private_api::encode(PrivateApi::Autoscale, 0, 1, &[]).unwrap_or_default())?;
+        wire.stream().write_all(&framing::encode(PrivateApi::Autoscale, 0, 1, &[]).unwrap_or_default())?;
         let answer = wire.read_answer()?;
         let answer: Result<Status, ApiError> =
             serde_json::from_slice(answer.get(size_of::<i32>()..).unwrap_or_default())?;

@@ -7,6 +7,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tempfile::TempDir;
 use weir_client::{Address, Admin, Client, ClientConfig, ConfigChange, ConfigResource, CoordinatorKind};
+use weir_insight::numbers::BACKLOG_TAG;
+use weir_insight::share::Backlog;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_share_group_offsets_request::{
@@ -19,7 +21,6 @@ use weir_protocol::messages::{
     TopicName,
 };
 use weir_protocol::records::BatchBuilder;
-use weir_protocol::share::{BACKLOG_TAG, Backlog};
 use weir_tests::cluster::Cluster;
 use weir_tests::weir;
 use weir_tests::wire::Wire;

@@ -21,12 +21,12 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use weir_insight::numbers::{MARKER_ATTEMPT_TAG, OPEN_TRANSACTIONS_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, LeaderEpoch};
 use weir_protocol::marker_attempt::{AttemptNumber, MarkerAttempt};
 use weir_protocol::messages::WriteTxnMarkersRequest;
 use weir_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, OPEN_TRANSACTIONS_TAG};
 use weir_protocol::records::{RecordIter, batch};
 use weir_tests::cluster::Cluster;
 use weir_tests::paths;

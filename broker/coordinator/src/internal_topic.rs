@@ -3,8 +3,7 @@
 //! Clients read internal topics; only the coordinators write to them or delete from them. This is the one place that
 //! defines them. It needs no running coordinator, for a node that is only a controller has none.
 
-use weir_protocol::private_api::DELIVERIES_TOPIC;
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 
 /// Every topic that has a coordinator in this broker.
 pub const INTERNAL_TOPICS: &[&InternalTopic] = &[CONSUMER_OFFSETS, TRANSACTION_STATE];

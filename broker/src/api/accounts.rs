@@ -4,26 +4,18 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_controller::decide::{AccessKeyRequest, ApiError, ControllerResponse};
 use weir_controller::record::AccessKeyRecord;
 use weir_coordinator::clock::now_ms;
-use weir_protocol::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse, VERSION};
+use weir_insight::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::private_api::DELIVERIES_TOPIC;
+use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 use weir_protocol::sasl::{Secret, random_bytes};
-use weir_protocol::usage::USAGE_TOPIC;
 
 use super::private_call::{PrivateCall, refuse_private};
 use crate::cluster::administration::Administration;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
-/// The largest request: a name, with every character escaped.
-const MAX_REQUEST_BYTES: usize = 256 * 1024;
-
 pub(super) fn handle(call: PrivateCall) -> Dispatch {
-    let body =
-        Some(&call.request.body).filter(|body| call.request.version == VERSION && body.len() <= MAX_REQUEST_BYTES);
-    let Some(request) = body.and_then(|body| serde_json::from_slice(body).ok()) else {
-        return refuse_private(&call.connection);
-    };
+    let Some(request) = call.question() else { return refuse_private(&call.connection) };
     Dispatch::Waiting(Box::pin(async move {
         let refused = |ApiError { code, message }| AccountsResponse::Refused(code, message.unwrap_or_default());
         call.reply(&answer(&call, request).await.unwrap_or_else(refused))

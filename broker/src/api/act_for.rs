@@ -5,23 +5,19 @@
 //!
 //! A request without a user makes the connection a node's, which the state of deliveries asks for.
 
+use weir_insight::act_for::ActFor;
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};
 use crate::net::{Dispatch, User};
-use crate::peers::{ACT_FOR_VERSION, ActFor};
 use crate::security::{Operation, Resource};
 
-/// The largest request: a name, with every character escaped.
-const MAX_REQUEST_BYTES: usize = 256 * 1024;
-
 pub(super) fn handle(call: PrivateCall) -> Dispatch {
-    let (request, state) = (&call.request, &call.connection.state);
+    let state = &call.connection.state;
     // A connection counts in the limits of one tenant for good.
     let is_unused =
         !state.session.acts_for_user() && !state.session.is_node() && state.accounts.tenancy.get().is_none();
-    let body = Some(&request.body).filter(|body| request.version == ACT_FOR_VERSION && body.len() <= MAX_REQUEST_BYTES);
-    let Some(request) = body.filter(|_| is_unused).and_then(|body| serde_json::from_slice::<ActFor>(body).ok()) else {
+    let Some(request) = call.question::<ActFor>().filter(|_| is_unused) else {
         return refuse_private(&call.connection);
     };
     if let Err(code) = check_sender(&call, &request) {

@@ -6,12 +6,12 @@
 use tokio::sync::Semaphore;
 use weir_controller::image::GROUP_VERSION_FEATURE;
 use weir_coordinator::group::{PatternSearch, heartbeat_error, undescribed_consumer_group};
+use weir_insight::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::consumer_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatRequest, GroupId, StrBytes,
 };
-use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use super::call::Call;
 use super::groups::{add_rebalance_cause, send, take_denied, with_context};

@@ -1,13 +1,13 @@
 //! DescribeLogDirs (35): the replicas in each log directory (KIP-113, KIP-827).
 //!
-//! Commands and other brokers also ask how far the logs are compacted ([`weir_protocol::log_cleaning`]).
+//! Commands and other brokers also ask how far the logs are compacted ([`weir_insight::log_cleaning`]).
 
 use std::collections::BTreeMap;
 
-use weir_protocol::disk_forecast::{FULL_IN_TAG, encode_full_in};
+use weir_insight::disk_forecast::encode_full_in;
+use weir_insight::numbers::{FULL_IN_TAG, LOG_CLEANING_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::log_cleaning::LOG_CLEANING_TAG;
 use weir_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use weir_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,

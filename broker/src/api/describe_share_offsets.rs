@@ -10,6 +10,8 @@ use bytes::Bytes;
 use weir_controller::image::{MetadataImage, SHARE_VERSION_FEATURE, Topic};
 use weir_coordinator::group::{GroupProgress, TopicIdPartition};
 use weir_coordinator::share::Progress;
+use weir_insight::numbers::{BACKLOG_TAG, DYING_TAG, START_OFFSETS_TAG};
+use weir_insight::share::Backlog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::describe_share_group_offsets_request::{
@@ -21,11 +23,9 @@ use weir_protocol::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponseTopic as TopicAnswer,
 };
 use weir_protocol::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
-use weir_protocol::share::{BACKLOG_TAG, Backlog};
 
 use super::call::Call;
 use super::wire::{text, topic_name};
-use crate::cluster::share_progress::{DYING_TAG, START_OFFSETS_TAG};
 use crate::cluster::survey::{Answer, Question, share_isolation};
 use crate::net::Dispatch;
 use crate::partition::Reader;

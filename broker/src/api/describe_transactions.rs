@@ -3,13 +3,13 @@
 use ahash::AHashSet;
 use weir_coordinator::group::TopicPattern;
 use weir_coordinator::transaction::{Transaction, TransactionState};
+use weir_insight::numbers::{OPEN_TRANSACTIONS_TAG, TRANSACTION_CLIENT_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_transactions_response::{self, TopicData};
 use weir_protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ListTransactionsRequest, ListTransactionsResponse,
     ProducerId, StrBytes, TopicName, TransactionalId, list_transactions_response,
 };
-use weir_protocol::private_api::{OPEN_TRANSACTIONS_TAG, TRANSACTION_CLIENT_TAG};
 
 use super::call::Call;
 use crate::coordinators::transactions;

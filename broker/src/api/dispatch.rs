@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use weir_controller::image::MetadataImage;
+use weir_insight::framing;
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{RequestKind, StrBytes};
-use weir_protocol::private_api::PrivateApi;
 use weir_protocol::request::{self, RequestError, RequestHeader};
-use weir_protocol::{private_api, response};
+use weir_protocol::response;
 
 use super::call::Call;
 use super::clients::roster;
@@ -52,8 +53,8 @@ impl Handler for Apis {
 
     fn dispatch(&self, connection: &Rc<Connection>, mut frame: Frame) -> Dispatch {
         let (arrived, administration) = (Instant::now(), &self.broker.administration);
-        if private_api::is_private(frame.as_slice()) {
-            let request = private_api::decode(frame.share()).ok();
+        if framing::is_private(frame.as_slice()) {
+            let request = framing::decode(frame.share()).ok();
             // The handler of ShareState meters only senders that are no brokers.
             if request.as_ref().is_none_or(|request| request.api != PrivateApi::ShareState) {
                 meter_without_call(connection, &administration.quotas, arrived);

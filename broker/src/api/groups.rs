@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use weir_coordinator::Reply;
 use weir_coordinator::group::{GroupError, RequestContext};
+use weir_insight::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::answer::Answer;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::delete_groups_response::DeletableGroupResult;
@@ -18,7 +19,6 @@ use weir_protocol::messages::{
     JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, ListGroupsRequest, SyncGroupRequest,
     SyncGroupResponse,
 };
-use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use super::call::Call;
 use super::limiting::TOO_MANY_GROUPS;

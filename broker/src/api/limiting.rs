@@ -14,11 +14,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use weir_controller::decide::ClusterLimits;
+use weir_insight::numbers::LEADER_INCARNATION_TAG;
 use weir_protocol::api::ApiKey;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::RequestKind;
-use weir_protocol::private_api::LEADER_INCARNATION_TAG;
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_protocol::own_topics::USAGE_TOPIC;
 
 use super::call::Call;
 use super::table::ListenerKind;

@@ -8,7 +8,7 @@ use weir_insight::links::{LinkAnswer, LinkRequest};
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};
-use crate::link::{Call, VERSION};
+use crate::link::Call;
 use crate::net::{Dispatch, Response};
 use crate::security::Operation;
 
@@ -36,10 +36,7 @@ async fn answer(call: &PrivateCall, request: LinkRequest) -> Outcome<LinkRequest
 }
 
 pub(super) fn handle_step(call: PrivateCall) -> Dispatch {
-    let body = Some(&call.request.body).filter(|body| body.len() <= weir_insight::MAX_QUESTION_BYTES);
-    let step =
-        body.filter(|_| call.request.version == VERSION).and_then(|body| serde_json::from_slice::<Call>(body).ok());
-    let Some(step) = step else { return refuse_private(&call.connection) };
+    let Some(step) = call.question::<Call>() else { return refuse_private(&call.connection) };
     Dispatch::Waiting(Box::pin(async move {
         let outcome = async {
             call.authorise(Operation::ClusterAction)?;

@@ -1,11 +1,12 @@
 //! Compaction in DescribeLogDirs, which tells its state, and in AlterReplicaLogDirs, which starts it
-//! ([`weir_protocol::log_cleaning`]).
+//! ([`weir_insight::log_cleaning`]).
 
 use std::sync::Arc;
 
+use weir_insight::log_cleaning::{CleaningPass, LogCleaning, NextPass, UnreadableSegment};
+use weir_insight::numbers::LOG_CLEANING_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::log_cleaning::{CleaningPass, LOG_CLEANING_TAG, LogCleaning, NextPass, UnreadableSegment};
 use weir_protocol::messages::alter_replica_log_dirs_response::AlterReplicaLogDirPartitionResult;
 use weir_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use weir_storage::manager::{self, CleaningStatus};

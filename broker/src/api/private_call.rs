@@ -4,9 +4,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use serde::Serialize;
-use weir_insight::{MAX_QUESTION_BYTES, Outcome, Question};
+use weir_insight::framing::PrivateRequest;
+use weir_insight::{Message, Outcome, Question};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::private_api::PrivateRequest;
 
 use super::connection_state::Connection;
 use super::table;
@@ -49,9 +49,8 @@ impl PrivateCall {
     }
 
     /// Decodes the request. `None` if it is malformed, too large or of another version.
-    pub(super) fn question<Q: Question>(&self) -> Option<Q> {
-        let PrivateRequest { version, body, .. } = &self.request;
-        (*version == Q::VERSION && body.len() <= MAX_QUESTION_BYTES).then(|| serde_json::from_slice(body).ok())?
+    pub(super) fn question<M: Message>(&self) -> Option<M> {
+        M::decode(&self.request)
     }
 
     /// Encodes the outcome of a question.

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use weir_coordinator::share::Refusal;
+use weir_insight::numbers::DETACHED_TAG;
+use weir_insight::share::Claim;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::share_acknowledge_response::{PartitionData, ShareAcknowledgeTopicResponse};
 use weir_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
-use weir_protocol::share::{CLOSING_EPOCH, Claim, DETACHED_TAG};
+use weir_protocol::share::CLOSING_EPOCH;
 
 use super::call::Call;
 use super::leaders::node_endpoints;

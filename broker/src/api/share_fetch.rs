@@ -12,10 +12,11 @@ use std::time::Duration;
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, timeout_at};
 use weir_coordinator::share::{Demand, MemberNumber, Refusal};
+use weir_insight::numbers::DETACHED_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::{ShareFetchRequest, ShareFetchResponse};
-use weir_protocol::share::{DETACHED_TAG, OPENING_EPOCH, RECORD_LIMIT_MODE};
+use weir_protocol::share::{OPENING_EPOCH, RECORD_LIMIT_MODE};
 
 use super::call::Call;
 use super::share_call::{

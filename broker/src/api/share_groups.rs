@@ -5,11 +5,11 @@
 
 use weir_controller::image::SHARE_VERSION_FEATURE;
 use weir_coordinator::group::GroupError;
+use weir_insight::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::messages::share_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{
     ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
-use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use super::call::Call;
 use super::groups::{add_rebalance_cause, admit_member, may_describe_all, send, unsupported, with_context};

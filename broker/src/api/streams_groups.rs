@@ -8,13 +8,13 @@ mod internal_topics;
 use weir_controller::image::STREAMS_VERSION_FEATURE;
 use weir_coordinator::Reply;
 use weir_coordinator::group::{GroupError, StreamsAnswer, named_topics};
+use weir_insight::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::messages::streams_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse, StreamsGroupTopologyDescriptionUpdateRequest,
     StreamsGroupTopologyDescriptionUpdateResponse,
 };
-use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use super::call::Call;
 use super::groups::{add_rebalance_cause, admit_member, may_describe_all, send, unsupported, with_context};

@@ -2,6 +2,7 @@
 //! administrators who abort a hanging transaction (KIP-664).
 
 use weir_coordinator::{Marker, Producer, Reply};
+use weir_insight::numbers::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::marker_attempt::MarkerAttempt;
@@ -10,7 +11,6 @@ use weir_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use weir_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
-use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 
 use super::call::Call;
 use crate::coordinators::transactions::append_marker;

@@ -81,8 +81,8 @@ use tokio::sync::{Notify, mpsc, watch};
 use weir_bucket::BucketError;
 use weir_client::timestamp::format as time;
 use weir_controller::image::MetadataImage;
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{BrokerId, Offset};
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::cluster::administration::Administration;
 use crate::cluster::deletion_hold::backup_retention_ms;
@@ -96,7 +96,7 @@ use head::{Head, HeadName};
 pub(crate) use coverage::without_bucket;
 pub(crate) use generation::is_taken_over;
 pub(crate) use restore::{Restore, choose_cluster, join_read_only};
-pub(crate) use steps::{Answer, Call, VERSION};
+pub(crate) use steps::{Answer, Call};
 pub(crate) use topic_restore::Payer;
 
 /// The most calls that wait for this broker.

@@ -5,16 +5,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
+use weir_insight::Message;
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
-use weir_protocol::private_api::PrivateApi;
 
 use super::head::{Copied, Saved};
 use super::{Backups, requests};
 use crate::partition::PartitionKey;
 use crate::peers::{Purpose, other_metadata_than};
-
-/// The version of the API.
-pub(crate) const VERSION: i16 = 0;
 
 /// Time limit of a step that waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(600);
@@ -33,6 +31,13 @@ pub(crate) struct Call {
     #[serde(default)]
     pub(super) all_topics: bool,
     pub(super) step: Step,
+}
+
+impl Message for Call {
+    const API: PrivateApi = PrivateApi::Backup;
+    /// A step lists partitions, so only the limit of a frame applies.
+    const MAX_BYTES: usize = usize::MAX;
+    type Response = Answer;
 }
 
 /// The fields that all calls of an attempt share.
@@ -144,9 +149,9 @@ impl Backups {
             return self.answer(call).await;
         }
         let body = serde_json::to_vec(&call).map_err(|error| error.to_string())?;
-        let answer = self.transactions.peers.ask_private(broker, Purpose::Backup, PrivateApi::Backup, VERSION, &body);
+        let answer = self.transactions.peers.ask_private(broker, Purpose::Backup, Call::API, Call::VERSION, &body);
         let answer = answer.await.map_err(|reason| format!("{reason} (it may be of an earlier release)"))?;
-        serde_json::from_slice(&answer).map_err(|error| format!("its answer cannot be read: {error}"))?
+        Call::decode_response(&answer).map_err(|error| format!("its answer cannot be read: {error}"))?
     }
 
     async fn until_out_of_service(&self, broker: BrokerId) {

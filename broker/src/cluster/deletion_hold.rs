@@ -8,8 +8,8 @@ use weir_client::timestamp;
 use weir_controller::decide::HoldDeletionsRequest;
 use weir_controller::image::{DeletionHold, MetadataImage, StepBack};
 use weir_coordinator::clock::now_ms;
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::administration::Administration;
 use crate::config::effective::Layers;

@@ -10,6 +10,7 @@ use weir_controller::image::{MetadataImage, SHARE_VERSION_FEATURE};
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::CONSUMER_OFFSETS;
 use weir_coordinator::group::GroupCoordinator;
+use weir_insight::numbers::{DYING_TAG, START_OFFSETS_TAG};
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex};
 use weir_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use weir_protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseTopic;
@@ -17,12 +18,6 @@ use weir_protocol::messages::{DescribeShareGroupOffsetsRequest, GroupId, StrByte
 
 use crate::partition::PartitionKey;
 use crate::peers::{Peers, Purpose};
-
-/// An empty tagged field of DescribeShareGroupOffsets, by which a broker asks for start offsets without lags. The sender
-/// needs ClusterAction instead of Describe, so that no topic is hidden from it.
-pub(crate) const START_OFFSETS_TAG: i32 = 20_001;
-/// An empty tagged field in the answer to that, of each partition with dead letters to write.
-pub(crate) const DYING_TAG: i32 = 20_002;
 
 /// Time that a coordinator has for an answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);

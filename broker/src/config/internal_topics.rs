@@ -3,8 +3,7 @@
 use weir_controller::decide::NewTopic;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
-use weir_protocol::private_api::DELIVERIES_TOPIC;
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 
 use super::{Key, Settings, Text, key};
 

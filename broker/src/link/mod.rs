@@ -47,9 +47,9 @@ use weir_controller::image::MetadataImage;
 use weir_controller::record::Link;
 use weir_insight::Refused;
 use weir_insight::links::{LinkAnswer, LinkDescription, LinkRequest};
+use weir_insight::troubles::Trouble;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use crate::cluster::administration::Administration;
 use crate::cluster::stored_secrets::StoredSecrets;
@@ -60,7 +60,7 @@ use crate::tiering::Tiering;
 use copy::Copier;
 use driver::Driver;
 
-pub(crate) use steps::{Call, VERSION};
+pub(crate) use steps::Call;
 
 /// The links of one broker.
 pub(crate) struct Links {

@@ -12,9 +12,10 @@ use weir_client::{
     Access, AwsKeySource, AwsKeys, Client, ClientConfig, ClientError, Isolation, Metadata, NodeCredentials,
 };
 use weir_controller::record::{Link, SealedAccess};
+use weir_insight::numbers::PROVENANCE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicPartition};
-use weir_protocol::link::{PROVENANCE_TAG, Provenance};
+use weir_protocol::link::Provenance;
 use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};

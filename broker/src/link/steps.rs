@@ -4,17 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{LinkStage, TopicLink};
 use weir_coordinator::clock::now_ms;
-use weir_insight::Refused;
 use weir_insight::links::{LinkAnswer, LinkRequest};
+use weir_insight::numbers::PrivateApi;
+use weir_insight::{Outcome, Question, Refused};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
-use weir_protocol::private_api::PrivateApi;
 
 use super::copy::Standing;
 use super::{LinkName, Links, commands, refused};
@@ -22,8 +21,6 @@ use crate::partition::{Isolation, Partition, PartitionKey, Reader};
 use crate::peers::Purpose;
 use crate::tiering::{WholeLog, on_disk};
 
-/// The version of the bodies, which are JSON.
-pub(crate) const VERSION: i16 = 0;
 /// The time that a broker has for a step other than a command.
 const PATIENCE: Duration = Duration::from_secs(3);
 /// The time that a seal waits for followers.
@@ -35,6 +32,11 @@ pub(crate) struct Call {
     /// The receiver first applies the metadata as far as the sender has.
     applied: Option<Offset>,
     step: Step,
+}
+
+impl Question for Call {
+    const API: PrivateApi = PrivateApi::LinkStep;
+    type Answer = Done;
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -51,7 +53,7 @@ enum Step {
 
 /// The answer to the step of the same name.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Done {
+pub(crate) enum Done {
     Command(LinkAnswer),
     Report(Vec<(PartitionKey, Report)>),
     Seal(Vec<(PartitionKey, Result<Seal, String>)>),
@@ -61,7 +63,7 @@ pub(super) enum Done {
 /// A partition, as its leader tells it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Report {
+pub(crate) struct Report {
     /// The log start.
     pub(super) start: Option<Offset>,
     /// The high watermark; `None` until a new leader knows it.
@@ -73,7 +75,7 @@ pub(super) struct Report {
 
 /// A partition whose copy has ended, and is replicated with the markers after it.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Seal {
+pub(crate) struct Seal {
     pub(super) copied_end: Offset,
     pub(super) aborted: u64,
 }
@@ -128,23 +130,19 @@ async fn ask(links: &Arc<Links>, broker: BrokerId, step: Step, within: Duration)
             return Ok(Box::pin(take(links, call)).await);
         }
         let body = serde_json::to_vec(&call).map_err(|error| error.to_string())?;
-        let ask = || links.parts.peers.ask_private(broker, Purpose::Link, PrivateApi::LinkStep, VERSION, &body);
+        let ask = || links.parts.peers.ask_private(broker, Purpose::Link, Call::API, Call::VERSION, &body);
         // A connection that was kept may have been closed, and every step may be repeated.
         let answer = match ask().await {
             Ok(answer) => answer,
             Err(_) => ask().await?,
         };
-        decode(&answer)
+        serde_json::from_slice::<Outcome<Call>>(&answer).map_err(|error| error.to_string())
     };
     let outcome = timeout(within, asked).await.unwrap_or_else(|_| Err(format!("no answer within {within:?}")));
     outcome.unwrap_or_else(|cause| {
         let message = format!("broker {broker} does not answer ({cause}): try again, and see `weir health`");
         Err(Refused { code: ErrorCode::BrokerNotAvailable, message })
     })
-}
-
-fn decode<T: DeserializeOwned>(json: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(json).map_err(|error| error.to_string())
 }
 
 /// Takes a step on this broker.

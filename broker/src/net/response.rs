@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use weir_insight::framing;
 use weir_protocol::fetch_response::{self, RecordsLength};
-use weir_protocol::private_api;
 use weir_storage::data_file::DataFile;
 
 /// A range of a log file that is sent as it is stored. It is storage's slice, whose start the network moves forward as
@@ -104,7 +104,7 @@ impl Response {
 
     /// The answer to a request of a private API.
     pub(crate) fn private(correlation_id: i32, body: Bytes) -> Response {
-        match private_api::answer_head(correlation_id, body.len()) {
+        match framing::answer_head(correlation_id, body.len()) {
             Some(head) => [Chunk::Bytes(head), Chunk::Bytes(body)].into_iter().collect(),
             None => Response::close(),
         }

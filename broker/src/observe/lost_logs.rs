@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use crate::broker::Broker;
 

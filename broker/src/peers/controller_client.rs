@@ -17,10 +17,10 @@ use weir_controller::forward::{
 };
 use weir_controller::quorum::{Controller, QuorumRequest, QuorumResponse, SubmitError};
 use weir_coordinator::clock::now_ms;
+use weir_insight::numbers::PrivateApi;
+use weir_insight::troubles::Trouble;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
-use weir_protocol::private_api::PrivateApi;
-use weir_protocol::troubles::Trouble;
 
 use crate::peers::load_exchange::LoadExchange;
 use crate::peers::quorum::{Lane, PeerLinks};

@@ -18,7 +18,6 @@ use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_protocol::ids::Offset;
 
-pub(crate) use brokers::for_services::{ACT_FOR_VERSION, ActFor};
 pub(crate) use brokers::{PeerListener, Peers, Purpose, until_replaced};
 pub(crate) use ending::usable_until;
 

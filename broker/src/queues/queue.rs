@@ -7,9 +7,9 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use weir_coordinator::clock::{Clock, Now, SystemClock};
 use weir_coordinator::share::{Acknowledgement, MemberNumber, Refusal, Sequence, SharePartition};
+use weir_insight::share::Claim;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_protocol::share::Claim;
 
 use super::QueueParts;
 use super::settings::QueueSettings;

@@ -14,9 +14,9 @@ use tokio::time::sleep;
 use weir_coordinator::group::{GroupCoordinator, TopicIdPartition};
 use weir_coordinator::share::{State, StateRequest};
 use weir_coordinator::{CONSUMER_OFFSETS, Reply};
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::private_api::PrivateApi;
 
 use super::{Queue, QueueParts};
 use crate::peers::{Purpose, until_replaced};

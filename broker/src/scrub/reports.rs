@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{Offset, TopicPartition};
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 use weir_storage::log::{Damage, DamagedSegment, Log};
 
 use crate::process::troubles::Troubles;

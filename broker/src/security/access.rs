@@ -9,7 +9,7 @@ use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
 use weir_insight::refusals::Standing;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_protocol::own_topics::USAGE_TOPIC;
 
 use crate::net::{Connection, ConnectionContext, User};
 use crate::security::acl_authoriser::denying;

@@ -16,9 +16,8 @@ use weir_controller::quorum::{
     ConfiguredVoters, Controller, ControllerConfig, ControllerEndpoint, MAX_PEER_RPC_BYTES, MemberRecord, PeerConfig,
     StartError as ControllerError,
 };
-use weir_protocol::private_api::DELIVERIES_TOPIC;
-use weir_protocol::troubles::{Facts, Severity, Trouble};
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
 use super::listeners::net_listeners;

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use weir_bucket::layout::Folder;
 use weir_bucket::{Bucket, BucketError, Buffers, Listed, RingKeys};
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::bucket::ObjectId;
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::Figures;
 use super::failed_deletions::FailedDeletions;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex};
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_protocol::own_topics::USAGE_TOPIC;
 
 use super::placement::ReplicaPlacer;
 use super::topic_name::each_name_once;

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_protocol::own_topics::USAGE_TOPIC;
 
 use super::PartitionReassignment;
 use crate::image::{BrokerRegistration, Fleet, MetadataImage, PartitionRegistration, Topic};

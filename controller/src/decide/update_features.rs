@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::private_api::DELIVERIES_TOPIC;
+use weir_protocol::own_topics::DELIVERIES_TOPIC;
 
 use super::{ApiError, Context, Decision, SupportedFeatures, automatic_features, eligible};
 use crate::image::{

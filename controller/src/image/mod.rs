@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 use imbl::{HashMap, OrdMap};
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
-use weir_protocol::private_api::DELIVERIES_TOPIC;
+use weir_protocol::own_topics::DELIVERIES_TOPIC;
 
 pub use accounts::Accounts;
 pub use acls::{Acls, PatternAcls};

@@ -7,7 +7,7 @@ use weir_controller::decide::{
 };
 use weir_controller::image::{BUCKET_VERSION_FEATURE, ConfigResource, DELIVERY_VERSION_FEATURE, MetadataImage};
 use weir_controller::record::{BrokerFeature, MetadataRecord};
-use weir_protocol::private_api::DELIVERIES_TOPIC;
+use weir_protocol::own_topics::DELIVERIES_TOPIC;
 
 use crate::decide::cluster::{Cluster, decided, registration};
 use FeatureUpdateType::{SafeDowngrade, UnsafeDowngrade, Upgrade};

@@ -1,9 +1,9 @@
 //! The requests behind `weir backup` and `weir cluster resume-deletions`. Any broker answers them.
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// A question about the cluster's backups, or a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

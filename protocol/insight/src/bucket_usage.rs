@@ -1,9 +1,11 @@
 //! The size of a cluster's objects in its bucket, beside the size of its records there.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use weir_protocol::private_api::PrivateApi;
+use weir_protocol::codec::{ReadError, Reader, Writer};
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// Asks for the sizes. Needs Describe on the cluster.
 #[derive(Debug, Serialize, Deserialize)]
@@ -41,4 +43,32 @@ pub struct Space {
     pub kept_bytes: Option<u64>,
     /// The size of the backups' own objects: their heads, and the copies of records that are not uploaded.
     pub backup_bytes: u64,
+}
+
+/// The share of a partition that is in the bucket, and the share that waits for its upload.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BucketUsage {
+    /// Size of the batches in the bucket.
+    pub uploaded_bytes: i64,
+    /// Size of the batches that are only on disk.
+    pub pending_bytes: i64,
+    /// The time of the oldest record that is only on disk, in milliseconds since 1970; -1 if there is none.
+    pub oldest_pending_ms: i64,
+}
+
+impl BucketUsage {
+    /// The content of the tagged field. A later release may add numbers at the end.
+    pub fn encode(&self) -> Bytes {
+        let mut out = Writer::flexible(Vec::new());
+        out.i64(self.uploaded_bytes);
+        out.i64(self.pending_bytes);
+        out.i64(self.oldest_pending_ms);
+        out.freeze()
+    }
+
+    /// Reads the tagged field.
+    pub fn decode(bytes: &[u8]) -> Result<Self, ReadError> {
+        let mut input = Reader::flexible(bytes);
+        Ok(Self { uploaded_bytes: input.i64()?, pending_bytes: input.i64()?, oldest_pending_ms: input.i64()? })
+    }
 }

@@ -4,9 +4,9 @@
 //! A broker leaves out the groups and the topics that the asker may not describe.
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// The [`Group::kind`] of a queue.
 pub const SHARE: &str = "share";

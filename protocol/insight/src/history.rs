@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// The most steps of a series.
 pub const MAX_STEPS: usize = 90;

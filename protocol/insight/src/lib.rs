@@ -1,32 +1,80 @@
-//! The questions that only a broker of Weir can answer, and their answers.
+//! Weir's additions to Kafka's protocol: its own APIs, and its tagged fields in Kafka's messages.
 //!
-//! Each is one of the [private APIs](weir_protocol::private_api). Its bodies are JSON, so that two releases understand each
-//! other: a field that is added later needs `#[serde(default)]`. This crate has no socket and no clock.
+//! [`numbers`] lists every key and tag, and [`framing`] frames the APIs. The other modules have the bodies. Most are JSON, so
+//! that two releases understand each other: a field that is added later needs `#[serde(default)]`. A new API is a
+//! [`Question`]. A body that consists of a later crate's types is defined in that crate.
+//!
+//! This crate has no socket and no clock.
 
+pub mod accounts;
+pub mod act_for;
 pub mod backups;
 pub mod bucket_usage;
 pub mod clients;
+pub mod disk_forecast;
+pub mod framing;
 pub mod groups;
 pub mod history;
 pub mod links;
+pub mod log_cleaning;
 pub mod lost;
 pub mod next_record;
+pub mod numbers;
 pub mod rebalances;
 pub mod refusals;
 pub mod search;
+pub mod share;
 pub mod sign_in;
 pub mod topic_restore;
 pub mod topics;
+pub mod troubles;
+pub mod usage;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::private_api::PrivateApi;
+
+use crate::framing::PrivateRequest;
+use crate::numbers::PrivateApi;
 
 /// The largest question. A broker closes the connection of a larger one.
 pub const MAX_QUESTION_BYTES: usize = 1 << 20;
 
-/// The body of a request. The body of its response is an [`Outcome`].
+/// The largest request that has only a user's name, with every character escaped.
+const MAX_NAME_MESSAGE_BYTES: usize = 256 * 1024;
+
+/// The JSON body of a request. Every [`Question`] is one. Only APIs whose released responses are no [`Outcome`] implement
+/// it directly.
+pub trait Message: Serialize + DeserializeOwned {
+    /// The API that carries it.
+    const API: PrivateApi;
+    /// The version of both bodies.
+    const VERSION: i16 = 0;
+    /// The largest body that a broker accepts.
+    const MAX_BYTES: usize;
+    /// The body of the response.
+    type Response: DeserializeOwned;
+
+    /// Decodes a request. `None` if it is malformed, too large or of another version.
+    fn decode(request: &PrivateRequest) -> Option<Self> {
+        let PrivateRequest { version, body, .. } = request;
+        (*version == Self::VERSION && body.len() <= Self::MAX_BYTES).then(|| serde_json::from_slice(body).ok())?
+    }
+
+    /// Decodes the body of a response.
+    fn decode_response(body: &[u8]) -> serde_json::Result<Self::Response> {
+        serde_json::from_slice(body)
+    }
+}
+
+impl<Q: Question> Message for Q {
+    const API: PrivateApi = <Q as Question>::API;
+    const VERSION: i16 = <Q as Question>::VERSION;
+    const MAX_BYTES: usize = MAX_QUESTION_BYTES;
+    type Response = Outcome<Q>;
+}
+
+/// A [`Message`] whose response is an [`Outcome`].
 pub trait Question: Serialize + DeserializeOwned + Sync {
     /// The API that carries it.
     const API: PrivateApi;

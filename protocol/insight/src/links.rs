@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::link::{LinkSettings, LinkSettingsChange};
-use weir_protocol::private_api::PrivateApi;
 use weir_protocol::sasl::Secret;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// A command or a question.
 #[derive(Clone, Debug, Serialize, Deserialize)]

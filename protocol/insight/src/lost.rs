@@ -4,9 +4,9 @@
 //! task ends if it is not asked for any more.
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// Starts a task, or asks for its progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,9 +5,6 @@
 
 use bytes::Bytes;
 
-/// The tag of the field.
-pub const NEXT_RECORD_TAG: i32 = 20_000;
-
 const UNKNOWN: i64 = -1;
 /// Earlier releases read every negative number as unknown.
 const ONLY_MARKERS: i64 = -2;

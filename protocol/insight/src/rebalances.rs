@@ -1,9 +1,9 @@
 //! The last rebalances of a group. Its coordinator keeps them in memory, so they begin when that broker took the group over.
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// Asks a group's coordinator for its rebalances.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

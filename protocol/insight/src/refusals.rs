@@ -4,9 +4,9 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::acl::{Acl, Operation, ResourceType};
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// Ends a text that a broker has cut.
 pub const CUT_MARK: char = '…';

@@ -1,9 +1,9 @@
 //! The links of `weir console`, and the end of all sessions.
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// A request about the console's sessions. It has no `Debug`, because a ticket is a secret.
 #[derive(Serialize, Deserialize)]

@@ -1,9 +1,9 @@
 //! The requests behind `weir topic restore`, and their answers.
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::numbers::PrivateApi;
 
 /// A request to any broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::PartitionIndex;
-use weir_protocol::log_cleaning::LogCleaning;
-use weir_protocol::private_api::PrivateApi;
 
 use crate::Question;
+use crate::log_cleaning::LogCleaning;
+use crate::numbers::PrivateApi;
 
 /// Asks for the topics that the client may describe.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
+pub use weir_insight::troubles::Severity;
 use weir_protocol::ids::BrokerId;
-pub use weir_protocol::troubles::Severity;
 
 /// Most names in a line; JSON has them all.
 const NAMES: usize = 4;

@@ -15,10 +15,10 @@ use weir_client::{
     Address, Admin, Client, ClientConfig, ClientError, Connection, Consumer, ConsumerConfig, Login, NewRecord,
     NewTopic, Producer, ProducerConfig, TopicSelector,
 };
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::acl::{Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
-use weir_protocol::private_api::PrivateApi;
 use weir_protocol::sasl::ScramMechanism::Sha512;
 use weir_protocol::sasl::Secret;
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};

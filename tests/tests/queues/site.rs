@@ -4,13 +4,14 @@ use std::io::{self, Write};
 
 use bytes::Bytes;
 use tempfile::TempDir;
+use weir_insight::framing;
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
 use weir_protocol::messages::{AlterShareGroupOffsetsRequest, GroupId, TopicName};
-use weir_protocol::private_api::{self, PrivateApi};
 use weir_protocol::records::{BatchBuilder, NO_TIMESTAMP, Record, RecordIter, batches};
 use weir_tests::cluster::{Cluster, Node, NodeOptions};
 use weir_tests::weir;
@@ -166,7 +167,7 @@ pub(super) fn unpack(bytes: &Bytes) -> Vec<Vec<Record>> {
 
 /// Sends the request by which leaders reach a group's state, and returns the answer's code.
 pub(super) fn ask_for_state(wire: &mut Wire, body: &[u8]) -> ErrorCode {
-    let frame = private_api::encode(PrivateApi::ShareState, 0, 1, body).expect("a small frame");
+    let frame = framing::encode(PrivateApi::ShareState, 0, 1, body).expect("a small frame");
     wire.stream().write_all(&frame).expect("sent");
     let answer = wire.read_answer().expect("an answer");
     ErrorCode::from_code(i16::from_be_bytes([answer[4], answer[5]]))

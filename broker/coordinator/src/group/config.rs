@@ -1,6 +1,6 @@
 //! The group coordinator's part of the broker's configuration, under Kafka's names and with Kafka's defaults.
 
-use weir_protocol::private_api::DELIVERY_GROUP_PREFIX;
+use weir_protocol::own_topics::DELIVERY_GROUP_PREFIX;
 
 use super::consumer::assignor::Assignor;
 

@@ -2,8 +2,8 @@
 
 use uuid::Uuid;
 use weir_coordinator::group::{CoordinatorRecord, GroupConfig};
+use weir_insight::numbers::COPIED_OFFSETS_TAG;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::link::COPIED_OFFSETS_TAG;
 
 use crate::harness::*;
 

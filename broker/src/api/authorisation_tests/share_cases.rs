@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use uuid::Uuid;
+use weir_insight::numbers::START_OFFSETS_TAG;
 use weir_protocol::messages::*;
 
 use super::Answer::Shows;
 use super::cases::{CLUSTER_DENIED, GROUP_DENIED, TOPIC_DENIED, topic};
 use super::{Case, TOPIC, case};
-use crate::cluster::share_progress::START_OFFSETS_TAG;
 use crate::security::Operation::*;
 use crate::security::ResourceType::{Cluster, Group, Topic};
 

@@ -1,8 +1,8 @@
 //! The losses that a leader knows, for its log, for its local retention and for `weir health`.
 
 use weir_insight::lost::Offsets;
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::Losses;
 use super::loss::{Cause, Loss, in_words, named};

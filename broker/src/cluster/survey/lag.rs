@@ -12,8 +12,8 @@ use weir_coordinator::group::GroupId;
 use weir_coordinator::share::Progress;
 use weir_insight::groups::PartitionLag;
 use weir_insight::next_record::NextRecord;
+use weir_insight::share::Backlog;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex};
-use weir_protocol::share::Backlog;
 
 use crate::partition::{Isolation, PartitionKey};
 

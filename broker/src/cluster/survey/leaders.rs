@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use weir_controller::image::MetadataImage;
-use weir_insight::next_record::{NEXT_RECORD_TAG, NextRecord, decode_numbers, encode_numbers};
+use weir_insight::next_record::{NextRecord, decode_numbers, encode_numbers};
+use weir_insight::numbers::NEXT_RECORD_TAG;
 use weir_protocol::ids::{BrokerId, Offset};
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{BrokerId as WireBrokerId, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName};

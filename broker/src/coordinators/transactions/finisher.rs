@@ -19,13 +19,13 @@ use weir_coordinator::transaction::Decided;
 use weir_coordinator::transaction::Partitions;
 use weir_coordinator::transaction::shard::Decision;
 use weir_coordinator::{Marker, Reply, TRANSACTION_STATE};
+use weir_insight::numbers::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use weir_protocol::marker_attempt::{AttemptNumber, MarkerAttempt};
 use weir_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use weir_protocol::messages::{ProducerId, TopicName, WriteTxnMarkersRequest};
-use weir_protocol::private_api::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 
 use super::Transactions;
 use super::hold::Unfinished;

@@ -19,10 +19,10 @@ use weir_coordinator::transaction::Partitions;
 use weir_coordinator::transaction::REPLICATION_TIMEOUT;
 use weir_coordinator::transaction::shard::{Claims, OpenTransaction, Question};
 use weir_coordinator::{Marker, Producer, Reply, TRANSACTION_STATE};
+use weir_insight::numbers::OPEN_TRANSACTIONS_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::ListTransactionsRequest;
-use weir_protocol::private_api::OPEN_TRANSACTIONS_TAG;
 use weir_storage::log::ProducerSnapshotView;
 
 use super::Transactions;

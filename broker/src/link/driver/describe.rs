@@ -9,8 +9,8 @@ use weir_controller::decide::SourceTopic;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage};
 use weir_insight::links::{CopyState, LinkDescription, LinkState, LinkedPartition, LinkedTopic, Remark};
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{Offset, PartitionIndex};
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::view::{Pair, View};
 use crate::link::copy::Halt;

@@ -11,9 +11,9 @@ use weir_client::{Admin, Client, ClientError, CommittedOffset, CoordinatorKind, 
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{Link, LinkStage};
 use weir_insight::links::Remark;
+use weir_insight::numbers::COPIED_OFFSETS_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicPartition};
-use weir_protocol::link::COPIED_OFFSETS_TAG;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use weir_protocol::messages::{GroupId, OffsetCommitRequest, OffsetCommitResponse, StrBytes};
 

@@ -35,8 +35,8 @@ use weir_controller::image::MetadataImage;
 use weir_controller::record::Link;
 use weir_insight::Refused;
 use weir_insight::links::LinkDescription;
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::troubles::Trouble;
 
 use super::copy::Halt;
 use super::source::Source;

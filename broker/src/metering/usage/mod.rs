@@ -11,8 +11,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_coordinator::is_internal;
+use weir_insight::usage::UsageRecord;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::usage::UsageRecord;
 
 pub(crate) use leaderships::Stored;
 use leaderships::{Held, Leaderships};

@@ -4,34 +4,19 @@
 //! is frozen closes no connection, so each socket fails as soon as its broker is fenced.
 
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use weir_client::{Address, ClientError, SerialConnection, Socket};
 use weir_controller::quorum::Controller;
 use weir_controller::record::BrokerEndpoint;
+use weir_insight::Message;
+use weir_insight::act_for::ActFor;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::private_api::PrivateApi;
 
 use super::{Peers, Purpose};
 use crate::net::InProcessClient;
 use crate::peers::{other_metadata_than, usable_until};
-
-/// The version of [`ActFor`].
-pub(crate) const ACT_FOR_VERSION: i16 = 0;
-
-/// The request of [`PrivateApi::ActFor`], in JSON. The answer is an error code, in JSON.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct ActFor {
-    /// The user's name, without `User:`; `None` for the sender itself.
-    pub(crate) user: Option<String>,
-    /// The address from which the user has reached the service.
-    pub(crate) address: Option<SocketAddr>,
-    /// That of the broker that gets the request.
-    pub(crate) incarnation_id: u128,
-}
 
 impl Peers {
     /// Opens a socket to the broker at `address`, for `client` or else for this node's principal. No other address
@@ -77,13 +62,13 @@ impl Peers {
 }
 
 async fn pass_on(connection: &mut SerialConnection, request: &ActFor) -> io::Result<()> {
-    let answer = connection.call_private(PrivateApi::ActFor, ACT_FOR_VERSION, &serde_json::to_vec(request)?).await;
+    let answer = connection.call_private(ActFor::API, ActFor::VERSION, &serde_json::to_vec(request)?).await;
     let answer = answer.map_err(|error| {
         io::Error::other(format!(
             "the user was not passed on ({error}); a broker of an earlier release needs an upgrade"
         ))
     })?;
-    match serde_json::from_slice(&answer)? {
+    match ActFor::decode_response(&answer)? {
         ErrorCode::None => Ok(()),
         code => Err(io::Error::other(format!(
             "the user was not passed on ({}): this node's principal needs ClusterAction",

@@ -14,9 +14,9 @@ use tokio::time::Instant;
 use weir_client::{Address, ClientConfig, Login, PrivateCallError, TlsConfig};
 use weir_controller::forward::MAX_FORWARDED_BYTES;
 use weir_controller::quorum::{ControllerEndpoint, MAX_PEER_RPC_BYTES, PeerError};
+use weir_insight::numbers::{PrivateApi, TROUBLES_TAG};
+use weir_insight::troubles::Trouble;
 use weir_protocol::messages::DescribeClusterRequest;
-use weir_protocol::private_api::PrivateApi;
-use weir_protocol::troubles::{TROUBLES_TAG, Trouble};
 
 use super::link::{LONGEST_PAUSE, Link};
 

@@ -22,8 +22,9 @@ use weir_controller::forward::{
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::{Controller, PeerRpcKind, PeerService};
 use weir_coordinator::clock::now_ms;
+use weir_insight::framing::{self, PrivateRequest};
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::ids::{BrokerId, Offset};
-use weir_protocol::private_api::{self, PrivateApi, PrivateRequest};
 
 use super::session_calls::{SessionCalls, TakeCall};
 use crate::net::{Connection, ConnectionContext, Dispatch, Frame, Handler, Response};
@@ -243,8 +244,8 @@ impl<A: Handler<State: WithSession>> Handler for ControllerListener<A> {
     }
 
     fn dispatch(&self, connection: &Rc<Connection<A::State>>, mut frame: Frame) -> Dispatch {
-        let answered = match (private_api::is_private(frame.as_slice()), self.apis.get()) {
-            (true, _) => private_api::decode(frame.share())
+        let answered = match (framing::is_private(frame.as_slice()), self.apis.get()) {
+            (true, _) => framing::decode(frame.share())
                 .map_err(|error| error.to_string())
                 .and_then(|request| self.answer(connection, request)),
             (false, Some(apis)) => return apis.dispatch(connection, frame),

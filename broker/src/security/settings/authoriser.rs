@@ -6,8 +6,8 @@ use std::sync::Arc;
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::ConfiguredVoters;
 use weir_coordinator::CONSUMER_OFFSETS;
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::acl::{self, AUTHORISERS, AddressRange, STANDARD_AUTHORISER, WILDCARD_PRINCIPAL};
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};

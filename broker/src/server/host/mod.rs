@@ -18,8 +18,8 @@ use std::sync::Arc;
 
 use weir_client::host::{Host, RegistrySettings};
 use weir_client::{Address, ClientConfig};
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use super::own_clients::OwnClients;
 use crate::cluster::administration::Administration;

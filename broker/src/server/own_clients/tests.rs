@@ -7,21 +7,22 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use weir_client::{Admin, Connection, Consumer, ConsumerConfig, Login, NewRecord, NewTopic, one_thread_runtime};
-use weir_protocol::accounts::{self, AccountsRequest};
+use weir_insight::Message;
+use weir_insight::accounts::AccountsRequest;
+use weir_insight::act_for::ActFor;
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use weir_protocol::messages::{ProduceRequest, StrBytes, TopicName};
-use weir_protocol::private_api::PrivateApi;
+use weir_protocol::own_topics::USAGE_TOPIC;
 use weir_protocol::records::BatchBuilder;
 use weir_protocol::sasl::Secret;
-use weir_protocol::usage::USAGE_TOPIC;
 
 use super::*;
 use crate::config::{BrokerConfig, Settings};
-use crate::peers::{ACT_FOR_VERSION, ActFor};
 use crate::process::StartInterrupt;
 use crate::server::{Node, Server};
 use crate::serverless::usage;
@@ -197,7 +198,7 @@ fn only_a_client_with_cluster_action_that_knows_the_incarnation_passes_a_user_on
     let act_for = async |connection: &Connection, user: &str, incarnation_id: u128| {
         let request = ActFor { user: Some(user.to_owned()), address: HOME.parse().ok(), incarnation_id };
         let body = serde_json::to_vec(&request).unwrap();
-        let answer = connection.call_private(PrivateApi::ActFor, ACT_FOR_VERSION, &body, PATIENCE).await.ok()?;
+        let answer = connection.call_private(PrivateApi::ActFor, ActFor::VERSION, &body, PATIENCE).await.ok()?;
         Some(serde_json::from_slice::<ErrorCode>(&answer).unwrap())
     };
     cluster.runtime.block_on(async {
@@ -213,7 +214,8 @@ fn only_a_client_with_cluster_action_that_knows_the_incarnation_passes_a_user_on
         let peer = connect("node").await;
         assert_eq!(act_for(&peer, "admin", incarnation_id).await, Some(ErrorCode::None));
         let question = serde_json::to_vec(&AccountsRequest::Principal).unwrap();
-        let answer = peer.call_private(PrivateApi::Accounts, accounts::VERSION, &question, PATIENCE).await.unwrap();
+        let answer =
+            peer.call_private(PrivateApi::Accounts, AccountsRequest::VERSION, &question, PATIENCE).await.unwrap();
         assert!(String::from_utf8_lossy(&answer).contains("User:admin"), "{answer:?}");
         assert_eq!(act_for(&peer, "alice", incarnation_id).await, None);
     });

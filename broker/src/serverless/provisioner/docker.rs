@@ -13,8 +13,8 @@ use std::net::IpAddr;
 use hyper::{Method, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use super::json_api::{Answer, JsonApi, escaped, wrong};
 use super::strangers::Strangers;

@@ -21,8 +21,8 @@ use hyper::{Method, StatusCode};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use super::json_api::{Answer, JsonApi, escaped, read_word, wrong};
 use super::{Call, Customer, Instance, Order, Provisioner, Roster};

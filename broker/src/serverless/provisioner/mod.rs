@@ -19,8 +19,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 pub use weir_controller::autoscale::Instance;
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use crate::config::{BrokerConfig, ConfigError, key};
 pub use kubernetes::zone::{KUBERNETES_NODE, zone_of_kubernetes_node};

@@ -25,8 +25,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use super::strangers::kept_disks;
 use super::{Call, Customer, Instance, Order, Provisioner, Roster};

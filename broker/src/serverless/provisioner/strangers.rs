@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 
 use super::{Instance, Roster};
 

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use hyper::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use super::json_api::{Answer, JsonApi};
 use super::strangers::Strangers;

@@ -10,8 +10,8 @@ use std::path::Path;
 
 use uuid::Uuid;
 use weir_client::NewRecord;
+use weir_insight::usage::{UsageKey, UsageRecord};
 use weir_protocol::ids::PartitionIndex;
-use weir_protocol::usage::{UsageKey, UsageRecord};
 
 /// Bytes of records from which a batch takes no more.
 const FULL_BATCH_BYTES: usize = 256 * 1024;

@@ -16,10 +16,10 @@ use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 use weir_client::{Client, ClientError, Producer, ProducerConfig, TaggedFields};
 use weir_coordinator::clock::now_ms;
+use weir_insight::numbers::LEADER_INCARNATION_TAG;
 use weir_protocol::backoff::Backoff;
 use weir_protocol::compression::Codec;
-use weir_protocol::private_api::LEADER_INCARNATION_TAG;
-use weir_protocol::usage::USAGE_TOPIC;
+use weir_protocol::own_topics::USAGE_TOPIC;
 
 use super::unsent::Unsent;
 use crate::broker::Broker;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use weir_client::{Admin, CleaningAnswer, ItemResults, TopicMetadata};
+use weir_insight::log_cleaning::NextPass;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
-use weir_protocol::log_cleaning::NextPass;
 
 use super::compaction::{self, CLEANUP_POLICY, Logs, Replica, size};
 use crate::admin::topic_lookup::find;
@@ -236,8 +236,8 @@ impl Cleaned {
 
 #[cfg(test)]
 mod tests {
+    use weir_insight::log_cleaning::{CleaningPass, LogCleaning};
     use weir_protocol::ids::{Offset, PartitionEpoch, TopicId};
-    use weir_protocol::log_cleaning::{CleaningPass, LogCleaning};
 
     use super::*;
 

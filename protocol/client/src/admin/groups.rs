@@ -1,6 +1,7 @@
 //! Groups and their members: ListGroups, DescribeGroups, ConsumerGroupDescribe (KIP-848), DeleteGroups.
 
 use futures_util::future::BoxFuture;
+use weir_insight::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::consumer_group_describe_response::{
@@ -13,7 +14,6 @@ use weir_protocol::messages::{
     ApiKey, ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest,
     StrBytes,
 };
-use weir_protocol::private_api::REBALANCE_CAUSE_TAG;
 
 use crate::admin::consumer_protocol::assigned_partitions;
 use crate::{Admin, ClientError, GroupResults, StreamsDetails};

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use weir_insight::numbers::BACKLOG_TAG;
+use weir_insight::share::Backlog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::alter_share_group_offsets_request::{
@@ -17,7 +19,6 @@ use weir_protocol::messages::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, ApiKey, DeleteShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsResponse, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
 };
-use weir_protocol::share::{BACKLOG_TAG, Backlog};
 
 use crate::admin::groups::{ask_for_cause, cause, group_id, host};
 use crate::cluster::{by_topic, topic_name};

@@ -2,6 +2,7 @@
 //! and their abort.
 
 use futures_util::future::BoxFuture;
+use weir_insight::numbers::TRANSACTION_CLIENT_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::describe_producers_request::TopicRequest;
@@ -11,7 +12,6 @@ use weir_protocol::messages::{
     ApiKey, DescribeProducersRequest, DescribeTransactionsRequest, DescribeTransactionsResponse, InitProducerIdRequest,
     InitProducerIdResponse, ListTransactionsRequest, StrBytes, TransactionalId,
 };
-use weir_protocol::private_api::TRANSACTION_CLIENT_TAG;
 
 use crate::cluster::by_topic;
 use crate::{Admin, ClientError, CoordinatorKind};

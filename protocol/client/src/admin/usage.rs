@@ -1,8 +1,8 @@
 //! Asks a broker of Weir for the present use of its limits.
 
 use futures_util::future::BoxFuture;
-use weir_protocol::private_api::PrivateApi;
-use weir_protocol::usage::{UsageResponse, VERSION};
+use weir_insight::numbers::PrivateApi;
+use weir_insight::usage::{UsageResponse, VERSION};
 
 use crate::{Address, Client, PrivateApiError};
 

@@ -1,10 +1,12 @@
-//! Users: their SCRAM credentials (KIP-554), and the questions that only Weir answers ([`weir_protocol::accounts`]).
+//! Users: their SCRAM credentials (KIP-554), and the questions that only Weir answers ([`weir_insight::accounts`]).
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use weir_protocol::accounts::{AccountsRequest, AccountsResponse, VERSION};
+use weir_insight::Message;
+use weir_insight::accounts::{AccountsRequest, AccountsResponse};
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -12,7 +14,6 @@ use weir_protocol::messages::alter_user_scram_credentials_request::{
 use weir_protocol::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, ApiKey, DescribeUserScramCredentialsRequest,
 };
-use weir_protocol::private_api::PrivateApi;
 use weir_protocol::sasl::{ScramMechanism, Secret, scram};
 
 use crate::admin::{code_of_change, retry_code, text};
@@ -134,9 +135,11 @@ impl Client {
         Box::pin(async move {
             let unanswered = |error: &dyn std::fmt::Display| PrivateApiError::Unanswered(error.to_string());
             let body = serde_json::to_vec(request).map_err(|error| unanswered(&error))?;
-            let (address, answer) = self.ask_private(PrivateApi::Accounts, VERSION, &body).await?;
+            let (address, answer) = self.ask_private(AccountsRequest::API, AccountsRequest::VERSION, &body).await?;
             // The parser's error could quote a secret.
-            match serde_json::from_slice(&answer).map_err(|_| unanswered(&"the broker's answer cannot be read"))? {
+            match AccountsRequest::decode_response(&answer)
+                .map_err(|_| unanswered(&"the broker's answer cannot be read"))?
+            {
                 AccountsResponse::Refused(code, message) => {
                     let api = match request {
                         AccountsRequest::ListAccessKeys => ApiKey::DescribeUserScramCredentials,

@@ -18,12 +18,13 @@ pub(crate) mod retry;
 pub(crate) mod serial;
 pub(crate) mod versions;
 
+use weir_insight::framing;
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::frame;
 use weir_protocol::messages::{
     ApiKey, ApiVersionsRequest, ApiVersionsResponse, Encodable, Request, RequestHeader, StrBytes,
 };
-use weir_protocol::private_api::{self, PrivateApi};
 use weir_protocol::response::decode::{self, DecodeError};
 
 use crate::connection::config::ClientConfig;
@@ -268,7 +269,7 @@ impl Connection {
         body: &[u8],
         within: Duration,
     ) -> Result<Bytes, PrivateCallError> {
-        let frame = private_api::encode(api, version, 0, body).ok_or(PrivateCallError::TooLarge(body.len()))?;
+        let frame = framing::encode(api, version, 0, body).ok_or(PrivateCallError::TooLarge(body.len()))?;
         let mut answer = self.exchange(frame, within).await.map_err(|error| match error {
             ExchangeError::Closed => PrivateCallError::Disconnected(self.close_reason()),
             ExchangeError::TimedOut => PrivateCallError::TimedOut,

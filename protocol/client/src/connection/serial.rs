@@ -5,12 +5,13 @@
 //! copies what it fetches once, from the socket, and touches no fresh memory for it. Any error makes the connection
 //! useless: drop it.
 
+use weir_insight::framing;
+use weir_insight::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::frame;
 use weir_protocol::messages::{
     ApiKey, ApiVersionsRequest, ApiVersionsResponse, Encodable, Request, RequestHeader, StrBytes,
 };
-use weir_protocol::private_api::{self, PrivateApi};
 use weir_protocol::response::decode::{self, DecodeError};
 
 use crate::connection::config::ClientConfig;
@@ -140,7 +141,7 @@ impl SerialConnection {
         body: &[u8],
     ) -> Result<Bytes, PrivateCallError> {
         let correlation_id = self.take_correlation_id();
-        let frame = private_api::encode(api, version, correlation_id, body);
+        let frame = framing::encode(api, version, correlation_id, body);
         self.request = frame.ok_or(PrivateCallError::TooLarge(body.len()))?;
         let answer = self.round_trip().await.map_err(|reason| PrivateCallError::Disconnected(reason.into()))?;
         if !answer.starts_with(&correlation_id.to_be_bytes()) {

@@ -15,8 +15,8 @@ mod web;
 
 use std::sync::Arc;
 
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use crate::ClientConfig;
 use crate::address::Address;

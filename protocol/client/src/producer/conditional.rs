@@ -5,11 +5,11 @@
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use weir_insight::numbers::{CONDITIONAL_ACKS, LOG_END_TAG};
 use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
-use weir_protocol::private_api::{CONDITIONAL_ACKS, LOG_END_TAG};
 use weir_protocol::records::{BatchBuilder, BuildError};
 
 use super::produce::{delivery, exchange, produce_request};

@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::TopicId;
-use weir_protocol::private_api::PrivateApi;
 
 use super::{Filter, Found};
+use crate::numbers::PrivateApi;
 use crate::{Question, Refused};
 
 /// The most partitions that one step looks at.

@@ -10,10 +10,10 @@ use tokio::time::{Instant, timeout_at};
 use weir_client::host::Resource;
 use weir_client::{Address, Admin, ClientError, ConfigResource, Metadata, PartitionMetadata};
 use weir_controller::autoscale::{FLEET, Fleet};
+use weir_insight::troubles::Trouble;
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use super::survey::{Answer, Contact, NoAnswer, Reader, Survey};
 use crate::failure::reason;

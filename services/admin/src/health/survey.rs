@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_client::{Address, LogDir, Metadata, PartitionMetadata, Reassignment};
+use weir_insight::troubles::Trouble;
 use weir_protocol::ids::{BrokerId, TopicPartition};
-use weir_protocol::troubles::Trouble;
 
 use crate::quorum::Quorum;
 use crate::zone_risk::MinInsyncReplicas;

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use weir_insight::Question;
-use weir_protocol::private_api::PrivateApi;
+use weir_insight::numbers::PrivateApi;
 
 use crate::settings::Options;
 

@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
 use weir_client::{Address, ClientConfig};
+use weir_insight::troubles::Trouble;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use super::memory_log::MemoryLog;
 use crate::host::{Caller, Host, RegistrySettings, Resource};

@@ -6,12 +6,13 @@ use futures_util::future::join_all;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
+use weir_insight::numbers::DETACHED_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::share_acknowledge_request::{
     AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch,
 };
 use weir_protocol::messages::{GroupId, ShareAcknowledgeRequest};
-use weir_protocol::share::{AcknowledgeType, CLOSING_EPOCH, DETACHED_TAG, OPENING_EPOCH};
+use weir_protocol::share::{AcknowledgeType, CLOSING_EPOCH, OPENING_EPOCH};
 
 use super::receipt::{Origin, Receipt};
 use crate::pool::{Lease, PATIENCE, Purpose};

@@ -8,8 +8,8 @@ use std::fmt;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::{Buf, BufMut};
+use weir_insight::share::Claim;
 use weir_protocol::ids::{BrokerId, TopicId};
-use weir_protocol::share::Claim;
 
 const VERSION: u8 = 1;
 const BYTES: usize = 43;

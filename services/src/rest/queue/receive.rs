@@ -9,13 +9,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
+use weir_insight::numbers::DETACHED_TAG;
+use weir_insight::share::Claim;
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId};
 use weir_protocol::messages::share_fetch_request::{FetchPartition, FetchTopic};
 use weir_protocol::messages::share_fetch_response::PartitionData;
 use weir_protocol::messages::{GroupId, ShareFetchRequest};
-use weir_protocol::share::{AcknowledgeType, Claim, DETACHED_TAG, OPENING_EPOCH, RECORD_LIMIT_MODE};
+use weir_protocol::share::{AcknowledgeType, OPENING_EPOCH, RECORD_LIMIT_MODE};
 
 use super::Subscriptions;
 use super::acknowledge::{MAX_RECEIPTS, hand_back, settle};

@@ -15,8 +15,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
+use weir_insight::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::{Facts, Severity, Trouble};
 use weir_storage::identity::META_PROPERTIES_FILE;
 
 use crate::config::kafka_images::DEFAULTS_VARIABLE;

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use weir_client::{Client, ClientConfig, ClientError, PrivateApiError};
+use weir_insight::usage::{LimitUse, PresentUse, UsageResponse};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::quota::QuotaKey;
-use weir_protocol::usage::{LimitUse, PresentUse, UsageResponse};
 
 use super::{NotServerless, size};
 use crate::connection::connect;

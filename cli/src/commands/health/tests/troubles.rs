@@ -3,8 +3,8 @@
 use weir_admin::finding::{Outcome, Severity};
 use weir_admin::health::NoAnswer;
 use weir_admin::health::checks::troubles::*;
+use weir_insight::troubles::{Facts, Trouble};
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::{Facts, Trouble};
 
 use super::found;
 use super::samples::*;

@@ -6,11 +6,11 @@ use futures_util::future::join_all;
 use weir_broker::config::definition::list;
 use weir_broker::config::effective::Source;
 use weir_client::{Admin, ClientError, ConfigResource};
-use weir_protocol::accounts::{AccountsRequest, AccountsResponse};
+use weir_insight::accounts::{AccountsRequest, AccountsResponse};
+use weir_insight::troubles::Trouble;
 use weir_protocol::acl::{Acl, AclFilter};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
-use weir_protocol::troubles::Trouble;
 
 use crate::commands::security::design::is_loopback;
 use crate::error::{CommandError, reason};

@@ -1,6 +1,6 @@
 //! Problems that brokers report about themselves.
 
-use weir_protocol::troubles::Trouble;
+use weir_insight::troubles::Trouble;
 
 use crate::finding::{Finding, Outcome};
 use crate::health::survey::Survey;

@@ -4,9 +4,9 @@ use maud::{Markup, html};
 use weir_admin::setting::Setting;
 use weir_admin::topics::compaction::{in_words, saved, soonest};
 use weir_client::timestamp::now_ms;
+use weir_insight::log_cleaning::{LogCleaning, NextPass};
 use weir_insight::topics::Replica;
 use weir_protocol::acl::Operation;
-use weir_protocol::log_cleaning::{LogCleaning, NextPass};
 
 use super::survey::Survey;
 use crate::console::problem::Problem;

@@ -2,8 +2,9 @@
 //!
 //! These words must not change: `weir security check` of such a release would miss the trouble, and report that all is well.
 
+use weir_protocol::ids::BrokerId;
+
 use super::{Facts, Kind};
-use crate::ids::BrokerId;
 
 /// The first words of each trouble of [`Kind::Tls`].
 pub const ABOUT_TLS: &str = "TLS settings";

@@ -1,16 +1,12 @@
-//! The usage of a cluster in serverless mode, in JSON: the records of [`USAGE_TOPIC`], and the bodies of
-//! [`PrivateApi::Usage`](crate::private_api::PrivateApi::Usage).
+//! The usage of a cluster in serverless mode, in JSON: the records of `USAGE_TOPIC`, and the bodies of
+//! [`PrivateApi::Usage`](crate::numbers::PrivateApi::Usage).
 //!
 //! Programs bill from the records, so fields may be added, but never renamed or removed.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-
-use crate::error_code::ErrorCode;
-
-/// The internal topic to which brokers write [`UsageRecord`]s.
-pub const USAGE_TOPIC: &str = "__weir_usage";
+use weir_protocol::error_code::ErrorCode;
 
 /// The version of the bodies. A request has an empty one.
 pub const VERSION: i16 = 0;

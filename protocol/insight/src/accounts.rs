@@ -1,13 +1,12 @@
-//! The bodies of [`PrivateApi::Accounts`](crate::private_api::PrivateApi::Accounts), in JSON: the questions about users
+//! The bodies of [`PrivateApi::Accounts`], in JSON: the questions about users
 //! that Kafka's protocol lacks. Brokers answer them on their listeners for clients.
 
 use serde::{Deserialize, Serialize};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::sasl::Secret;
 
-use crate::error_code::ErrorCode;
-use crate::sasl::Secret;
-
-/// The version of the bodies.
-pub const VERSION: i16 = 0;
+use crate::numbers::PrivateApi;
+use crate::{MAX_NAME_MESSAGE_BYTES, Message};
 
 /// A question or a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +27,12 @@ pub enum AccountsRequest {
     },
     /// Lists all access keys, without their secrets. Needs Describe on the cluster.
     ListAccessKeys,
+}
+
+impl Message for AccountsRequest {
+    const API: PrivateApi = PrivateApi::Accounts;
+    const MAX_BYTES: usize = MAX_NAME_MESSAGE_BYTES;
+    type Response = AccountsResponse;
 }
 
 /// The answer to an [`AccountsRequest`].

@@ -6,15 +6,7 @@
 pub mod sentences;
 
 use serde::{Deserialize, Serialize};
-
-use crate::ids::BrokerId;
-
-/// The tag of the field.
-pub const TROUBLES_TAG: i32 = 10_000;
-
-/// The tag of another field of DescribeCluster, under the same rules: the age of the newest complete backup in milliseconds,
-/// as an `i64`. The answer lacks it if the broker knows of no backup.
-pub const BACKUP_AGE_TAG: i32 = 10_001;
+use weir_protocol::ids::BrokerId;
 
 /// The content of the field in a request of `weir security check`. Earlier releases ignore it.
 pub const FOR_SECURITY_CHECK: &[u8] = b"security";

@@ -1,6 +1,6 @@
 //! The time until the disk of a log directory is full, as Weir's brokers tell it to commands.
 //!
-//! It travels in a tagged field of Weir's own ([`FULL_IN_TAG`], KIP-482) of DescribeLogDirs: an empty one in the request
+//! It travels in a tagged field of Weir's own (`FULL_IN_TAG`, KIP-482) of DescribeLogDirs: an empty one in the request
 //! asks for it, and each directory of the response has the milliseconds, as a big-endian i64. Zero means that clients'
 //! records are refused already. A broker that expects no full disk within a day leaves the field out, and one that does
 //! not know the field ignores it.
@@ -8,9 +8,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-
-/// The tag of the field, in requests and responses.
-pub const FULL_IN_TAG: i32 = 20_002;
 
 /// The content of the field in a response.
 pub fn encode_full_in(left: Duration) -> Bytes {

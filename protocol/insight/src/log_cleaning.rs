@@ -1,6 +1,6 @@
 //! The state of a log's compaction, as Weir's brokers tell it to each other and to commands.
 //!
-//! It travels in a tagged field of Weir's own ([`LOG_CLEANING_TAG`], KIP-482) in two of Kafka's APIs:
+//! It travels in a tagged field of Weir's own (`LOG_CLEANING_TAG`, KIP-482) in two of Kafka's APIs:
 //!
 //! | message | place of the field | content |
 //! |---|---|---|
@@ -14,11 +14,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-
-use crate::ids::{Offset, PartitionEpoch, TopicId};
-
-/// The tag of the field, in requests and responses.
-pub const LOG_CLEANING_TAG: i32 = 20_001;
+use weir_protocol::ids::{Offset, PartitionEpoch, TopicId};
 
 /// The state of a log's compaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
