@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ahash::HashMap;
 use weir_admin::records::payload::write_json;
-use weir_insight::search::{self, Decoding, Part, TopicRights};
+use weir_private::search::{self, Decoding, Part, TopicRights};
 use weir_protocol::records::RecordView;
 use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
 use weir_schema::limits::STACK_BYTES;

@@ -48,7 +48,7 @@ impl Services {
     }
 
     /// Makes the source of schemas for the broker's search.
-    pub fn schemas(&self) -> Arc<dyn weir_insight::search::Schemas> {
+    pub fn schemas(&self) -> Arc<dyn weir_private::search::Schemas> {
         Arc::new(Schemas { registry: self.registry.clone(), threads: self.threads.clone() })
     }
 

@@ -12,8 +12,8 @@ use rand::seq::IteratorRandom;
 use rustix::process::{Pid, Signal, kill_process};
 use weir_controller::autoscale::Status;
 use weir_controller::decide::ApiError;
-use weir_insight::framing;
-use weir_insight::numbers::PrivateApi;
+use weir_private::framing;
+use weir_private::numbers::PrivateApi;
 
 use crate::process::complaints;
 use crate::wire::Wire;

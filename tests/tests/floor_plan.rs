@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 /// The folders of the product's crates. Each depends only on those before it.
 const CRATES: [&str; 14] = [
     "protocol",
-    "protocol/insight",
+    "protocol/private",
     "protocol/client",
     "storage",
     "storage/bucket",
@@ -179,15 +179,15 @@ fn every_crate_is_in_the_list() {
 
 #[test]
 fn services_are_only_clients_and_schemas_need_no_other_crate() {
-    assert_eq!(dependencies("services"), ["protocol", "client", "bucket", "schema", "insight", "admin", "delivery"]);
+    assert_eq!(dependencies("services"), ["protocol", "client", "bucket", "schema", "private", "admin", "delivery"]);
     assert_eq!(
         dependencies("services/delivery"),
-        ["protocol", "client", "bucket", "schema", "table", "insight", "admin"]
+        ["protocol", "client", "bucket", "schema", "table", "private", "admin"]
     );
     assert_eq!(dependencies("services/table"), ["protocol", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
-    assert_eq!(dependencies("services/admin"), ["protocol", "client", "controller", "insight", "schema"]);
-    assert_eq!(dependencies("protocol/insight"), ["protocol"]);
+    assert_eq!(dependencies("services/admin"), ["protocol", "client", "controller", "private", "schema"]);
+    assert_eq!(dependencies("protocol/private"), ["protocol"]);
     assert_eq!(dependencies("services/schema"), [""; 0]);
 }
 

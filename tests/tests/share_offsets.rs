@@ -7,8 +7,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tempfile::TempDir;
 use weir_client::{Address, Admin, Client, ClientConfig, ConfigChange, ConfigResource, CoordinatorKind};
-use weir_insight::numbers::BACKLOG_TAG;
-use weir_insight::share::Backlog;
+use weir_private::numbers::BACKLOG_TAG;
+use weir_private::share::Backlog;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_share_group_offsets_request::{

@@ -21,7 +21,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use weir_insight::numbers::{MARKER_ATTEMPT_TAG, OPEN_TRANSACTIONS_TAG};
+use weir_private::numbers::{MARKER_ATTEMPT_TAG, OPEN_TRANSACTIONS_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, LeaderEpoch};
 use weir_protocol::marker_attempt::{AttemptNumber, MarkerAttempt};

@@ -5,7 +5,7 @@
 //!
 //! A request without a user makes the connection a node's, which the state of deliveries asks for.
 
-use weir_insight::act_for::ActFor;
+use weir_private::act_for::ActFor;
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};

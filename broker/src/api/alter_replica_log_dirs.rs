@@ -1,12 +1,12 @@
 //! AlterReplicaLogDirs (34): moves replicas of this broker between its log directories (KIP-113).
 //!
-//! `weir topic clean` also asks it to compact logs now ([`weir_insight::log_cleaning`]).
+//! `weir topic clean` also asks it to compact logs now ([`weir_private::log_cleaning`]).
 
 use std::sync::Arc;
 
 use uuid::Uuid;
 use weir_controller::decide::CLUSTER_METADATA_TOPIC;
-use weir_insight::numbers::LOG_CLEANING_TAG;
+use weir_private::numbers::LOG_CLEANING_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 use weir_protocol::messages::alter_replica_log_dirs_response::{

@@ -3,7 +3,7 @@
 //! The sender needs ClusterAction. Without ACLs every client has that right, so the sender must also know this broker's
 //! incarnation id, which no API tells to clients.
 
-use weir_insight::Message;
+use weir_private::Message;
 
 use super::private_call::{PrivateCall, refuse_private};
 use crate::backup::{Answer, Call};

@@ -4,8 +4,8 @@
 
 use weir_controller::decide::{ControllerResponse, HoldDeletionsRequest};
 use weir_coordinator::clock::now_ms;
-use weir_insight::backups::{BackupAnswer, BackupRequest};
-use weir_insight::{Outcome, Refused};
+use weir_private::backups::{BackupAnswer, BackupRequest};
+use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};

@@ -1,10 +1,10 @@
-//! Weir's own API about the size of the bucket ([`weir_insight::bucket_usage`]).
+//! Weir's own API about the size of the bucket ([`weir_private::bucket_usage`]).
 
 use std::time::Duration;
 
 use tokio::time::timeout;
-use weir_insight::bucket_usage::{ShowBucketUsage, Usage};
-use weir_insight::{Outcome, Refused};
+use weir_private::bucket_usage::{ShowBucketUsage, Usage};
+use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};

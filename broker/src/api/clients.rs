@@ -6,8 +6,8 @@
 pub(super) mod roster;
 
 use weir_coordinator::clock::now_ms;
-use weir_insight::clients::{Census, Client, Clients, ListClients, MAX_CLIENTS, MAX_WORDS};
-use weir_insight::{Outcome, Refused};
+use weir_private::clients::{Census, Client, Clients, ListClients, MAX_CLIENTS, MAX_WORDS};
+use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};

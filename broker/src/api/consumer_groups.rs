@@ -6,7 +6,7 @@
 use tokio::sync::Semaphore;
 use weir_controller::image::GROUP_VERSION_FEATURE;
 use weir_coordinator::group::{PatternSearch, heartbeat_error, undescribed_consumer_group};
-use weir_insight::numbers::REBALANCE_CAUSE_TAG;
+use weir_private::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::consumer_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{

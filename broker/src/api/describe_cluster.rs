@@ -1,12 +1,12 @@
 //! DescribeCluster (60): the cluster's id, controller and brokers (KIP-700, KIP-919, KIP-1073).
 //!
-//! `weir health` also asks it for this node's troubles and the age of the newest backup ([`weir_insight::troubles`]).
+//! `weir health` also asks it for this node's troubles and the age of the newest backup ([`weir_private::troubles`]).
 
 use bytes::Bytes;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
-use weir_insight::numbers::{BACKUP_AGE_TAG, TROUBLES_TAG};
-use weir_insight::troubles::FOR_SECURITY_CHECK;
+use weir_private::numbers::{BACKUP_AGE_TAG, TROUBLES_TAG};
+use weir_private::troubles::FOR_SECURITY_CHECK;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use weir_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse, StrBytes};

@@ -7,7 +7,7 @@ use weir_client::pem::is_key_material;
 use weir_controller::decide::{ApiError, check_topic_name};
 use weir_controller::image::{ConfigResource, MetadataImage};
 use weir_controller::record::ConfigResourceType;
-use weir_insight::numbers::PROVENANCE_TAG;
+use weir_private::numbers::PROVENANCE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;

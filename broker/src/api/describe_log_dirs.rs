@@ -1,11 +1,11 @@
 //! DescribeLogDirs (35): the replicas in each log directory (KIP-113, KIP-827).
 //!
-//! Commands and other brokers also ask how far the logs are compacted ([`weir_insight::log_cleaning`]).
+//! Commands and other brokers also ask how far the logs are compacted ([`weir_private::log_cleaning`]).
 
 use std::collections::BTreeMap;
 
-use weir_insight::disk_forecast::encode_full_in;
-use weir_insight::numbers::{FULL_IN_TAG, LOG_CLEANING_TAG};
+use weir_private::disk_forecast::encode_full_in;
+use weir_private::numbers::{FULL_IN_TAG, LOG_CLEANING_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;

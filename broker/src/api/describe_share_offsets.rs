@@ -10,8 +10,8 @@ use bytes::Bytes;
 use weir_controller::image::{MetadataImage, SHARE_VERSION_FEATURE, Topic};
 use weir_coordinator::group::{GroupProgress, TopicIdPartition};
 use weir_coordinator::share::Progress;
-use weir_insight::numbers::{BACKLOG_TAG, DYING_TAG, START_OFFSETS_TAG};
-use weir_insight::share::Backlog;
+use weir_private::numbers::{BACKLOG_TAG, DYING_TAG, START_OFFSETS_TAG};
+use weir_private::share::Backlog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::describe_share_group_offsets_request::{

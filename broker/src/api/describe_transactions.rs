@@ -3,7 +3,7 @@
 use ahash::AHashSet;
 use weir_coordinator::group::TopicPattern;
 use weir_coordinator::transaction::{Transaction, TransactionState};
-use weir_insight::numbers::{OPEN_TRANSACTIONS_TAG, TRANSACTION_CLIENT_TAG};
+use weir_private::numbers::{OPEN_TRANSACTIONS_TAG, TRANSACTION_CLIENT_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_transactions_response::{self, TopicData};
 use weir_protocol::messages::{

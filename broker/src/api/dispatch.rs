@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use weir_controller::image::MetadataImage;
-use weir_insight::framing;
-use weir_insight::numbers::PrivateApi;
+use weir_private::framing;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{RequestKind, StrBytes};
 use weir_protocol::request::{self, RequestError, RequestHeader};

@@ -1,9 +1,9 @@
-//! Weir's own API about the groups that this broker coordinates, and their lag ([`weir_insight::groups`]).
+//! Weir's own API about the groups that this broker coordinates, and their lag ([`weir_private::groups`]).
 //!
 //! The survey's thread collects them. The network thread only removes those that the client may not describe.
 
-use weir_insight::Outcome;
-use weir_insight::groups::Groups;
+use weir_private::Outcome;
+use weir_private::groups::Groups;
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use weir_coordinator::Reply;
 use weir_coordinator::group::{GroupError, RequestContext};
-use weir_insight::numbers::REBALANCE_CAUSE_TAG;
+use weir_private::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::answer::Answer;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::delete_groups_response::DeletableGroupResult;

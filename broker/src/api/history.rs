@@ -1,7 +1,7 @@
-//! Weir's own API about the last hours of this broker ([`weir_insight::history`]). It is answered from memory.
+//! Weir's own API about the last hours of this broker ([`weir_private::history`]). It is answered from memory.
 
-use weir_insight::Outcome;
-use weir_insight::history::{History, HistoryQuestion, Subject};
+use weir_private::Outcome;
+use weir_private::history::{History, HistoryQuestion, Subject};
 
 use super::private_call::{PrivateCall, refuse_private};
 use crate::net::Dispatch;

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use weir_controller::decide::ClusterLimits;
-use weir_insight::numbers::LEADER_INCARNATION_TAG;
+use weir_private::numbers::LEADER_INCARNATION_TAG;
 use weir_protocol::api::ApiKey;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::RequestKind;

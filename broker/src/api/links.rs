@@ -3,8 +3,8 @@
 //! A description names topics, groups and users, so it needs DescribeConfigs on the cluster. Every other request needs
 //! Alter, as ACLs do: a link creates ACLs.
 
-use weir_insight::Outcome;
-use weir_insight::links::{LinkAnswer, LinkRequest};
+use weir_private::Outcome;
+use weir_private::links::{LinkAnswer, LinkRequest};
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};

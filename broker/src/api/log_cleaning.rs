@@ -1,10 +1,10 @@
 //! Compaction in DescribeLogDirs, which tells its state, and in AlterReplicaLogDirs, which starts it
-//! ([`weir_insight::log_cleaning`]).
+//! ([`weir_private::log_cleaning`]).
 
 use std::sync::Arc;
 
-use weir_insight::log_cleaning::{CleaningPass, LogCleaning, NextPass, UnreadableSegment};
-use weir_insight::numbers::LOG_CLEANING_TAG;
+use weir_private::log_cleaning::{CleaningPass, LogCleaning, NextPass, UnreadableSegment};
+use weir_private::numbers::LOG_CLEANING_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::alter_replica_log_dirs_response::AlterReplicaLogDirPartitionResult;

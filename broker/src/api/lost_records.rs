@@ -1,11 +1,11 @@
 //! Weir's own API by which `weir backup verify` and `weir topic skip-lost` have a broker read the bucket
-//! ([`weir_insight::lost`]).
+//! ([`weir_private::lost`]).
 //!
 //! A verification reads and names every topic, so it needs Alter on the cluster. Giving offsets up needs what DeleteRecords
 //! needs.
 
-use weir_insight::lost::{LostRecords, Task};
-use weir_insight::{Outcome, Refused};
+use weir_private::lost::{LostRecords, Task};
+use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};

@@ -4,8 +4,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use serde::Serialize;
-use weir_insight::framing::PrivateRequest;
-use weir_insight::{Message, Outcome, Question};
+use weir_private::framing::PrivateRequest;
+use weir_private::{Message, Outcome, Question};
 use weir_protocol::error_code::ErrorCode;
 
 use super::connection_state::Connection;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use weir_client::host::{DELIVERIES_TOPIC, SCHEMAS_TOPIC};
-use weir_insight::numbers::{CONDITIONAL_ACKS, LOG_END_TAG};
+use weir_private::numbers::{CONDITIONAL_ACKS, LOG_END_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::messages::produce_request::TopicProduceData;

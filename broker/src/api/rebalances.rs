@@ -1,10 +1,10 @@
-//! Weir's own API about the last rebalances of a group ([`weir_insight::rebalances`]).
+//! Weir's own API about the last rebalances of a group ([`weir_private::rebalances`]).
 //!
 //! A topic that the client may not describe is left out. So are the members' own reasons then, which may name topics.
 
 use weir_coordinator::group;
-use weir_insight::Outcome;
-use weir_insight::rebalances::{Cause, Rebalance, Rebalances, Shift, Timeline};
+use weir_private::Outcome;
+use weir_private::rebalances::{Cause, Rebalance, Rebalances, Shift, Timeline};
 
 use super::private_call::{PrivateCall, refuse_private};
 use crate::net::Dispatch;

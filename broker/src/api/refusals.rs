@@ -8,7 +8,7 @@
 //!
 //! The last row holds for the asker's own denials too: a request may have named its topic by id.
 
-use weir_insight::refusals::{Cause, Denial, ListRefusals, Refusal, Refusals};
+use weir_private::refusals::{Cause, Denial, ListRefusals, Refusal, Refusals};
 
 use super::clients::sees_all;
 use super::private_call::{PrivateCall, refuse_private};

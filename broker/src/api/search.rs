@@ -13,8 +13,8 @@ use std::rc::Rc;
 use std::time::Instant;
 
 use ahash::AHashSet;
-use weir_insight::Refused;
-use weir_insight::search::{MAX_SPANS, Span, Step, StepAnswer, TopicRights};
+use weir_private::Refused;
+use weir_private::search::{MAX_SPANS, Span, Step, StepAnswer, TopicRights};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::quota::QuotaKey;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use weir_coordinator::share::Refusal;
-use weir_insight::numbers::DETACHED_TAG;
-use weir_insight::share::Claim;
+use weir_private::numbers::DETACHED_TAG;
+use weir_private::share::Claim;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::share_acknowledge_response::{PartitionData, ShareAcknowledgeTopicResponse};

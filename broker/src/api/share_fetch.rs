@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, timeout_at};
 use weir_coordinator::share::{Demand, MemberNumber, Refusal};
-use weir_insight::numbers::DETACHED_TAG;
+use weir_private::numbers::DETACHED_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::{ShareFetchRequest, ShareFetchResponse};

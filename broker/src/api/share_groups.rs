@@ -5,7 +5,7 @@
 
 use weir_controller::image::SHARE_VERSION_FEATURE;
 use weir_coordinator::group::GroupError;
-use weir_insight::numbers::REBALANCE_CAUSE_TAG;
+use weir_private::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::messages::share_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{
     ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,

@@ -8,7 +8,7 @@ mod internal_topics;
 use weir_controller::image::STREAMS_VERSION_FEATURE;
 use weir_coordinator::Reply;
 use weir_coordinator::group::{GroupError, StreamsAnswer, named_topics};
-use weir_insight::numbers::REBALANCE_CAUSE_TAG;
+use weir_private::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::messages::streams_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,

@@ -4,7 +4,7 @@
 //! the operations that the handler authorises, which are those of Kafka's `KafkaApis` and `ControllerApis`. A handler
 //! does not compile in the row of another request. The versions are those of [`weir_protocol::api`].
 
-use weir_insight::numbers::PrivateApi;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::api::{self, ApiKey, ApiVersions};
 use weir_protocol::messages::RequestKind;
 

@@ -1,10 +1,10 @@
-//! Weir's own API about the size and the state of topics ([`weir_insight::topics`]). It reads no disk.
+//! Weir's own API about the size and the state of topics ([`weir_private::topics`]). It reads no disk.
 
 use tokio::task::coop::consume_budget;
 use weir_client::host::SCHEMAS_TOPIC;
 use weir_controller::image::{self, MetadataImage, PartitionRegistration};
-use weir_insight::Outcome;
-use weir_insight::topics::{Answer, Replica, State, Topic, Topics, Uploaded};
+use weir_private::Outcome;
+use weir_private::topics::{Answer, Replica, State, Topic, Topics, Uploaded};
 
 use super::log_cleaning::cleaning;
 use super::private_call::{PrivateCall, refuse_private};

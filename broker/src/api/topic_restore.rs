@@ -5,8 +5,8 @@
 //! client that could fetch them.
 
 use weir_controller::decide::ClusterLimits;
-use weir_insight::topic_restore::{RestoreTopic, TopicRestoreAnswer, TopicRestoreRequest};
-use weir_insight::{Outcome, Refused};
+use weir_private::topic_restore::{RestoreTopic, TopicRestoreAnswer, TopicRestoreRequest};
+use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
 use super::private_call::{PrivateCall, refuse_private};

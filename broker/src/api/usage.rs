@@ -2,7 +2,7 @@
 //!
 //! A client without the right to see all of it still learns which limits hold its own principal back.
 
-use weir_insight::usage::{UsageResponse, VERSION};
+use weir_private::usage::{UsageResponse, VERSION};
 
 use super::private_call::PrivateCall;
 use crate::net::Dispatch;

@@ -2,7 +2,7 @@
 //! administrators who abort a hanging transaction (KIP-664).
 
 use weir_coordinator::{Marker, Producer, Reply};
-use weir_insight::numbers::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
+use weir_private::numbers::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::marker_attempt::MarkerAttempt;

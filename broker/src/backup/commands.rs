@@ -1,6 +1,6 @@
 //! The operator's requests: `weir backup list` and `create`. Any broker answers them.
 
-use weir_insight::backups::{BackupAnswer, BackupList, ListedBackup};
+use weir_private::backups::{BackupAnswer, BackupList, ListedBackup};
 
 use super::coverage::Coverage;
 use super::head::{HeadName, Notes};

@@ -8,7 +8,7 @@
 
 use weir_controller::image::MetadataImage;
 use weir_coordinator::{TRANSACTION_STATE, is_internal};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::steps::Kind;
 use crate::cluster::administration::Administration;

@@ -14,7 +14,7 @@ use weir_bucket::{BucketError, Listed};
 use weir_controller::decide::BackupsRequest;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BackupsRecord;
-use weir_insight::backups::KeptFor;
+use weir_private::backups::KeptFor;
 use weir_protocol::backoff::Backoff;
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::ids::{BrokerId, Offset};

@@ -18,7 +18,7 @@ use weir_bucket::Listed;
 use weir_bucket::layout::LayoutError;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BackupId, BucketPointer, DecodeError, EncodeError, MetadataRecord};
-use weir_insight::backups::KeptFor;
+use weir_private::backups::KeptFor;
 use weir_protocol::bucket::Extent;
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, TopicId};

@@ -5,7 +5,7 @@
 //! an operator is likely to want: requested ones, and the last one before a deletion, a trim or a change of generation.
 
 use weir_controller::image::DeletionHold;
-use weir_insight::backups::KeptFor;
+use weir_private::backups::KeptFor;
 
 use super::head::{HeadName, Pin};
 use crate::tiering::KEPT_BACKUPS;

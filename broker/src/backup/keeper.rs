@@ -14,7 +14,7 @@ use weir_controller::decide::{BackupsRequest, RestoreRequest};
 use weir_controller::image::{BucketImage, MetadataImage};
 use weir_controller::record::{BucketPointerRecord, BucketStateRecord};
 use weir_coordinator::clock::now_ms;
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::ids::TopicId;
 

@@ -81,7 +81,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use weir_bucket::BucketError;
 use weir_client::timestamp::format as time;
 use weir_controller::image::MetadataImage;
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{BrokerId, Offset};
 
 use crate::cluster::administration::Administration;

@@ -4,7 +4,7 @@
 
 use ahash::AHashMap;
 use weir_controller::image::MetadataImage;
-use weir_insight::backups::KeptFor;
+use weir_private::backups::KeptFor;
 use weir_protocol::ids::Offset;
 use weir_storage::config::LogConfig;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-use weir_insight::Message;
-use weir_insight::numbers::PrivateApi;
+use weir_private::Message;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 
 use super::head::{Copied, Saved};

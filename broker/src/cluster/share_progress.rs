@@ -10,7 +10,7 @@ use weir_controller::image::{MetadataImage, SHARE_VERSION_FEATURE};
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::CONSUMER_OFFSETS;
 use weir_coordinator::group::GroupCoordinator;
-use weir_insight::numbers::{DYING_TAG, START_OFFSETS_TAG};
+use weir_private::numbers::{DYING_TAG, START_OFFSETS_TAG};
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex};
 use weir_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use weir_protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseTopic;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ahash::AHashMap;
 use weir_coordinator::group::GroupId;
-use weir_insight::history::{Coverage, Lag, Rates, Sample, Subject};
+use weir_private::history::{Coverage, Lag, Rates, Sample, Subject};
 
 use super::series::{Series, Step, Timeline};
 use super::subjects::{Entry, Subjects};

@@ -4,7 +4,7 @@
 
 use ahash::AHashMap;
 use weir_coordinator::group::GroupId;
-use weir_insight::history::Lag;
+use weir_private::history::Lag;
 
 /// A survey serves one reading for every so many offsets in it.
 const OFFSETS_PER_READING: usize = 5_000;

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use weir_insight::history::{MAX_STEPS, STRIDES};
+use weir_private::history::{MAX_STEPS, STRIDES};
 
 const TIERS: usize = STRIDES.len();
 

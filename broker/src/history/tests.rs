@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use weir_insight::history::Coverage::{self, Elsewhere, Partial, Whole};
-use weir_insight::history::{Lag, MAX_STEPS, Subject};
+use weir_private::history::Coverage::{self, Elsewhere, Partial, Whole};
+use weir_private::history::{Lag, MAX_STEPS, Subject};
 
 use super::ledger::{Ledger, Reading};
 use super::pace::PacedLags;

@@ -8,8 +8,8 @@ use uuid::Uuid;
 use weir_controller::decide::{LinkChange, check_new_link};
 use weir_controller::image::LINK_VERSION_FEATURE;
 use weir_controller::record::{Link, SealedAccess};
-use weir_insight::Refused;
-use weir_insight::links::{LinkAnswer, LinkRequest};
+use weir_private::Refused;
+use weir_private::links::{LinkAnswer, LinkRequest};
 use weir_protocol::link::LinkSettings;
 use weir_protocol::sasl::Secret;
 

@@ -45,9 +45,9 @@ use weir_client::{Client, ClientConfig, NodeCredentials};
 use weir_controller::decide::{ApiError, ControllerResponse, LinkChange, LinkChangeRequest};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::Link;
-use weir_insight::Refused;
-use weir_insight::links::{LinkAnswer, LinkDescription, LinkRequest};
-use weir_insight::troubles::Trouble;
+use weir_private::Refused;
+use weir_private::links::{LinkAnswer, LinkDescription, LinkRequest};
+use weir_private::troubles::Trouble;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 

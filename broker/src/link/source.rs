@@ -12,7 +12,7 @@ use weir_client::{
     Access, AwsKeySource, AwsKeys, Client, ClientConfig, ClientError, Isolation, Metadata, NodeCredentials,
 };
 use weir_controller::record::{Link, SealedAccess};
-use weir_insight::numbers::PROVENANCE_TAG;
+use weir_private::numbers::PROVENANCE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicPartition};
 use weir_protocol::link::Provenance;

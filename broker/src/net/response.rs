@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use weir_insight::framing;
+use weir_private::framing;
 use weir_protocol::fetch_response::{self, RecordsLength};
 use weir_storage::data_file::DataFile;
 

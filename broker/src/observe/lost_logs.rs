@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::TopicPartition;
 
 use crate::broker::Broker;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use weir_insight::next_record::NextRecord;
+use weir_private::next_record::NextRecord;
 use weir_protocol::ids::Offset;
 
 use super::decide::Role;

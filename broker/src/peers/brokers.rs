@@ -15,7 +15,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use weir_client::{Address, ClientConfig, ClientError, Login, SerialConnection, TlsConfig};
 use weir_controller::quorum::Controller;
-use weir_insight::numbers::PrivateApi;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 use weir_protocol::messages::Request;

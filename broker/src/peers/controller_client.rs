@@ -17,8 +17,8 @@ use weir_controller::forward::{
 };
 use weir_controller::quorum::{Controller, QuorumRequest, QuorumResponse, SubmitError};
 use weir_coordinator::clock::now_ms;
-use weir_insight::numbers::PrivateApi;
-use weir_insight::troubles::Trouble;
+use weir_private::numbers::PrivateApi;
+use weir_private::troubles::Trouble;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 

@@ -1,14 +1,14 @@
 //! The problems of this node that last until their cause is removed, and that no API of Kafka's would show.
 //!
 //! The part that finds one raises it under a key of its own, and clears it later. The log gets each once, and `weir health`
-//! asks for the list ([`weir_insight::troubles`]). Keys come from the code and the configuration, never from a client, so
+//! asks for the list ([`weir_private::troubles`]). Keys come from the code and the configuration, never from a client, so
 //! the list is bounded.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use weir_insight::troubles::{Severity, Trouble};
+use weir_private::troubles::{Severity, Trouble};
 
 /// A handle of the node's list.
 #[derive(Clone, Default)]

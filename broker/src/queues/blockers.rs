@@ -2,7 +2,7 @@
 
 use weir_controller::image::MetadataImage;
 use weir_coordinator::share;
-use weir_insight::groups::{Blocker, Wait};
+use weir_private::groups::{Blocker, Wait};
 
 use super::Queues;
 

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use weir_client::{NewRecord, Producer, ProducerConfig};
 use weir_controller::decide::{CreateTopicsRequest, NewTopic};
 use weir_coordinator::share::{Cause, DyingRecord};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::records::{BatchHeader, Header, Record, RecordIter};

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use weir_coordinator::clock::{Clock, Now, SystemClock};
 use weir_coordinator::share::{Acknowledgement, MemberNumber, Refusal, Sequence, SharePartition};
-use weir_insight::share::Claim;
+use weir_private::share::Claim;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 

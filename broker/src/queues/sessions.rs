@@ -1,7 +1,7 @@
 //! The share sessions of a broker: for each member, the partitions that it fetches and the epoch of its next request.
 //!
 //! A session ends when its member closes it, or with the connection that opened it. None is ever evicted, because sessions
-//! hold locks (KAFKA-19159). The locks of a detached member outlast its session: see [`weir_insight::numbers::DETACHED_TAG`].
+//! hold locks (KAFKA-19159). The locks of a detached member outlast its session: see [`weir_private::numbers::DETACHED_TAG`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use weir_coordinator::group::{GroupCoordinator, TopicIdPartition};
 use weir_coordinator::share::{State, StateRequest};
 use weir_coordinator::{CONSUMER_OFFSETS, Reply};
-use weir_insight::numbers::PrivateApi;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::error_code::ErrorCode;
 

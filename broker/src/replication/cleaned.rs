@@ -1,7 +1,7 @@
 //! Asks the other replicas of a partition how far their logs were cleaned, for this broker's log cleaner.
 //!
 //! [`cleaned_by_all`] decides what follows from the answers. The question is Kafka's DescribeLogDirs with a tagged field
-//! of Weir's own ([`weir_insight::log_cleaning`]). A broker that does not know the field, or has no log of the
+//! of Weir's own ([`weir_private::log_cleaning`]). A broker that does not know the field, or has no log of the
 //! partition, counts as one that has cleaned nothing.
 
 use std::sync::{Arc, OnceLock, Weak, mpsc};
@@ -10,8 +10,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use weir_client::ClientError;
 use weir_controller::image::MetadataImage;
-use weir_insight::log_cleaning::LogCleaning;
-use weir_insight::numbers::LOG_CLEANING_TAG;
+use weir_private::log_cleaning::LogCleaning;
+use weir_private::numbers::LOG_CLEANING_TAG;
 use weir_protocol::ids::{BrokerId, Offset, PartitionEpoch, TopicId, TopicPartition};
 use weir_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use weir_protocol::messages::{DescribeLogDirsRequest, StrBytes, TopicName};
@@ -113,7 +113,7 @@ fn answer(broker: BrokerId, topic_id: TopicId, state: Option<LogCleaning>) -> Cl
 
 #[cfg(test)]
 mod tests {
-    use weir_insight::log_cleaning::NextPass;
+    use weir_private::log_cleaning::NextPass;
 
     use super::*;
 

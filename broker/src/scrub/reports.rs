@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{Offset, TopicPartition};
 use weir_storage::log::{Damage, DamagedSegment, Log};
 

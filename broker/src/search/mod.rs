@@ -4,7 +4,7 @@
 //! 2. One thread takes the steps in order. It starts at the first search, and yields the processor to all other work.
 //! 3. `step` gives each partition a turn, until the step's time, bytes or room for matches are used up.
 //! 4. `source` resolves the bounds and reads chunks from the disk or the bucket, and `turn` chooses them.
-//!    [`weir_insight::search`] finds the matches in them.
+//!    [`weir_private::search`] finds the matches in them.
 
 mod source;
 mod step;
@@ -16,8 +16,8 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
-use weir_insight::Refused;
-use weir_insight::search::Schemas;
+use weir_private::Refused;
+use weir_private::search::Schemas;
 use weir_protocol::error_code::ErrorCode;
 
 pub(crate) use step::{Done, Job};

@@ -7,7 +7,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
-use weir_insight::search::{Bound, Chunk};
+use weir_private::search::{Bound, Chunk};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::batches;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use weir_insight::search::{
+use weir_private::search::{
     Bound, Found, MAX_ANSWER_BYTES, Matcher, Scan, Scanned, Schemas, Step, StepAnswer, TopicRights,
 };
-use weir_insight::{Outcome, Refused};
+use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
 use super::source::Source;

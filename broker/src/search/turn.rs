@@ -8,7 +8,7 @@
 
 use std::ops::ControlFlow;
 
-use weir_insight::search::{Direction, Scan, Scanned};
+use weir_private::search::{Direction, Scan, Scanned};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::RecordBuffer;
 

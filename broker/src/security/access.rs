@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use weir_client::host::{CONSOLE_CLIENT_ID, DELIVERIES_TOPIC, SCHEMAS_TOPIC};
 use weir_controller::image::MetadataImage;
 use weir_coordinator::clock::now_ms;
-use weir_insight::refusals::Standing;
+use weir_private::refusals::Standing;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::own_topics::USAGE_TOPIC;
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use parking_lot::Mutex;
-use weir_insight::refusals::{CUT_MARK, Cause, Denial, Refusal};
+use weir_private::refusals::{CUT_MARK, Cause, Denial, Refusal};
 
 use super::{Operation, Resource};
 

@@ -16,7 +16,7 @@ use weir_controller::quorum::{
     ConfiguredVoters, Controller, ControllerConfig, ControllerEndpoint, MAX_PEER_RPC_BYTES, MemberRecord, PeerConfig,
     StartError as ControllerError,
 };
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 

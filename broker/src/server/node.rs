@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use weir_client::host::{ConsoleSetup, DeliveryHost, DeliveryService, Host, WebListener};
 use weir_client::validator::Validator;
-use weir_insight::search::Schemas;
+use weir_private::search::Schemas;
 
 use super::Formatted;
 use super::Server;

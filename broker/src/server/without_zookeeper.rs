@@ -4,7 +4,7 @@
 //! A node that has data starts, so that its records stay within reach. So does one outside a container: people try a
 //! file of their cluster on one machine. Each says that it is alone, in its log and to `weir health`.
 
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::StartError;
 use super::data_dirs::holds_data;

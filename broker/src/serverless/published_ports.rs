@@ -5,7 +5,7 @@
 //! who has given the added brokers known ports and an advertised host is trusted to publish them.
 
 use weir_controller::autoscale::{Policy, Schedule};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 
 use crate::cluster::client_address::ClientAddresses;
 use crate::config::BrokerConfig;

@@ -10,7 +10,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_controller::decide::{NoteSessionSecretRequest, session_secret};
-use weir_insight::Refused;
+use weir_private::Refused;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::sasl::{ScramMechanism, Secret, random_bytes};
 

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use weir_client::Address;
 use weir_client::host::ConsoleMode;
 use weir_client::http::Url;
-use weir_insight::sign_in::Grant;
+use weir_private::sign_in::Grant;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::sasl::Secret;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use weir_insight::bucket_usage::Space;
+use weir_private::bucket_usage::Space;
 
 /// The requests of one kind.
 #[derive(Debug, Default)]

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use weir_bucket::layout::Walk;
 use weir_controller::decide::{PointerChange, PointerMove};
 use weir_coordinator::clock::now_ms;
-use weir_insight::bucket_usage::BucketUsage;
+use weir_private::bucket_usage::BucketUsage;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{Log, ReadError, Uploaded};
 use weir_storage::retention_hold::RetentionHold;

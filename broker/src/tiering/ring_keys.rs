@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use weir_bucket::{BucketError, RingKeys};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::Tiering;
 

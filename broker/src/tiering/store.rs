@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use weir_bucket::layout::Folder;
 use weir_bucket::{Bucket, BucketError, Buffers, Listed, RingKeys};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::bucket::ObjectId;
 
 use super::Figures;

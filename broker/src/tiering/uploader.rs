@@ -14,7 +14,7 @@ use weir_bucket::BucketError;
 use weir_bucket::layout::{Folder, Manifest};
 use weir_controller::decide::PointerChange;
 use weir_coordinator::clock::now_ms;
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use weir_controller::record::PointerStart;
-use weir_insight::bucket_usage::BucketUsage;
+use weir_private::bucket_usage::BucketUsage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{EpochEnd, TimestampAndOffset};

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use weir_admin::brokers::Unanswered;
 use weir_client::Client;
-use weir_insight::lost::{Answer, Offsets, Task};
+use weir_private::lost::{Answer, Offsets, Task};
 use weir_protocol::ids::BrokerId;
 
 use crate::error::{CommandError, Failure};

@@ -4,7 +4,7 @@ use clap::Args;
 use serde_json::json;
 use weir_admin::brokers::{self, Unanswered};
 use weir_client::Client;
-use weir_insight::sign_in::{Answer, SignIn};
+use weir_private::sign_in::{Answer, SignIn};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 

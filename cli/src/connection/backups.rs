@@ -3,7 +3,7 @@
 use weir_admin::brokers::{self, Unanswered};
 use weir_admin::links;
 use weir_client::Client;
-use weir_insight::backups::{BackupAnswer, BackupRequest};
+use weir_private::backups::{BackupAnswer, BackupRequest};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};

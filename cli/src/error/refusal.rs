@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use weir_client::host::{DELIVERIES_TOPIC, DELIVERY_GROUP_PREFIX};
 use weir_client::{Client, ClientConfig, one_thread_runtime};
-use weir_insight::accounts::{AccountsRequest, AccountsResponse};
+use weir_private::accounts::{AccountsRequest, AccountsResponse};
 use weir_protocol::acl::{ANONYMOUS, Operation, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;

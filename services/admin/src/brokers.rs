@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::timeout;
 use weir_client::{Client, ClientError, PrivateApiError};
-use weir_insight::{Outcome, Question, Refused};
+use weir_private::{Outcome, Question, Refused};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterRequest;

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use weir_insight::clients::{Census, Clients};
-use weir_insight::refusals::{CUT_MARK, Cause, Denial, Refusal, Refusals, Standing};
+use weir_private::clients::{Census, Clients};
+use weir_private::refusals::{CUT_MARK, Cause, Denial, Refusal, Refusals, Standing};
 use weir_protocol::acl::ResourceType;
 
 use crate::text::acl_words::{operation_word, resource_option, sentence};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-pub use weir_insight::troubles::Severity;
+pub use weir_private::troubles::Severity;
 use weir_protocol::ids::BrokerId;
 
 /// Most names in a line; JSON has them all.

@@ -1,7 +1,7 @@
 //! Asks a cluster about its links, and changes them.
 
 use weir_client::{Client, PrivateApiError};
-use weir_insight::links::{LinkAnswer, LinkDescription, LinkRequest};
+use weir_private::links::{LinkAnswer, LinkDescription, LinkRequest};
 
 use crate::brokers::{self, Unanswered};
 

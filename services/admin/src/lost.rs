@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, RandomState};
 
 use weir_client::Client;
-use weir_insight::lost::{Answer, LostRecords, Task};
+use weir_private::lost::{Answer, LostRecords, Task};
 use weir_protocol::ids::BrokerId;
 
 use crate::brokers::{Unanswered, ask};

@@ -3,7 +3,7 @@
 use weir_client::{Client, ClientError, PrivateApiError};
 pub use weir_controller::autoscale::{Decision, Status};
 use weir_controller::decide::ApiError;
-use weir_insight::numbers::PrivateApi;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
 

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 use weir_admin::brokers;
 use weir_client::{Admin, Client};
-use weir_insight::Question;
+use weir_private::Question;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::BrokerId;
 

@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use tempfile::TempDir;
-use weir_insight::numbers::LEADER_INCARNATION_TAG;
+use weir_private::numbers::LEADER_INCARNATION_TAG;
 use weir_tests::ports;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{FETCH, NewTopic, PRODUCE, Wire, fetch_request, produce_request};

@@ -15,7 +15,7 @@ use weir_client::{
     Address, Admin, Client, ClientConfig, ClientError, Connection, Consumer, ConsumerConfig, Login, NewRecord,
     NewTopic, Producer, ProducerConfig, TopicSelector,
 };
-use weir_insight::numbers::PrivateApi;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::acl::{Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};

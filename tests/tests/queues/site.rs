@@ -4,8 +4,8 @@ use std::io::{self, Write};
 
 use bytes::Bytes;
 use tempfile::TempDir;
-use weir_insight::framing;
-use weir_insight::numbers::PrivateApi;
+use weir_private::framing;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_share_group_offsets_request::{

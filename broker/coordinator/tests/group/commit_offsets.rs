@@ -2,7 +2,7 @@
 
 use uuid::Uuid;
 use weir_coordinator::group::{CoordinatorRecord, GroupConfig};
-use weir_insight::numbers::COPIED_OFFSETS_TAG;
+use weir_private::numbers::COPIED_OFFSETS_TAG;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::harness::*;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use uuid::Uuid;
-use weir_insight::numbers::START_OFFSETS_TAG;
+use weir_private::numbers::START_OFFSETS_TAG;
 use weir_protocol::messages::*;
 
 use super::Answer::Shows;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use weir_coordinator::share::{Acquired, Refusal};
-use weir_insight::numbers::DETACHED_TAG;
+use weir_private::numbers::DETACHED_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ShareFetchResponse;
 use weir_protocol::messages::share_fetch_response::{AcquiredRecords, PartitionData, ShareFetchableTopicResponse};

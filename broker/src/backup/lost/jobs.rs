@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use ahash::AHashMap;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use weir_insight::Refused;
-use weir_insight::lost::{Answer, LostRecords, Offsets, Task};
+use weir_private::Refused;
+use weir_private::lost::{Answer, LostRecords, Offsets, Task};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 

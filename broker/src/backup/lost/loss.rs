@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use weir_bucket::BucketError;
 use weir_bucket::layout::Entry;
-use weir_insight::lost::Offsets;
+use weir_private::lost::Offsets;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 
 /// Consecutive offsets of a log.

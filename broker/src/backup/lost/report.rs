@@ -1,7 +1,7 @@
 //! The losses that a leader knows, for its log, for its local retention and for `weir health`.
 
-use weir_insight::lost::Offsets;
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::lost::Offsets;
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::Losses;

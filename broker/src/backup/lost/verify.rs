@@ -4,7 +4,7 @@
 use futures_util::stream::{self, StreamExt};
 use weir_bucket::BucketError;
 use weir_controller::image::MetadataImage;
-use weir_insight::lost::Answer;
+use weir_private::lost::Answer;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::lineage::Lineage;

@@ -6,7 +6,7 @@
 use ahash::AHashMap;
 use weir_controller::decide::{BackupsRequest, Lineage};
 use weir_controller::image::StepBack;
-use weir_insight::backups::Reclaimed;
+use weir_private::backups::Reclaimed;
 use weir_protocol::ids::Offset;
 
 use super::{Look, Verdict, troubles};

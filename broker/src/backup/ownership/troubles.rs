@@ -1,6 +1,6 @@
 //! The words for a bucket that is not the cluster's.
 
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::{Found, Verdict};
 use crate::backup::time;

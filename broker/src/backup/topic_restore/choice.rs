@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BackupId, TopicOrigin};
-use weir_insight::topic_restore::{Offsets, RestoreTopic};
+use weir_private::topic_restore::{Offsets, RestoreTopic};
 use weir_protocol::ids::{Offset, PartitionIndex, TopicId};
 
 use super::error::{Obstacle, RestoreError};

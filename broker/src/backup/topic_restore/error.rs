@@ -6,7 +6,7 @@ use weir_bucket::BucketError;
 use weir_client::timestamp::format as time;
 use weir_controller::decide::ApiError;
 use weir_controller::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY};
-use weir_insight::Refused;
+use weir_private::Refused;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 

@@ -12,7 +12,7 @@ use weir_bucket::layout::Folder;
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_coordinator::group::{CoordinatorRecord, OffsetCommitValue};
 use weir_coordinator::{CONSUMER_OFFSETS, LogRecord};
-use weir_insight::topic_restore::{Committed, GroupOffsets};
+use weir_private::topic_restore::{Committed, GroupOffsets};
 use weir_protocol::ids::TopicId;
 use weir_protocol::records::{EndTransactionMarker, Record, RecordIter, batches};
 

@@ -32,8 +32,8 @@ use weir_controller::decide::{ClusterLimits, ControllerRequest, ControllerRespon
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BackupId;
 use weir_coordinator::is_internal;
-use weir_insight::Refused;
-use weir_insight::topic_restore::{
+use weir_private::Refused;
+use weir_private::topic_restore::{
     Change, Coverage, Offsets, RestoreTopic, Restored, TopicRestoreAnswer, TopicRestoreRequest,
 };
 use weir_protocol::error_code::ErrorCode;

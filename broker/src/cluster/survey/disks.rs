@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
-use weir_insight::next_record::NextRecord;
+use weir_private::next_record::NextRecord;
 use weir_protocol::ids::Offset;
 use weir_storage::manager::usable_bytes;
 

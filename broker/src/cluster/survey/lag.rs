@@ -10,9 +10,9 @@ use ahash::AHashMap;
 use weir_controller::image::Topic;
 use weir_coordinator::group::GroupId;
 use weir_coordinator::share::Progress;
-use weir_insight::groups::PartitionLag;
-use weir_insight::next_record::NextRecord;
-use weir_insight::share::Backlog;
+use weir_private::groups::PartitionLag;
+use weir_private::next_record::NextRecord;
+use weir_private::share::Backlog;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex};
 
 use crate::partition::{Isolation, PartitionKey};

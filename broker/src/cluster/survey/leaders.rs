@@ -1,6 +1,6 @@
 //! Asks the leaders of partitions where these end, and when records were written.
 //!
-//! The request to another broker is Kafka's ListOffsets, with the tagged field of [`weir_insight::next_record`]. A broker that does
+//! The request to another broker is Kafka's ListOffsets, with the tagged field of [`weir_private::next_record`]. A broker that does
 //! not know the field ignores it, so an earlier release still tells where partitions end.
 
 use std::collections::BTreeSet;
@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use weir_controller::image::MetadataImage;
-use weir_insight::next_record::{NextRecord, decode_numbers, encode_numbers};
-use weir_insight::numbers::NEXT_RECORD_TAG;
+use weir_private::next_record::{NextRecord, decode_numbers, encode_numbers};
+use weir_private::numbers::NEXT_RECORD_TAG;
 use weir_protocol::ids::{BrokerId, Offset};
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{BrokerId as WireBrokerId, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName};

@@ -24,8 +24,8 @@ use bytes::Bytes;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout};
 use weir_controller::image::MetadataImage;
-use weir_insight::groups::{GroupList, Groups};
-use weir_insight::next_record::encode_numbers;
+use weir_private::groups::{GroupList, Groups};
+use weir_private::next_record::encode_numbers;
 
 pub(crate) use disks::Place;
 pub(crate) use lag::{Answer, GroupLag, Question};
@@ -119,7 +119,7 @@ impl Surveys {
         self.thread.start()?.spawn(async move { surveyor.groups(&disks, &question.into()).await }).await.ok()
     }
 
-    /// The next records from these places on, as the answer of [`weir_insight::next_record`].
+    /// The next records from these places on, as the answer of [`weir_private::next_record`].
     pub(crate) async fn next_records(&self, asked: Vec<Place>) -> Bytes {
         encode_numbers(self.disks.next_records(asked).await.into_iter().map(i64::from))
     }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use ahash::AHashMap;
 use weir_coordinator::group::GroupSummary;
-use weir_insight::groups::{BOOKMARK_SUFFIX, Group, Groups, QueueCounts, TopicLag};
+use weir_private::groups::{BOOKMARK_SUFFIX, Group, Groups, QueueCounts, TopicLag};
 
 use super::lag::{Committed, Known};
 

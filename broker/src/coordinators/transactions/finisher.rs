@@ -19,7 +19,7 @@ use weir_coordinator::transaction::Decided;
 use weir_coordinator::transaction::Partitions;
 use weir_coordinator::transaction::shard::Decision;
 use weir_coordinator::{Marker, Reply, TRANSACTION_STATE};
-use weir_insight::numbers::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
+use weir_private::numbers::{MARKER_ATTEMPT_TAG, RAISING_MARKER_TAG};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex};

@@ -19,7 +19,7 @@ use weir_coordinator::transaction::Partitions;
 use weir_coordinator::transaction::REPLICATION_TIMEOUT;
 use weir_coordinator::transaction::shard::{Claims, OpenTransaction, Question};
 use weir_coordinator::{Marker, Producer, Reply, TRANSACTION_STATE};
-use weir_insight::numbers::OPEN_TRANSACTIONS_TAG;
+use weir_private::numbers::OPEN_TRANSACTIONS_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::ListTransactionsRequest;

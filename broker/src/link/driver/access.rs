@@ -3,7 +3,7 @@
 use weir_client::{Admin, ClientError};
 use weir_controller::decide::LinkChange;
 use weir_controller::record::{CopiedQuota, Link};
-use weir_insight::links::Remark;
+use weir_private::links::Remark;
 use weir_protocol::acl::{AclFilter, Operation, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::link::Extra;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use weir_controller::decide::SourceTopic;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage};
-use weir_insight::links::{CopyState, LinkDescription, LinkState, LinkedPartition, LinkedTopic, Remark};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::links::{CopyState, LinkDescription, LinkState, LinkedPartition, LinkedTopic, Remark};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{Offset, PartitionIndex};
 
 use super::view::{Pair, View};

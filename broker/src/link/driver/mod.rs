@@ -33,9 +33,9 @@ use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{Instant, timeout};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::Link;
-use weir_insight::Refused;
-use weir_insight::links::LinkDescription;
-use weir_insight::troubles::Trouble;
+use weir_private::Refused;
+use weir_private::links::LinkDescription;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::TopicPartition;
 
 use super::copy::Halt;

@@ -8,7 +8,7 @@ use weir_client::{Metadata, TopicMetadata};
 use weir_controller::decide::{SourceTopic, common_bucket};
 use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage, TopicLink};
-use weir_insight::links::Remark;
+use weir_private::links::Remark;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, TopicId};
 use weir_protocol::link::Extra;

@@ -8,8 +8,8 @@ use ahash::AHashMap;
 use weir_controller::decide::LinkChange;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage};
-use weir_insight::Refused;
-use weir_insight::links::{LinkAnswer, Promote, Promotion, Remark};
+use weir_private::Refused;
+use weir_private::links::{LinkAnswer, Promote, Promotion, Remark};
 use weir_protocol::ids::{Offset, PartitionIndex};
 
 use super::view::View;

@@ -12,7 +12,7 @@ use weir_controller::decide::LinkChange;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, SealedAccess};
 use weir_coordinator::clock::now_ms;
-use weir_insight::links::Remark;
+use weir_private::links::Remark;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::link::{Extra, LinkSettings};
 

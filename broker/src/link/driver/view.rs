@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ahash::AHashMap;
 use tokio::time::Instant;
-use weir_insight::links::Remark;
+use weir_private::links::Remark;
 use weir_protocol::ids::{Offset, PartitionIndex};
 
 use super::access::Extras;

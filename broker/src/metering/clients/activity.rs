@@ -8,7 +8,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use weir_insight::clients::{Client, Flow, Flows, Identity};
+use weir_private::clients::{Client, Flow, Flows, Identity};
 use weir_protocol::ids::TopicId;
 use weir_protocol::quota::QuotaKey;
 
@@ -210,7 +210,7 @@ impl Activity {
 
 #[cfg(test)]
 mod tests {
-    use weir_insight::clients::Kind;
+    use weir_private::clients::Kind;
 
     use super::*;
 

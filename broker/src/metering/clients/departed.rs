@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use weir_insight::clients::Client;
+use weir_private::clients::Client;
 
 /// The most clients. A further one replaces the one that left first.
 const MAX_CLIENTS: usize = 128;

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use weir_controller::image::MetadataImage;
 use weir_coordinator::is_internal;
-use weir_insight::usage::{LimitUse, PresentUse, TenantUse};
+use weir_private::usage::{LimitUse, PresentUse, TenantUse};
 
 use super::{Bound, Limits, Shared};
 

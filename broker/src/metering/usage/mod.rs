@@ -11,7 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_coordinator::is_internal;
-use weir_insight::usage::UsageRecord;
+use weir_private::usage::UsageRecord;
 use weir_protocol::ids::BrokerId;
 
 pub(crate) use leaderships::Stored;

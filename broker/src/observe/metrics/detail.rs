@@ -9,7 +9,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
-use weir_insight::share::Backlog;
+use weir_private::share::Backlog;
 
 use super::cleaning::{self, CleanedTopic};
 use super::{COUNTER, GAUGE};

@@ -3,7 +3,7 @@
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
-use weir_insight::links::{CopyState, LinkDescription, LinkState};
+use weir_private::links::{CopyState, LinkDescription, LinkState};
 
 use super::{COUNTER, GAUGE};
 use crate::link::Links;

@@ -14,8 +14,8 @@ use tokio::time::Instant;
 use weir_client::{Address, ClientConfig, Login, PrivateCallError, TlsConfig};
 use weir_controller::forward::MAX_FORWARDED_BYTES;
 use weir_controller::quorum::{ControllerEndpoint, MAX_PEER_RPC_BYTES, PeerError};
-use weir_insight::numbers::{PrivateApi, TROUBLES_TAG};
-use weir_insight::troubles::Trouble;
+use weir_private::numbers::{PrivateApi, TROUBLES_TAG};
+use weir_private::troubles::Trouble;
 use weir_protocol::messages::DescribeClusterRequest;
 
 use super::link::{LONGEST_PAUSE, Link};

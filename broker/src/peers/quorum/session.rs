@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use weir_controller::quorum::{Controller, ControllerEndpoint, PeerError, PeerService, RaftNodeId};
-use weir_insight::numbers::PrivateApi;
+use weir_private::numbers::PrivateApi;
 
 use super::links::{Lane, PeerLinks};
 use super::session_calls::{TAKE_PATIENCE, TakeCall, TakenCall};

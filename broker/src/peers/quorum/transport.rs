@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_controller::liveness::DialOutcome;
 use weir_controller::quorum::{PeerAddress, PeerError, PeerFuture, PeerRpcKind, PeerTransport};
-use weir_insight::numbers::PrivateApi;
+use weir_private::numbers::PrivateApi;
 
 use super::dialer::dial;
 use super::links::{Lane, PeerLinks};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::ConfiguredVoters;
 use weir_coordinator::CONSUMER_OFFSETS;
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::acl::{self, AUTHORISERS, AddressRange, STANDARD_AUTHORISER, WILDCARD_PRINCIPAL};
 
 use super::listener::{Dialled, own_login};

@@ -3,7 +3,7 @@
 use weir_controller::decide::ConfigCatalog;
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_controller::record::{AccessControlEntryRecord, ConfigRecord, ConfigResourceType};
-use weir_insight::troubles::Severity;
+use weir_private::troubles::Severity;
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::sasl::{Mechanism, ScramMechanism};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use weir_client::http::{http_url, system_authorities};
 use weir_client::{SslKeys, TlsConfig};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::keys::{JAAS, Keys, file_path};
 use crate::config::definition::list;

@@ -1,7 +1,7 @@
 //! Puts TLS settings that were not taken, and those in use that nodes refuse, on the node's list of troubles.
 
-use weir_insight::troubles::sentences::ABOUT_TLS;
-use weir_insight::troubles::{Facts, Kind, Severity, Trouble};
+use weir_private::troubles::sentences::ABOUT_TLS;
+use weir_private::troubles::{Facts, Kind, Severity, Trouble};
 
 use super::in_use::InUse;
 use crate::process::troubles::Troubles;

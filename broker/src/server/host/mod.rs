@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use weir_client::host::{Host, RegistrySettings};
 use weir_client::{Address, ClientConfig};
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
 
 use super::own_clients::OwnClients;

@@ -13,7 +13,7 @@ use std::net::IpAddr;
 use hyper::{Method, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
 
 use super::json_api::{Answer, JsonApi, escaped, wrong};

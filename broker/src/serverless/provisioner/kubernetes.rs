@@ -21,7 +21,7 @@ use hyper::{Method, StatusCode};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
 
 use super::json_api::{Answer, JsonApi, escaped, read_word, wrong};

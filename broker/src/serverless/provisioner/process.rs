@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
 
 use super::strangers::kept_disks;

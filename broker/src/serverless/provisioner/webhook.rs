@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use hyper::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
 
 use super::json_api::{Answer, JsonApi};

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use uuid::Uuid;
 use weir_client::NewRecord;
-use weir_insight::usage::{UsageKey, UsageRecord};
+use weir_private::usage::{UsageKey, UsageRecord};
 use weir_protocol::ids::PartitionIndex;
 
 /// Bytes of records from which a batch takes no more.

@@ -27,7 +27,7 @@ use weir_bucket::layout::Folder;
 use weir_controller::decide::AdvanceSweepRequest;
 use weir_controller::image::BucketImage;
 use weir_coordinator::clock::now_ms;
-use weir_insight::bucket_usage::Space;
+use weir_private::bucket_usage::Space;
 use weir_protocol::bucket::ObjectId;
 
 use super::decide::is_settled;

@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use weir_admin::text::{quantity, timestamp};
 use weir_client::Client;
-use weir_insight::backups::{BackupAnswer, BackupRequest};
+use weir_private::backups::{BackupAnswer, BackupRequest};
 
 use crate::connection::backups::{ask, other_answer};
 use crate::error::{CommandError, Failure};

@@ -6,7 +6,7 @@ use serde_json::json;
 use weir_admin::text::quantity::rough_duration;
 use weir_admin::text::timestamp;
 use weir_client::Client;
-use weir_insight::backups::{BackupAnswer, BackupList, BackupRequest, KeptFor, ListedBackup};
+use weir_private::backups::{BackupAnswer, BackupList, BackupRequest, KeptFor, ListedBackup};
 
 use crate::connection::backups::{ask, other_answer};
 use crate::error::CommandError;

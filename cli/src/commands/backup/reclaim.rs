@@ -7,7 +7,7 @@ use serde_json::json;
 use weir_admin::text::quantity::rough_duration;
 use weir_admin::text::timestamp;
 use weir_client::Client;
-use weir_insight::backups::{BackupAnswer, BackupRequest, Reclaimed};
+use weir_private::backups::{BackupAnswer, BackupRequest, Reclaimed};
 
 use crate::connection::backups::{ask, other_answer};
 use crate::error::CommandError;

@@ -4,7 +4,7 @@ use clap::Args;
 use serde_json::json;
 use weir_admin::text::timestamp;
 use weir_client::Client;
-use weir_insight::lost::{Answer, Task};
+use weir_private::lost::{Answer, Task};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterRequest;
 

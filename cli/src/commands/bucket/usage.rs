@@ -7,7 +7,7 @@ use weir_admin::brokers::{self, Unanswered};
 use weir_admin::finding::counted;
 use weir_admin::text::quantity::rough_duration;
 use weir_controller::balance::Resource;
-use weir_insight::bucket_usage::{ShowBucketUsage, Space, Usage};
+use weir_private::bucket_usage::{ShowBucketUsage, Space, Usage};
 use weir_protocol::ids::BrokerId;
 
 use crate::connection::ClusterOptions;

@@ -7,7 +7,7 @@ use weir_admin::clients::{OWN_ONLY, acks_word, clients_of_cluster};
 use weir_admin::text::quantity::rough_duration;
 use weir_client::timestamp;
 use weir_controller::balance::Resource;
-use weir_insight::clients::{Client, Clients, Flows, ListClients};
+use weir_private::clients::{Client, Clients, Flows, ListClients};
 
 use crate::connection::candidates;
 use crate::error::CommandError;

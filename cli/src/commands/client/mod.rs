@@ -5,7 +5,7 @@ mod refusals;
 
 use clap::{Args, Subcommand};
 use weir_admin::brokers::{self, Answers, Unanswered};
-use weir_insight::refusals::ListRefusals;
+use weir_private::refusals::ListRefusals;
 use weir_protocol::ids::BrokerId;
 
 use crate::connection::ClusterOptions;

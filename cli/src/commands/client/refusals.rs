@@ -2,7 +2,7 @@
 
 use weir_admin::clients::{OWN_ONLY, attempt, missing_right, reason, refusals_of_cluster};
 use weir_client::timestamp;
-use weir_insight::refusals::{Refusal, Refusals};
+use weir_private::refusals::{Refusal, Refusals};
 
 use crate::error::CommandError;
 use crate::output::{self, Format, numbers, or_dash, words};

@@ -3,7 +3,7 @@
 use clap::Args;
 use weir_admin::text::timestamp;
 use weir_client::Client;
-use weir_insight::backups::{BackupAnswer, BackupRequest};
+use weir_private::backups::{BackupAnswer, BackupRequest};
 
 use crate::connection::backups::{ask, other_answer};
 use crate::error::CommandError;

@@ -16,7 +16,7 @@ use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use weir_insight::groups::SHARE;
+use weir_private::groups::SHARE;
 
 /// Delete the offsets that a group has committed in some topics.
 #[derive(Debug, Args)]

@@ -23,7 +23,7 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_insight::groups::SHARE;
+use weir_private::groups::SHARE;
 
 /// Show a group's members, and how far it is in each partition.
 #[derive(Debug, Args)]

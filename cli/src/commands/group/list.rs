@@ -16,7 +16,7 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_pattern::NamePattern;
 use crate::output::{self, Format, numbers, words};
-use weir_insight::groups::SHARE;
+use weir_private::groups::SHARE;
 
 /// The states of groups by Kafka's names (`GroupState`).
 pub(crate) const STATES: [&str; 8] =

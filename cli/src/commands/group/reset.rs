@@ -22,7 +22,7 @@ use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_insight::groups::SHARE;
+use weir_private::groups::SHARE;
 
 /// Let a group continue from other offsets: shows them, and with --execute commits them.
 #[derive(Debug, Args)]

@@ -4,8 +4,8 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use weir_admin::links;
 use weir_client::Access;
-use weir_insight::MAX_QUESTION_BYTES;
-use weir_insight::links::LinkRequest;
+use weir_private::MAX_QUESTION_BYTES;
+use weir_private::links::LinkRequest;
 use weir_protocol::link::{Extra, LinkSettings, LinkSettingsChange};
 use weir_protocol::sasl::Secret;
 

@@ -17,7 +17,7 @@ use weir_admin::brokers::Unanswered;
 use weir_admin::finding::counted;
 use weir_admin::links;
 use weir_client::Client;
-use weir_insight::links::{LinkAnswer, LinkRequest};
+use weir_private::links::{LinkAnswer, LinkRequest};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::connection::{ClusterOptions, candidates};

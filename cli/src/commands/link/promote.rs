@@ -6,7 +6,7 @@ use clap::Args;
 use weir_admin::links;
 use weir_admin::text::quantity;
 use weir_client::Client;
-use weir_insight::links::{LinkAnswer, LinkRequest, Promote};
+use weir_private::links::{LinkAnswer, LinkRequest, Promote};
 use weir_protocol::error_code::ErrorCode;
 
 use super::{Named, failed, shown};

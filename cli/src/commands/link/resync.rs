@@ -7,7 +7,7 @@ use serde_json::json;
 use weir_admin::brokers::Unanswered;
 use weir_admin::links;
 use weir_client::Client;
-use weir_insight::links::LinkRequest;
+use weir_private::links::LinkRequest;
 use weir_protocol::error_code::ErrorCode;
 
 use super::{Named, change, failed};

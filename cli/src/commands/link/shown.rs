@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use weir_admin::finding::counted;
 use weir_admin::text::quantity::rough_duration;
-use weir_insight::links::{CopyState, LinkDescription, LinkState, Promotion, Remark};
+use weir_private::links::{CopyState, LinkDescription, LinkState, Promotion, Remark};
 
 use crate::output::{numbers, or_dash, table, words};
 use crate::terminal::heading;

@@ -22,7 +22,7 @@ use crate::admin::topic_lookup::{self, until_usable};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use weir_insight::groups::BOOKMARK_SUFFIX;
+use weir_private::groups::BOOKMARK_SUFFIX;
 
 /// The brokers' key for the start of the names of dead-letter topics, and its default.
 const PREFIX_KEY: &str = "errors.deadletterqueue.topic.name.prefix";

@@ -6,7 +6,7 @@ use weir_client::{Admin, GroupDescription};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};
-use weir_insight::groups::BOOKMARK_SUFFIX;
+use weir_private::groups::BOOKMARK_SUFFIX;
 
 /// Why a name is not that of a queue.
 #[derive(Debug, thiserror::Error)]

@@ -132,7 +132,7 @@ impl Counts {
 
 #[cfg(test)]
 mod tests {
-    use weir_insight::share::Backlog;
+    use weir_private::share::Backlog;
 
     use super::*;
 

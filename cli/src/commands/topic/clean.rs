@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use weir_client::{Admin, CleaningAnswer, ItemResults, TopicMetadata};
-use weir_insight::log_cleaning::NextPass;
+use weir_private::log_cleaning::NextPass;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
 use super::compaction::{self, CLEANUP_POLICY, Logs, Replica, size};
@@ -236,7 +236,7 @@ impl Cleaned {
 
 #[cfg(test)]
 mod tests {
-    use weir_insight::log_cleaning::{CleaningPass, LogCleaning};
+    use weir_private::log_cleaning::{CleaningPass, LogCleaning};
     use weir_protocol::ids::{Offset, PartitionEpoch, TopicId};
 
     use super::*;

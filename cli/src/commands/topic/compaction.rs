@@ -11,7 +11,7 @@ use weir_admin::text::quantity::rough_duration;
 use weir_admin::topics::compaction::{between, in_words, saved, soonest};
 use weir_client::{Admin, TopicMetadata};
 use weir_controller::balance::Resource;
-use weir_insight::log_cleaning::{CleaningPass, LogCleaning, NextPass, UnreadableSegment};
+use weir_private::log_cleaning::{CleaningPass, LogCleaning, NextPass, UnreadableSegment};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 

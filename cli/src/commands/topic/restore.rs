@@ -8,7 +8,7 @@ use weir_admin::brokers::Unanswered;
 use weir_admin::text::timestamp;
 use weir_admin::topics::restore::{self, GroupOutcome};
 use weir_client::{Admin, Isolation, OffsetSpec};
-use weir_insight::topic_restore::{Change, Committed, Offsets, RestoreTopic, Restored};
+use weir_private::topic_restore::{Change, Committed, Offsets, RestoreTopic, Restored};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::Args;
 use serde::Serialize;
 use weir_client::{Admin, PartitionMetadata};
-use weir_insight::lost::{Offsets, Task};
+use weir_private::lost::{Offsets, Task};
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 
 use crate::admin::{lost, topic_lookup};

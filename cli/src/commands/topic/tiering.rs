@@ -94,7 +94,7 @@ pub(super) fn table(rows: impl Iterator<Item = Row>, now_ms: i64) -> Option<Stri
 
 #[cfg(test)]
 mod tests {
-    use weir_insight::bucket_usage::BucketUsage;
+    use weir_private::bucket_usage::BucketUsage;
     use weir_protocol::ids::LeaderEpoch;
 
     use super::*;

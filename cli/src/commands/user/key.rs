@@ -5,7 +5,7 @@ use serde_json::json;
 use weir_admin::access::users::{access_keys, create_access_key, delete_access_key, user_name};
 use weir_admin::text::timestamp;
 use weir_client::{Client, PrivateApiError};
-use weir_insight::accounts::AccessKeyListing;
+use weir_private::accounts::AccessKeyListing;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};

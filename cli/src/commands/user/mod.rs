@@ -13,7 +13,7 @@ use weir_admin::access::users::{delete_access_key, user_name};
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_admin::text::shell::quoted;
 use weir_client::{Admin, ScramUsers};
-use weir_insight::accounts::AccessKeyListing;
+use weir_private::accounts::AccessKeyListing;
 use weir_protocol::acl::AclFilter;
 
 use crate::connection::ClusterOptions;

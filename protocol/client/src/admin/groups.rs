@@ -1,7 +1,7 @@
 //! Groups and their members: ListGroups, DescribeGroups, ConsumerGroupDescribe (KIP-848), DeleteGroups.
 
 use futures_util::future::BoxFuture;
-use weir_insight::numbers::REBALANCE_CAUSE_TAG;
+use weir_private::numbers::REBALANCE_CAUSE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::consumer_group_describe_response::{

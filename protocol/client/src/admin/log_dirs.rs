@@ -1,10 +1,10 @@
 //! Contents of brokers' log directories, and moves of replicas between those of one broker (KIP-113, KIP-827). Weir's
-//! brokers also tell how far the logs are compacted, and compact them at once ([`weir_insight::log_cleaning`]).
+//! brokers also tell how far the logs are compacted, and compact them at once ([`weir_private::log_cleaning`]).
 
 use futures_util::future::BoxFuture;
-use weir_insight::disk_forecast::decode_full_in;
-use weir_insight::log_cleaning::LogCleaning;
-use weir_insight::numbers::{FULL_IN_TAG, LOG_CLEANING_TAG};
+use weir_private::disk_forecast::decode_full_in;
+use weir_private::log_cleaning::LogCleaning;
+use weir_private::numbers::{FULL_IN_TAG, LOG_CLEANING_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use weir_insight::numbers::BACKLOG_TAG;
-use weir_insight::share::Backlog;
+use weir_private::numbers::BACKLOG_TAG;
+use weir_private::share::Backlog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::alter_share_group_offsets_request::{

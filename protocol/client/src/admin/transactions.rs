@@ -2,7 +2,7 @@
 //! and their abort.
 
 use futures_util::future::BoxFuture;
-use weir_insight::numbers::TRANSACTION_CLIENT_TAG;
+use weir_private::numbers::TRANSACTION_CLIENT_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::describe_producers_request::TopicRequest;

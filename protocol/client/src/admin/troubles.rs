@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use weir_insight::numbers::{BACKUP_AGE_TAG, TROUBLES_TAG};
-use weir_insight::troubles::{FOR_SECURITY_CHECK, Trouble};
+use weir_private::numbers::{BACKUP_AGE_TAG, TROUBLES_TAG};
+use weir_private::troubles::{FOR_SECURITY_CHECK, Trouble};
 use weir_protocol::api::ApiKey;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterRequest;

@@ -1,8 +1,8 @@
 //! Asks a broker of Weir for the present use of its limits.
 
 use futures_util::future::BoxFuture;
-use weir_insight::numbers::PrivateApi;
-use weir_insight::usage::{UsageResponse, VERSION};
+use weir_private::numbers::PrivateApi;
+use weir_private::usage::{UsageResponse, VERSION};
 
 use crate::{Address, Client, PrivateApiError};
 

@@ -1,12 +1,12 @@
-//! Users: their SCRAM credentials (KIP-554), and the questions that only Weir answers ([`weir_insight::accounts`]).
+//! Users: their SCRAM credentials (KIP-554), and the questions that only Weir answers ([`weir_private::accounts`]).
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use weir_insight::Message;
-use weir_insight::accounts::{AccountsRequest, AccountsResponse};
-use weir_insight::numbers::PrivateApi;
+use weir_private::Message;
+use weir_private::accounts::{AccountsRequest, AccountsResponse};
+use weir_private::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,

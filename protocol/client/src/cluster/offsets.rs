@@ -2,8 +2,8 @@
 //! its own partitions.
 
 use futures_util::future::BoxFuture;
-use weir_insight::bucket_usage::BucketUsage;
-use weir_insight::numbers::BUCKET_USAGE_TAG;
+use weir_private::bucket_usage::BucketUsage;
+use weir_private::numbers::BUCKET_USAGE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};

@@ -18,8 +18,8 @@ pub(crate) mod retry;
 pub(crate) mod serial;
 pub(crate) mod versions;
 
-use weir_insight::framing;
-use weir_insight::numbers::PrivateApi;
+use weir_private::framing;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::frame;
 use weir_protocol::messages::{

@@ -5,8 +5,8 @@
 //! copies what it fetches once, from the socket, and touches no fresh memory for it. Any error makes the connection
 //! useless: drop it.
 
-use weir_insight::framing;
-use weir_insight::numbers::PrivateApi;
+use weir_private::framing;
+use weir_private::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::frame;
 use weir_protocol::messages::{

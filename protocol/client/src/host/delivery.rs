@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::{BrokerId, TopicId};
 pub use weir_protocol::own_topics::{DELIVERIES_TOPIC, DELIVERY_GROUP_PREFIX};
 

@@ -15,7 +15,7 @@ mod web;
 
 use std::sync::Arc;
 
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
 
 use crate::ClientConfig;

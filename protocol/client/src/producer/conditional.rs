@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use weir_insight::numbers::{CONDITIONAL_ACKS, LOG_END_TAG};
+use weir_private::numbers::{CONDITIONAL_ACKS, LOG_END_TAG};
 use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;

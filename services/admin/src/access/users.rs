@@ -1,7 +1,7 @@
 //! The names of users, and their access keys.
 
 use weir_client::{Client, PrivateApiError};
-use weir_insight::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
+use weir_private::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
 use weir_protocol::sasl::Secret;
 
 /// Takes a user's name also in the form in which ACLs have it.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use weir_client::Client;
-use weir_insight::next_record::{NextRecord, decode_numbers, encode_numbers};
-use weir_insight::numbers::NEXT_RECORD_TAG;
+use weir_private::next_record::{NextRecord, decode_numbers, encode_numbers};
+use weir_private::numbers::NEXT_RECORD_TAG;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{ListOffsetsRequest, StrBytes, TopicName};

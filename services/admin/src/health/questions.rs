@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use weir_client::host::Resource;
 use weir_client::{Address, Admin, ClientError, ConfigResource, Metadata, PartitionMetadata};
 use weir_controller::autoscale::{FLEET, Fleet};
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_client::{Address, LogDir, Metadata, PartitionMetadata, Reassignment};
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use crate::quorum::Quorum;

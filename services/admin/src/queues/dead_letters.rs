@@ -8,7 +8,7 @@ use std::fmt;
 use std::ops::Range;
 
 use weir_client::{Admin, Isolation};
-use weir_insight::groups::BOOKMARK_SUFFIX;
+use weir_private::groups::BOOKMARK_SUFFIX;
 use weir_protocol::ids::TopicPartition;
 
 use super::letter::Letter;

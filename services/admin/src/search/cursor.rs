@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use weir_insight::Refused;
-use weir_insight::search::{Scanned, Span};
+use weir_private::Refused;
+use weir_private::search::{Scanned, Span};
 use weir_protocol::error_code::ErrorCode;
 
 use super::{Bound, Direction, Found, PartitionCoverage};

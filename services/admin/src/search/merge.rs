@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
-use weir_insight::search::Span;
+use weir_private::search::Span;
 
 use super::cursor::Cursor;
 use super::{Bound, Direction, Found, Query};

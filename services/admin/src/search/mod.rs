@@ -29,4 +29,4 @@ pub use coverage::{Coverage, PartitionCoverage};
 pub use driver::{MAX_MEMORY_BYTES, MAX_PAGE_BYTES, Search, SearchError};
 pub use position::Position;
 pub use query::Query;
-pub use weir_insight::search::{Bound, Direction, FieldCondition, Filter, Found, HeaderCondition};
+pub use weir_private::search::{Bound, Direction, FieldCondition, Filter, Found, HeaderCondition};

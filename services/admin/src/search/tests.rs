@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use fastrand::Rng;
-use weir_insight::search::{MAX_ANSWER_BYTES, Scanned, Span};
+use weir_private::search::{MAX_ANSWER_BYTES, Scanned, Span};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::Record;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use weir_insight::log_cleaning::{CleaningPass, NextPass};
+use weir_private::log_cleaning::{CleaningPass, NextPass};
 
 use crate::text::quantity::rough_duration;
 

@@ -3,7 +3,7 @@
 use futures_util::stream::{self, StreamExt};
 use serde::Serialize;
 use weir_client::{Admin, Client, ClientError, CoordinatorKind};
-use weir_insight::topic_restore::{
+use weir_private::topic_restore::{
     Committed, Coverage, GroupOffsets, RestoreTopic, Restored, TopicRestoreAnswer, TopicRestoreRequest,
 };
 use weir_protocol::error_code::ErrorCode;

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use weir_admin::brokers::{self, Unanswered};
 use weir_admin::failure::reason;
 use weir_client::{Client, ClientConfig, ClientError};
-use weir_insight::Refused;
+use weir_private::Refused;
 
 use super::{Alter, Asked, Changed, Command, Create, Description, TableListing};
 

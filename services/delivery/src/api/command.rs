@@ -4,8 +4,8 @@ use std::marker::PhantomData;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use weir_insight::Question;
-use weir_insight::numbers::PrivateApi;
+use weir_private::Question;
+use weir_private::numbers::PrivateApi;
 
 use crate::settings::Options;
 

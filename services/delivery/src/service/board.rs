@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_client::timestamp::now_ms;
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 
 use super::topic::lag;
 use crate::api::Obstacle;

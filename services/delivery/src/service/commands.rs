@@ -11,7 +11,7 @@ use serde::Serialize;
 use tokio::time::timeout;
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_client::host::{Caller, Resource};
-use weir_insight::{MAX_QUESTION_BYTES, Question, Refused};
+use weir_private::{MAX_QUESTION_BYTES, Question, Refused};
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 

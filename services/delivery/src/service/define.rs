@@ -9,7 +9,7 @@ use weir_admin::log_position::{LogPosition, resolve};
 use weir_client::host::Resource;
 use weir_client::timestamp::now_ms;
 use weir_client::{Client, ClientConfig, Isolation};
-use weir_insight::Refused;
+use weir_private::Refused;
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;

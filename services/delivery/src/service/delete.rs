@@ -3,7 +3,7 @@
 use serde::de::IgnoredAny;
 use weir_client::Admin;
 use weir_client::host::Resource;
-use weir_insight::Refused;
+use weir_private::Refused;
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use weir_admin::text::quantity::{duration, rough_duration};
 use weir_client::host::{DeliveryFigures, DeliveryState};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::board::{Board, Slot};
 use crate::api::Obstacle;

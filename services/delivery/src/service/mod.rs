@@ -44,7 +44,7 @@ use tokio::sync::watch;
 use weir_bucket::BucketConfig;
 use weir_client::host::{Caller, DeliveryFigures, DeliveryHost, DeliveryService};
 use weir_client::timestamp::now_ms;
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 
 use self::board::Board;
 use self::commands::{Session, encode, failed};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use weir_insight::history::{Coverage, History, HistoryQuestion, MAX_STEPS, Rates, STRIDES, Sample, Subject, add_up};
+use weir_private::history::{Coverage, History, HistoryQuestion, MAX_STEPS, Rates, STRIDES, Sample, Subject, add_up};
 use weir_protocol::ids::BrokerId;
 
 use crate::console::ui::{Chart, Unit, figures, parts};

@@ -1,6 +1,6 @@
 //! Decides whether the registry may write to the topic, and tells the operator of lasting problems.
 
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::log::{FORMAT, Topic};
 use crate::host::Host;

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
-use weir_insight::numbers::DETACHED_TAG;
+use weir_private::numbers::DETACHED_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::share_acknowledge_request::{
     AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch,

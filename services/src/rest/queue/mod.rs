@@ -1,6 +1,6 @@
 //! A share group as a queue over HTTP: `receive` hands out records with a `receipt` each, and `acknowledge` settles them.
 //!
-//! The locks are [detached](weir_insight::numbers::DETACHED_TAG): a partition's leader keeps them without a session. So any node
+//! The locks are [detached](weir_private::numbers::DETACHED_TAG): a partition's leader keeps them without a session. So any node
 //! takes any receipt, even after the node that gave it has died.
 //!
 //! Callers are no members of the group, because it would assign partitions to them that nobody reads between two requests.

@@ -8,7 +8,7 @@ use std::fmt;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::{Buf, BufMut};
-use weir_insight::share::Claim;
+use weir_private::share::Claim;
 use weir_protocol::ids::{BrokerId, TopicId};
 
 const VERSION: u8 = 1;

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::{Instant, sleep};
-use weir_insight::numbers::DETACHED_TAG;
-use weir_insight::share::Claim;
+use weir_private::numbers::DETACHED_TAG;
+use weir_private::share::Claim;
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId};

@@ -5,7 +5,7 @@
 //! names and ids as far as it knows them.
 
 use thiserror::Error;
-use weir_insight::numbers::COPIED_OFFSETS_TAG;
+use weir_private::numbers::COPIED_OFFSETS_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use weir_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};

@@ -15,7 +15,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
-use weir_insight::troubles::{Facts, Severity, Trouble};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::BrokerId;
 use weir_storage::identity::META_PROPERTIES_FILE;
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use clap::ValueEnum;
 use serde::Serialize;
-use weir_insight::usage::{UsageKey, UsageRecord};
+use weir_private::usage::{UsageKey, UsageRecord};
 
 const MS_PER_HOUR: f64 = 3_600_000.0;
 const BYTE_SECONDS_PER_GB_HOUR: f64 = 3_600e9;

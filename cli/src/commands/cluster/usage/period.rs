@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use weir_admin::log_position::{self, LogPosition};
 use weir_client::{Client, Consumer, ConsumerConfig, Isolation, OffsetSpec};
-use weir_insight::usage::UsageKey;
+use weir_private::usage::UsageKey;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 use weir_protocol::own_topics::USAGE_TOPIC;
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use weir_client::{Client, ClientConfig, ClientError, PrivateApiError};
-use weir_insight::usage::{LimitUse, PresentUse, UsageResponse};
+use weir_private::usage::{LimitUse, PresentUse, UsageResponse};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::quota::QuotaKey;
 

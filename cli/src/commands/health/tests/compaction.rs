@@ -4,7 +4,7 @@ use weir_admin::finding::{Outcome, Severity};
 use weir_admin::health::Contact;
 use weir_admin::health::checks::compaction::*;
 use weir_client::ReplicaLog;
-use weir_insight::log_cleaning::{LogCleaning, NextPass};
+use weir_private::log_cleaning::{LogCleaning, NextPass};
 use weir_protocol::ids::{BrokerId, Offset, PartitionEpoch, TopicId, TopicPartition};
 
 use super::found;

@@ -3,7 +3,7 @@
 use weir_admin::finding::{Outcome, Severity};
 use weir_admin::health::NoAnswer;
 use weir_admin::health::checks::troubles::*;
-use weir_insight::troubles::{Facts, Trouble};
+use weir_private::troubles::{Facts, Trouble};
 use weir_protocol::ids::BrokerId;
 
 use super::found;

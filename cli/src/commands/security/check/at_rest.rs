@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weir_admin::finding::{Outcome, Severity, named};
 use weir_broker::config::encryption::{KEY, KEY_COMMAND, KEY_FILE};
-use weir_insight::troubles::{Facts, Kind, Trouble};
+use weir_private::troubles::{Facts, Kind, Trouble};
 use weir_protocol::ids::BrokerId;
 
 use super::found;

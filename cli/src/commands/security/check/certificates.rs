@@ -1,7 +1,7 @@
 //! The check of what brokers report about their certificates.
 
 use weir_admin::finding::Outcome;
-use weir_insight::troubles::{Kind, Severity};
+use weir_private::troubles::{Kind, Severity};
 
 use super::found;
 use super::survey::Survey;

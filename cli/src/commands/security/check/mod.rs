@@ -113,7 +113,7 @@ fn found(severity: Severity, what: &str, objects: Vec<String>, effect: &str, nex
 
 #[cfg(test)]
 mod tests {
-    use weir_insight::troubles::{Facts, Kind, Trouble};
+    use weir_private::troubles::{Facts, Kind, Trouble};
     use weir_protocol::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
     use weir_protocol::ids::BrokerId;
 

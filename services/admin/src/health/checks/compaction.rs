@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weir_insight::log_cleaning::NextPass;
+use weir_private::log_cleaning::NextPass;
 
 use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::Survey;

@@ -1,6 +1,6 @@
 //! Problems that brokers report about themselves.
 
-use weir_insight::troubles::Trouble;
+use weir_private::troubles::Trouble;
 
 use crate::finding::{Finding, Outcome};
 use crate::health::survey::Survey;

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use weir_admin::access::acls::{Fault, Selection, operation, principal};
 use weir_admin::text::acl_words::{operation_word, resource_option, sentence};
-use weir_insight::refusals::Denial;
+use weir_private::refusals::Denial;
 use weir_protocol::acl::{Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 
 use super::form;

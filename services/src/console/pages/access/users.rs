@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use weir_admin::access::users::access_keys;
 use weir_client::PrivateApiError;
-use weir_insight::accounts::AccessKeyListing;
+use weir_private::accounts::AccessKeyListing;
 use weir_protocol::acl::Operation;
 use weir_protocol::sasl::ScramMechanism;
 

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use weir_admin::clients::acks_word;
-use weir_insight::clients::{Client, Flow, Kind};
+use weir_private::clients::{Client, Flow, Kind};
 
 use crate::console::ui::figures::{self, or_none};
 use crate::console::ui::{Column, Listing, Tone, parts, text};

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use weir_admin::clients::clients_of_cluster;
-use weir_insight::clients::{Client, Flows, ListClients};
+use weir_private::clients::{Client, Flows, ListClients};
 
 use super::{cells, none_connected, omissions, page};
 use crate::console::problem::Problem;

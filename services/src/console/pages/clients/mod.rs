@@ -15,7 +15,7 @@ mod topic;
 
 use maud::{Markup, html};
 use weir_admin::clients::OWN_ONLY;
-use weir_insight::clients::Clients;
+use weir_private::clients::Clients;
 
 use crate::console::ui::{Page, figures};
 use crate::console::visit::Visit;

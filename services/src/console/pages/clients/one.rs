@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 use weir_admin::clients::{clients_of_cluster, refusals_of_cluster};
-use weir_insight::clients::{Client, Flow, Flows, ListClients};
-use weir_insight::refusals::ListRefusals;
+use weir_private::clients::{Client, Flow, Flows, ListClients};
+use weir_private::refusals::ListRefusals;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::quota::QuotaKey;

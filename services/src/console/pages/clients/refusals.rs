@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use weir_admin::clients::{OWN_ONLY, attempt, missing_right, reason, refusals_of_cluster};
-use weir_insight::refusals::{Cause, Denial, ListRefusals, Refusal, Standing};
+use weir_private::refusals::{Cause, Denial, ListRefusals, Refusal, Standing};
 use weir_protocol::acl::{Operation, WILDCARD};
 
 use super::{cells, page};

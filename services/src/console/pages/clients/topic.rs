@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use weir_admin::clients::clients_of_cluster;
-use weir_insight::clients::ListClients;
+use weir_private::clients::ListClients;
 
 use super::{cells, none_connected, omissions};
 use crate::console::ui::{Column, Command, parts};

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use weir_admin::setting::{self, Setting, Source};
 use weir_client::{ConfigResource, LogDir};
-use weir_insight::history::Subject;
+use weir_private::history::Subject;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::BrokerId;
 

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use weir_admin::quorum::{Member, Quorum};
-use weir_insight::history::{HistoryQuestion, Sample, Subject};
+use weir_private::history::{HistoryQuestion, Sample, Subject};
 
 use super::roster::{self, Broker};
 use crate::console::pages::history::Past;

@@ -5,7 +5,7 @@
 use maud::{Markup, html};
 use weir_admin::health::{self, Survey};
 use weir_client::{Metadata, TopicMetadata};
-use weir_insight::history::{HistoryQuestion, Subject};
+use weir_private::history::{HistoryQuestion, Subject};
 use weir_protocol::acl::Operation;
 
 use super::rankings::{self, CANDIDATES};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use maud::{Markup, html};
 use tokio::time::timeout;
 use weir_admin::health::{Answer, NoAnswer, Reader};
-use weir_insight::groups::SHARE;
-use weir_insight::history::{Lag, Rates};
+use weir_private::groups::SHARE;
+use weir_private::history::{Lag, Rates};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::console::pages::history::Past;

@@ -4,7 +4,7 @@ use maud::{Markup, Render, html};
 use uuid::Uuid;
 use uuid::fmt::Hyphenated;
 use weir_client::GroupMember;
-use weir_insight::groups::Group;
+use weir_private::groups::Group;
 
 use crate::console::ui::figures::{self, or_none};
 use crate::console::ui::{Column, Listing, Tone, parts, text};

@@ -1,7 +1,7 @@
 //! Deletes a group without members, and its offsets.
 
 use maud::html;
-use weir_insight::groups::Group;
+use weir_private::groups::Group;
 use weir_protocol::error_code::ErrorCode;
 
 use super::{action_page, home, list_of, lookup};

@@ -1,7 +1,7 @@
 //! All groups but the queues, with their lag.
 
 use maud::Render;
-use weir_insight::groups::Group;
+use weir_private::groups::Group;
 
 use super::{cells, lookup};
 use crate::console::problem::Problem;

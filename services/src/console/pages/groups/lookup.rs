@@ -3,8 +3,8 @@
 use futures_util::future::join_all;
 use weir_admin::brokers::{self, Unanswered};
 use weir_client::{GroupDescription, TransactionDescription};
-use weir_insight::groups::{Blocker, Group, Groups};
-use weir_insight::rebalances::{Rebalances, Timeline};
+use weir_private::groups::{Blocker, Group, Groups};
+use weir_private::rebalances::{Rebalances, Timeline};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 

@@ -17,7 +17,7 @@ pub(crate) mod reset;
 mod verdict;
 
 use maud::html;
-use weir_insight::groups::Group;
+use weir_private::groups::Group;
 use weir_protocol::acl::Operation;
 
 use crate::console::link::Link;

@@ -8,8 +8,8 @@ use tokio::time::timeout;
 use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
 use weir_client::{GroupMember, Isolation, TransactionDescription, timestamp};
-use weir_insight::groups::Group;
-use weir_insight::rebalances::Timeline;
+use weir_private::groups::Group;
+use weir_private::rebalances::Timeline;
 use weir_protocol::ids::TopicPartition;
 
 use super::lookup::{self, Found};

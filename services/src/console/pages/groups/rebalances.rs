@@ -1,7 +1,7 @@
 //! The timeline of a group's rebalances.
 
 use maud::{Markup, html};
-use weir_insight::rebalances::{Rebalance, Shift};
+use weir_private::rebalances::{Rebalance, Shift};
 
 use super::cells::{self, short_id};
 use super::{lookup, page};

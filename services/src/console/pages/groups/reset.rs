@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use weir_admin::groups::reset::{CommitError, Reset};
 use weir_admin::groups::target::{Target, TargetError};
 use weir_admin::topics::lookup::partitions_of;
-use weir_insight::groups::Group;
+use weir_private::groups::Group;
 use weir_protocol::ids::TopicPartition;
 
 use super::{action_page, home, lookup};

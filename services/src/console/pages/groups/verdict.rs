@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use weir_client::{GroupMember, TransactionDescription};
-use weir_insight::groups::{Group, PartitionLag};
-use weir_insight::rebalances::Timeline;
+use weir_private::groups::{Group, PartitionLag};
+use weir_private::rebalances::Timeline;
 use weir_protocol::ids::TopicPartition;
 
 use super::cells::{self, short_id};
@@ -195,8 +195,8 @@ impl<'a> Facts<'a> {
 
 #[cfg(test)]
 mod tests {
-    use weir_insight::groups::TopicLag;
-    use weir_insight::rebalances::Rebalance;
+    use weir_private::groups::TopicLag;
+    use weir_private::rebalances::Rebalance;
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use maud::Render;
 use weir_admin::links;
-use weir_insight::links::LinkDescription;
+use weir_private::links::LinkDescription;
 
 use super::{promoted, state};
 use crate::console::problem::Problem;

@@ -11,7 +11,7 @@ pub(crate) mod list;
 pub(crate) mod overview;
 
 use maud::Markup;
-use weir_insight::links::{CopyState, LinkDescription, LinkState};
+use weir_private::links::{CopyState, LinkDescription, LinkState};
 
 use crate::console::ui::{Tone, parts};
 

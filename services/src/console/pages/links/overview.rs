@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use maud::{Markup, html};
 use weir_admin::links;
-use weir_insight::links::{CopyState, LinkDescription, LinkRequest, LinkState, LinkedPartition, LinkedTopic, Remark};
+use weir_private::links::{CopyState, LinkDescription, LinkRequest, LinkState, LinkedPartition, LinkedTopic, Remark};
 use weir_protocol::error_code::ErrorCode;
 
 use super::{promoted, state};

@@ -1,7 +1,7 @@
 //! All queues, with their records in numbers.
 
 use maud::Render;
-use weir_insight::groups::Group;
+use weir_private::groups::Group;
 
 use super::{sum, waiting};
 use crate::console::pages::groups::{cells, list, lookup};

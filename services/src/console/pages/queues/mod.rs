@@ -14,7 +14,7 @@ use weir_admin::queues::dead_letters::{self, LetterError, Owner, Ranges};
 use weir_admin::setting::settings;
 use weir_admin::topics::lookup::partitions_of;
 use weir_client::ConfigResource;
-use weir_insight::groups::{Group, QueueCounts};
+use weir_private::groups::{Group, QueueCounts};
 
 use super::groups::lookup::{self, Found};
 use crate::console::problem::Problem;

@@ -8,7 +8,7 @@ use maud::{Markup, Render, html};
 use weir_admin::queues::dead_letters::{self, Owner};
 use weir_admin::search::{Bound, MAX_MEMORY_BYTES, Query, Search};
 use weir_client::GroupMember;
-use weir_insight::groups::{Blocker, Group, PartitionLag, Wait};
+use weir_private::groups::{Blocker, Group, PartitionLag, Wait};
 use weir_protocol::acl::Operation;
 
 use super::{CUT_BYTES, dead_letter_topic, find, sum, unsent, waiting};

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use serde::de::IgnoredAny;
 use weir_admin::records::payload::Part;
 use weir_admin::schemas::readable;
-use weir_insight::search::json_escape;
+use weir_private::search::json_escape;
 use weir_protocol::records::Record;
 
 use super::hex;

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 
 use futures_util::future::join;
 use maud::{Markup, html};
-use weir_insight::history::Rates;
-use weir_insight::topics::{State, Topic, Topics, merge};
+use weir_private::history::Rates;
+use weir_private::topics::{State, Topic, Topics, merge};
 
 use super::readers::Readers;
 use super::{badges, marks};

@@ -27,7 +27,7 @@ use maud::{Markup, html};
 use weir_admin::text::nearest::did_you_mean;
 use weir_admin::topics::lookup;
 use weir_client::TopicMetadata;
-use weir_insight::topics::{State, Topic};
+use weir_private::topics::{State, Topic};
 use weir_protocol::acl::Operation;
 
 use crate::console::link::Link;

@@ -1,8 +1,8 @@
 //! The first tab of a topic: its trouble, its figures, its writers and readers, and the way its records are kept.
 
 use maud::{Markup, html};
-use weir_insight::history::Rates;
-use weir_insight::topics::State;
+use weir_private::history::Rates;
+use weir_private::topics::State;
 use weir_protocol::acl::Operation;
 
 use super::survey::Survey;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
-use weir_insight::topics::{Replica, State};
+use weir_private::topics::{Replica, State};
 use weir_protocol::acl::Operation;
 
 use super::survey::{Partition, Survey};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use weir_client::PartitionMetadata;
-use weir_insight::topics::{Replica, State, Topic, Topics, merge};
+use weir_private::topics::{Replica, State, Topic, Topics, merge};
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 
 use crate::console::problem::Problem;

@@ -2,7 +2,7 @@
 
 use maud::Render;
 use weir_client::TransactionDescription as Transaction;
-use weir_insight::groups::TopicLag;
+use weir_private::groups::TopicLag;
 
 use super::{open_ms, readers, state, topics_of};
 use crate::console::pages::groups::{cells, lookup};

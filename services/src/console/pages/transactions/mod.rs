@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use maud::Markup;
 use weir_client::{TransactionDescription, timestamp};
-use weir_insight::groups::Group;
+use weir_private::groups::Group;
 use weir_protocol::error_code::ErrorCode;
 
 use super::groups::lookup;

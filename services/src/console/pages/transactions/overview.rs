@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use maud::{Markup, Render, html};
 use weir_admin::groups::positions::Positions;
 use weir_admin::transactions::{Barriers, Standing};
-use weir_insight::groups::Group;
+use weir_private::groups::Group;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::TopicPartition;
 
