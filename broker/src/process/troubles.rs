@@ -1,14 +1,14 @@
 //! The problems of this node that last until their cause is removed, and that no API of Kafka's would show.
 //!
 //! The part that finds one raises it under a key of its own, and clears it later. The log gets each once, and `weir health`
-//! asks for the list ([`weir_protocol::troubles`]). Keys come from the code and the configuration, never from a client, so
+//! asks for the list ([`weir_private::troubles`]). Keys come from the code and the configuration, never from a client, so
 //! the list is bounded.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use weir_protocol::troubles::{Severity, Trouble};
+use weir_private::troubles::{Severity, Trouble};
 
 /// A handle of the node's list.
 #[derive(Clone, Default)]
@@ -33,7 +33,7 @@ impl Troubles {
         if self.0.lock().raised.insert(key.to_owned(), trouble.clone()).as_ref() == Some(&trouble) {
             return;
         }
-        let Trouble { severity, what, effect, next } = trouble;
+        let Trouble { severity, what, effect, next, .. } = trouble;
         match severity {
             Severity::Problem => tracing::error!("{what}. {effect} Next: {next}"),
             Severity::Note => tracing::warn!("{what}. {effect} Next: {next}"),

@@ -21,6 +21,9 @@
 //! [`http`] is the client for services that speak HTTP. [`host`] is what a client inside a node gets from that node,
 //! and [`validator`] is what the node gets from it.
 //!
+//! Calls that are not made for each record return boxed futures. The body of an `async fn` is compiled again in every crate
+//! that awaits it, and that of a boxed future only here.
+//!
 //! The client never reads a response beyond the configured frame limit. Within that limit every answer is walked before
 //! it is decoded ([`weir_protocol::response::decode`]), so the other end can neither crash the client nor make it allocate
 //! without end.
@@ -36,6 +39,7 @@ pub mod host;
 pub mod http;
 pub mod json_tree;
 mod producer;
+mod runtime;
 mod share_consumer;
 pub mod timestamp;
 mod tls;
@@ -65,13 +69,15 @@ pub use connection::retry::{Attempt, RetryListener};
 pub use connection::serial::SerialConnection;
 pub use connection::versions::BrokerVersions;
 pub use connection::{Connection, PrivateCallError, dial};
-pub use consumer::visible::{Aborts, Visible, visible};
+pub use consumer::batch_fetch::{EpochCheck, FetchBounds, FetchPosition, FetchedBatches, epoch_before};
+pub use consumer::visible::{Visible, visible};
 pub use consumer::{Consumer, ConsumerConfig, PolledRecords};
 pub use error::ClientError;
 pub use group_member::{GroupEvent, GroupProtocol, MemberConfig, Membership};
 pub use producer::conditional::AppendOutcome;
 pub use producer::partitioner::{murmur2, partition_for_key};
 pub use producer::{Acks, Delivery, NewRecord, Producer, ProducerConfig, TaggedFields};
+pub use runtime::one_thread_runtime;
 pub use share_consumer::{Acknowledged, AcquiredRecords, ShareConfig, ShareConsumer, SharePoll, ShareRecord};
 pub use tls::key_store::{Store, StoreFault};
 pub use tls::pem;

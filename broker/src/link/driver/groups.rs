@@ -10,10 +10,10 @@ use futures_util::{StreamExt, stream};
 use weir_client::{Admin, Client, ClientError, CommittedOffset, CoordinatorKind, WholeOffsets};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{Link, LinkStage};
-use weir_insight::links::Remark;
+use weir_private::links::Remark;
+use weir_private::numbers::COPIED_OFFSETS_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicPartition};
-use weir_protocol::link::COPIED_OFFSETS_TAG;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use weir_protocol::messages::{GroupId, OffsetCommitRequest, OffsetCommitResponse, StrBytes};
 

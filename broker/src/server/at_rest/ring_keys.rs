@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use weir_bucket::{Bucket, BucketConfig, BucketError, KeyWrap, RingKeys};
+use weir_client::one_thread_runtime;
+use weir_protocol::backoff::Backoff;
 use weir_storage::identity::{Owner, inspect};
 
 use crate::backup::is_taken_over;
@@ -66,15 +68,14 @@ impl Wrapping {
         let obstacle = Arc::new(Mutex::new(Some("the store has not answered yet".to_owned())));
         let (noted, (stop, stopped)) = (Arc::clone(&obstacle), mpsc::channel());
         spawn(move |runtime| {
-            let mut delay = FIRST_RETRY;
+            let mut backoff = Backoff::new(FIRST_RETRY, MAX_RETRY);
             while let Err(reason) = runtime.block_on(wrap(&bucket, &keys, &tenant)) {
                 if noted.lock().replace(reason.clone()).as_ref() != Some(&reason) {
                     tracing::warn!(%reason, "cannot wrap the bucket's keys under the current master key; it is retried");
                 }
-                if stopped.recv_timeout(delay) != Err(mpsc::RecvTimeoutError::Timeout) {
+                if stopped.recv_timeout(backoff.next_pause()) != Err(mpsc::RecvTimeoutError::Timeout) {
                     return;
                 }
-                delay = (delay * 2).min(MAX_RETRY);
             }
             *noted.lock() = None;
             tracing::info!(master_key = %keys.master_ids()[0], "this master key opens the bucket");
@@ -104,7 +105,7 @@ async fn wrap(bucket: &BucketConfig, keys: &Arc<dyn KeyWrap>, tenant: &Tenant) -
 
 /// Runs `work` on a thread and a runtime of its own.
 fn spawn(work: impl FnOnce(&tokio::runtime::Runtime) + Send + 'static) -> io::Result<()> {
-    let run = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+    let run = move || match one_thread_runtime() {
         Ok(runtime) => work(&runtime),
         Err(error) => tracing::error!(%error, "cannot look at the keys in the bucket"),
     };

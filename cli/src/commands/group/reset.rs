@@ -22,7 +22,7 @@ use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_insight::groups::SHARE;
+use weir_private::groups::SHARE;
 
 /// Reset a group's offsets. It shows the new offsets, and commits them only with --execute.
 #[derive(Debug, Args)]
