@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::ptr;
 
-use jsonschema::{Draft, uri};
+use fluent_uri::{Uri, UriRef};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
@@ -16,6 +16,18 @@ use crate::terms::InvalidSchema;
 const MAX_URI_BYTES: usize = 1024;
 /// The most subschemas with an `$id` of their own.
 const MAX_RESOURCES: usize = 20_000;
+/// The base of a relative `$id` at the root of a schema.
+const DEFAULT_BASE: &str = "json-schema:///";
+
+/// A version of JSON Schema, from the oldest to the newest.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+pub(super) enum Draft {
+    V4,
+    V6,
+    V7,
+    V2019,
+    V2020,
+}
 
 /// A subschema, and the resource that it belongs to.
 #[derive(Clone, Copy)]
@@ -52,7 +64,7 @@ impl<'a> Documents<'a> {
         imports: impl Iterator<Item = (&'a str, &'a Value)>,
     ) -> Result<Self, InvalidSchema> {
         let mut this = Self::default();
-        let draft = declared_draft(root).unwrap_or(Draft::Draft7);
+        let draft = declared_draft(root).unwrap_or(Draft::V7);
         let base = join("", split(id(root, draft)).0);
         for (name, value) in imports {
             let name = split(name).0;
@@ -186,7 +198,7 @@ impl<'a> Documents<'a> {
 }
 
 fn id(schema: &Value, draft: Draft) -> &str {
-    schema[if draft == Draft::Draft4 { "id" } else { "$id" }].as_str().unwrap_or_default()
+    schema[if draft == Draft::V4 { "id" } else { "$id" }].as_str().unwrap_or_default()
 }
 
 /// Splits a reference into its name and its fragment.
@@ -194,10 +206,14 @@ fn split(reference: &str) -> (&str, &str) {
     reference.split_once('#').unwrap_or((reference, ""))
 }
 
-fn join(base: &str, name: &str) -> String {
-    let base = uri::from_str(if base.len() > MAX_URI_BYTES { "" } else { base });
-    base.and_then(|base| uri::resolve_against(&base.borrow(), name))
-        .map_or_else(|_| name.to_owned(), |it| it.into_string())
+/// Resolves `name` against `base` (RFC 3986, section 5). Neither has a fragment.
+pub(super) fn join(base: &str, name: &str) -> String {
+    let resolve = || {
+        let base = UriRef::parse(if base.len() > MAX_URI_BYTES { "" } else { base }).ok()?.normalize();
+        let base = base.resolve_against(&Uri::parse(DEFAULT_BASE).ok()?).ok()?;
+        Some(UriRef::parse(name).ok()?.resolve_against(&base).ok()?.normalize().into_string())
+    };
+    resolve().unwrap_or_else(|| name.to_owned())
 }
 
 fn declared_draft(schema: &Value) -> Option<Draft> {
@@ -206,11 +222,11 @@ fn declared_draft(schema: &Value) -> Option<Draft> {
 
 fn draft_named(uri: &str) -> Option<Draft> {
     match uri.split_once("://json-schema.org/")? {
-        ("http" | "https", "draft-04/schema") => Some(Draft::Draft4),
-        ("http" | "https", "draft-06/schema") => Some(Draft::Draft6),
-        ("http" | "https", "draft-07/schema") => Some(Draft::Draft7),
-        ("http" | "https", "draft/2019-09/schema") => Some(Draft::Draft201909),
-        ("http" | "https", "draft/2020-12/schema") => Some(Draft::Draft202012),
+        ("http" | "https", "draft-04/schema") => Some(Draft::V4),
+        ("http" | "https", "draft-06/schema") => Some(Draft::V6),
+        ("http" | "https", "draft-07/schema") => Some(Draft::V7),
+        ("http" | "https", "draft/2019-09/schema") => Some(Draft::V2019),
+        ("http" | "https", "draft/2020-12/schema") => Some(Draft::V2020),
         _ => None,
     }
 }

@@ -3,14 +3,13 @@
 //! | file | owns |
 //! |---|---|
 //! | `text`, `tree`, `order` | JSON as text and as a tree of bounded size |
-//! | `graph`, `types`, `assertions`, `pattern` | a schema in one form for all drafts |
+//! | `graph`, `types`, `assertions`, `multiple`, `pattern` | a schema in one form for all drafts |
 //! | `documents`, `parse`, `chains` | the way from texts to that form |
 //! | `validate`, `refusal` | the check of a payload, and its error |
 //! | `compatibility` | the comparison of two schemas |
 //! | `unfold` | its shapes |
 //!
-//! The crate `jsonschema` judges single values: bounds, sizes, enums, patterns. The walk from subschema to subschema is
-//! ours, because the crate has no limit on its work or its stack. It never sees a `$ref`, so it cannot follow one anywhere.
+//! The crate `jsonschema` is only the judge in tests: it has no limit on its work or its stack, and adds megabytes of code.
 //!
 //! A reader is compatible if it provably accepts all that the writer allows, so a changed pattern is incompatible. Two
 //! exceptions follow Confluent's registry: a newly required property with a `default`, and overlapping alternatives of
@@ -21,6 +20,7 @@ mod chains;
 mod compatibility;
 mod documents;
 mod graph;
+mod multiple;
 mod order;
 mod parse;
 mod pattern;

@@ -26,7 +26,7 @@ pub(super) fn compare(a: &Value, b: &Value) -> Ordering {
     }
 }
 
-/// `uniqueItems`. The hash in `jsonschema` ignores how arrays are nested, so chosen items would take it quadratic time.
+/// `uniqueItems`.
 pub(super) fn are_unique(items: &[Value]) -> bool {
     let mut items = Vec::from_iter(items);
     items.sort_unstable_by(|a, b| compare(a, b));

@@ -7,11 +7,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::ptr;
 use std::sync::Arc;
 
-use jsonschema::Draft;
 use serde_json::{Map, Value};
 
 use super::assertions::Assertions;
-use super::documents::{Documents, Located};
+use super::documents::{Documents, Draft, Located};
 use super::graph::{ArrayRules, Condition, Contains, Graph, Id, Node, ObjectRules};
 use super::pattern::{Pattern, Patterns};
 use super::text::{clipped, quoted, segment};
@@ -88,7 +87,7 @@ impl<'a> Parser<'a> {
     fn node(&mut self) -> Node {
         let references = ["$ref", "$dynamicRef", "$recursiveRef"].iter().filter_map(|it| self.reference(it)).collect();
         let node = Node { references, has_default: self.get("default").is_some(), ..Node::default() };
-        if !node.references.is_empty() && self.documents.draft(self.at) <= Draft::Draft7 {
+        if !node.references.is_empty() && self.documents.draft(self.at) <= Draft::V7 {
             // These drafts ignore all that stands beside a `$ref`.
             return node;
         }
@@ -266,12 +265,12 @@ impl<'a> Parser<'a> {
     fn get(&self, keyword: &str) -> Option<&'a Value> {
         let value = self.at.value.get(keyword).filter(|it| !it.is_null() || matches!(keyword, "const" | "default"))?;
         let since = match keyword {
-            "const" | "contains" | "propertyNames" => Draft::Draft6,
-            "if" => Draft::Draft7,
-            "$recursiveRef" | "dependentRequired" | "dependentSchemas" => Draft::Draft201909,
-            "minContains" | "maxContains" | "unevaluatedItems" | "unevaluatedProperties" => Draft::Draft201909,
-            "$dynamicRef" | "prefixItems" => Draft::Draft202012,
-            _ => Draft::Draft4,
+            "const" | "contains" | "propertyNames" => Draft::V6,
+            "if" => Draft::V7,
+            "$recursiveRef" | "dependentRequired" | "dependentSchemas" => Draft::V2019,
+            "minContains" | "maxContains" | "unevaluatedItems" | "unevaluatedProperties" => Draft::V2019,
+            "$dynamicRef" | "prefixItems" => Draft::V2020,
+            _ => Draft::V4,
         };
         (self.documents.draft(self.at) >= since).then_some(value)
     }

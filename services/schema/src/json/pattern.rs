@@ -6,15 +6,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use jsonschema::{PatternOptions, Validator};
-use serde_json::{Value, json};
+use jsonschema_regex::{PatternAnalysis, RepeatedClass, Search};
+use regex::{Regex, RegexBuilder};
 
 /// The longest pattern that is checked.
 const MAX_PATTERN_BYTES: usize = 4096;
 /// The engine does not tell the size of an automaton, so these limits are tried in turn.
-const AUTOMATON_BYTES: [usize; 4] = [4 << 10, 32 << 10, 256 << 10, 2 << 20];
+pub(super) const AUTOMATON_BYTES: [usize; 4] = [4 << 10, 32 << 10, 256 << 10, 2 << 20];
 /// The cache of states that a pattern may fill while it matches, beyond the size of its automaton.
-const CACHE_BYTES: usize = 32 << 10;
+pub(super) const CACHE_BYTES: usize = 32 << 10;
 /// The most memory for all patterns of a schema.
 const MAX_COMPILED_BYTES: usize = 64 << 20;
 
@@ -22,18 +22,24 @@ const MAX_COMPILED_BYTES: usize = 64 << 20;
 #[derive(Debug)]
 pub(super) struct Pattern {
     pub(super) source: String,
-    validator: Option<Validator>,
+    matcher: Option<Matcher>,
     automaton_bytes: usize,
 }
 
 impl Pattern {
     pub(super) fn unchecked(source: &str) -> Self {
-        Self { source: source.to_owned(), validator: None, automaton_bytes: 0 }
+        Self { source: source.to_owned(), matcher: None, automaton_bytes: 0 }
     }
 
     /// Returns `None` if the pattern is unchecked.
     pub(super) fn matches(&self, text: &str) -> Option<bool> {
-        Some(self.validator.as_ref()?.is_valid(&Value::from(text)))
+        Some(match self.matcher.as_ref()? {
+            Matcher::Prefix(prefix) => text.starts_with(prefix),
+            Matcher::OneOf(texts) => texts.iter().any(|it| it == text),
+            Matcher::NoWhitespace => !jsonschema_regex::contains_ecma_whitespace(text),
+            Matcher::Repeated(class) => class.is_match(text),
+            Matcher::Automaton(regex) => regex.is_match(text),
+        })
     }
 
     /// The worst case of a match, in which every byte of `text` visits the whole automaton.
@@ -45,6 +51,37 @@ impl Pattern {
 impl PartialEq for Pattern {
     fn eq(&self, other: &Self) -> bool {
         self.source == other.source
+    }
+}
+
+/// A compiled pattern. Simple forms need no automaton, so they are checked at any size, as `^.{1,65535}$` is.
+#[derive(Debug)]
+enum Matcher {
+    Prefix(String),
+    OneOf(Vec<String>),
+    NoWhitespace,
+    Repeated(RepeatedClass),
+    Automaton(Regex),
+}
+
+impl Matcher {
+    /// Compiles `source`, which has the syntax of ECMA-262, within a limit for its automaton.
+    fn new(source: &str, max_bytes: usize) -> Option<Self> {
+        if let Some(simple) = jsonschema_regex::analyze_pattern(source) {
+            return Some(match simple {
+                PatternAnalysis::Prefix(prefix) => Self::Prefix(prefix.into()),
+                PatternAnalysis::Exact(text) => Self::OneOf(vec![text.into()]),
+                PatternAnalysis::Alternation(texts) => Self::OneOf(texts),
+                PatternAnalysis::NoWhitespace => Self::NoWhitespace,
+            });
+        }
+        let translated = jsonschema_regex::to_rust_regex(source).ok()?;
+        let mut builder = match jsonschema_regex::search_form(source, &translated) {
+            Some(Search::RepeatedClass(class)) => return Some(Self::Repeated(class)),
+            Some(Search::Collapsed(shorter)) => RegexBuilder::new(&shorter),
+            None => RegexBuilder::new(&translated),
+        };
+        builder.size_limit(max_bytes).dfa_size_limit(max_bytes + CACHE_BYTES).build().ok().map(Self::Automaton)
     }
 }
 
@@ -74,15 +111,14 @@ impl<'a> Patterns<'a> {
             for &bytes in limits {
                 // An attempt that fails counts too: it has taken the time.
                 self.compiled_bytes += bytes;
-                let engine = PatternOptions::regex().size_limit(bytes).dfa_size_limit(bytes + CACHE_BYTES);
-                let options = jsonschema::draft201909::options().offline().with_pattern_options(engine);
-                if let Ok(validator) = options.build(&json!({ "pattern": source })) {
-                    (pattern.validator, pattern.automaton_bytes) = (Some(validator), bytes);
+                if let Some(matcher) = Matcher::new(source, bytes) {
+                    pattern.matcher = Some(matcher);
+                    pattern.automaton_bytes = bytes;
                     break;
                 }
             }
         }
-        if pattern.validator.is_none() && is_malformed(source) {
+        if pattern.matcher.is_none() && is_malformed(source) {
             return Err(format!("has {}, which is no regular expression", super::text::quoted(source)));
         }
         Ok(self.known.entry(source).or_insert(Arc::new(pattern)).clone())

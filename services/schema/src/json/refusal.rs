@@ -4,7 +4,7 @@ use std::ptr;
 
 use serde_json::Value;
 
-use super::assertions::Assertions;
+use super::assertions::Assertion;
 use super::text::{clipped, quoted, segment};
 use super::types::Types;
 use crate::terms::BadPayload;
@@ -21,7 +21,7 @@ pub(super) struct Refusal<'a> {
 #[derive(Clone, Copy)]
 pub(super) enum Rule<'a> {
     Type(Types),
-    Assertions(&'a Assertions),
+    Assertion(&'a Assertion),
     Pattern(&'a str),
     Required(&'a str),
     Dependency(&'a str),
@@ -51,11 +51,8 @@ impl Refusal<'_> {
         let reason = match self.rule {
             Rule::Type(Types::NONE) => "is not allowed: its schema accepts no value".to_owned(),
             Rule::Type(types) => format!("must be of type {types}, not {}", Types::of(value)),
-            Rule::Assertions(assertions) => match assertions.broken_by(value).as_deref() {
-                Some("enum") => "is none of the values of enum or const".to_owned(),
-                Some(keyword) => format!("breaks {keyword}: {}", assertions.get(keyword).unwrap_or_default()),
-                None => "has a schema whose bounds cannot be checked".to_owned(),
-            },
+            Rule::Assertion(Assertion { keyword: "enum", .. }) => "is none of the values of enum or const".to_owned(),
+            Rule::Assertion(Assertion { keyword, argument, .. }) => format!("breaks {keyword}: {argument}"),
             Rule::Pattern(source) => format!("does not match the pattern {}", quoted(source)),
             Rule::Required(name) => format!("lacks the required property {}", quoted(name)),
             Rule::Dependency(name) => format!("lacks the property {}, which another one depends on", quoted(name)),

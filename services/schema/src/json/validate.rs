@@ -98,7 +98,9 @@ impl<'a> Validation<'a> {
         require(node.types.contains(Types::of(value)), Rule::Type(node.types), value)?;
         if !node.assertions.is_empty() {
             self.spend(node.assertions.cost(value))?;
-            require(node.assertions.accept(value), Rule::Assertions(&node.assertions), value)?;
+            if let Some(broken) = node.assertions.broken_by(value) {
+                return Err(Rule::Assertion(broken).at(value));
+            }
         }
         if let (Value::String(text), Some(pattern)) = (value, &node.pattern) {
             require(self.matches(pattern, text)? != Some(false), Rule::Pattern(&pattern.source), value)?;

@@ -2,21 +2,21 @@
 
 use std::cmp::Ordering::{self, Greater, Less};
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::Comparison;
 use super::budget::Bounded;
 use super::faults::Faults;
 use super::writer::Writer;
-use crate::json::assertions::Assertions;
 use crate::json::graph::{Id, Node};
+use crate::json::multiple::is_multiple;
 use crate::json::order::compare;
 use crate::json::text::{clipped, quoted};
 use crate::json::types::Types;
 use crate::json::validate::Fit;
 
-/// The steps for compiling a validator.
-const COMPILE_STEPS: usize = 200;
+/// The steps for testing whether one number is a multiple of another.
+const DIVISION_STEPS: usize = 200;
 
 /// A keyword that bounds a number or a size.
 struct Bound {
@@ -111,10 +111,8 @@ impl Comparison<'_> {
     }
 
     fn multiple_of(&self, divisor: &Value, writer: &Writer<'_>) -> Bounded<Faults> {
-        let is_multiple = |value: &Value, divisor: &Value| {
-            self.budget.spend(COMPILE_STEPS)?;
-            Ok(Assertions::new(Map::from_iter([("multipleOf".to_owned(), divisor.clone())])).accept(value))
-        };
+        let is_multiple =
+            |value: &Value, divisor: &Value| self.budget.spend(DIVISION_STEPS).map(|()| is_multiple(value, divisor));
         let mut rule = "MULTIPLE_OF_ADDED";
         for own in writer.asserted("multipleOf") {
             if own == divisor || is_multiple(own, divisor)? {

@@ -3,6 +3,7 @@
 
 mod evolution;
 mod generator;
+mod keywords;
 mod limits;
 mod payloads;
 mod random;
