@@ -8,8 +8,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the product's crates. Each depends only on those before it.
-const CRATES: [&str; 14] = [
+const CRATES: [&str; 15] = [
     "protocol",
+    "protocol/json",
     "protocol/insight",
     "protocol/client",
     "storage",
@@ -178,17 +179,21 @@ fn every_crate_is_in_the_list() {
 }
 
 #[test]
-fn services_are_only_clients_and_schemas_need_no_other_crate() {
-    assert_eq!(dependencies("services"), ["protocol", "client", "bucket", "schema", "insight", "admin", "delivery"]);
+fn services_are_only_clients_and_schemas_need_only_json() {
+    assert_eq!(
+        dependencies("services"),
+        ["protocol", "json", "client", "bucket", "schema", "insight", "admin", "delivery"]
+    );
     assert_eq!(
         dependencies("services/delivery"),
-        ["protocol", "client", "bucket", "schema", "table", "insight", "admin"]
+        ["protocol", "json", "client", "bucket", "schema", "table", "insight", "admin"]
     );
-    assert_eq!(dependencies("services/table"), ["protocol", "schema"]);
+    assert_eq!(dependencies("services/table"), ["protocol", "json", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
-    assert_eq!(dependencies("services/admin"), ["protocol", "client", "controller", "insight", "schema"]);
+    assert_eq!(dependencies("services/admin"), ["protocol", "json", "client", "controller", "insight", "schema"]);
     assert_eq!(dependencies("protocol/insight"), ["protocol"]);
-    assert_eq!(dependencies("services/schema"), [""; 0]);
+    assert_eq!(dependencies("services/schema"), ["json"]);
+    assert_eq!(dependencies("protocol/json"), [""; 0]);
 }
 
 #[test]

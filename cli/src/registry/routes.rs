@@ -8,7 +8,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value, json};
-use weir_client::json_tree::Tree;
+use weir_json::tree::Tree;
 use weir_schema::frame::SchemaId;
 use weir_schema::limits::{MAX_IMPORTED_BYTES, MAX_IMPORTS};
 

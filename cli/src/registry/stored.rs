@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use weir_admin::schemas::reference;
-use weir_client::json_tree;
+use weir_json::tree;
 use weir_schema::Format;
 
 /// All that makes a schema what it is.
@@ -19,9 +19,9 @@ pub(crate) struct Definition {
     pub(crate) schema_type: Option<String>,
     #[serde(default, deserialize_with = "null_as_default", skip_serializing_if = "Vec::is_empty")]
     pub(crate) references: Vec<Reference>,
-    #[serde(default, deserialize_with = "json_tree::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "tree::optional", skip_serializing_if = "Option::is_none")]
     pub(crate) metadata: Option<Value>,
-    #[serde(default, deserialize_with = "json_tree::optional", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "tree::optional", skip_serializing_if = "Option::is_none")]
     pub(crate) rule_set: Option<Value>,
 }
 

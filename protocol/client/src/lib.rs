@@ -34,7 +34,6 @@ mod error;
 mod group_member;
 pub mod host;
 pub mod http;
-pub mod json_tree;
 mod producer;
 mod share_consumer;
 pub mod timestamp;

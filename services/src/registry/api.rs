@@ -6,8 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use uuid::Uuid;
-
-use super::tree::{self, Tree};
+use weir_json::tree::{self, Tree};
 
 /// The media type of requests and answers.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";

@@ -39,7 +39,6 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use weir_admin::records::payload;
-use weir_client::json_tree as tree;
 use weir_protocol::acl::Operation;
 use weir_schema::frame::SchemaId;
 use weir_schema::{Format, Schema};

@@ -5,7 +5,6 @@
 //! | room | owns |
 //! |---|---|
 //! | `types` | the types of columns, and how a table's columns may change |
-//! | `json` | JSON that is walked in place |
 //! | `mask` | the fields that are left out or hashed |
 //! | `entry` | a record with its schemas |
 //! | `columns` | values in memory, with Parquet's levels |
@@ -16,7 +15,6 @@
 pub mod columns;
 pub mod entry;
 pub mod iceberg;
-pub mod json;
 pub mod mask;
 pub mod parquet;
 pub mod rows;

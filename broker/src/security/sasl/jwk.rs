@@ -13,7 +13,7 @@ use base64::alphabet::URL_SAFE;
 use base64::engine::{DecodePaddingMode, Engine, GeneralPurpose, GeneralPurposeConfig};
 use serde::Deserialize;
 use serde_json::Value;
-use weir_client::json_tree::Tree;
+use weir_json::tree::Tree;
 use weir_protocol::sasl::Secret;
 
 /// The sizes of RSA keys that the library checks signatures with. jose4j has the same minimum.

@@ -12,7 +12,7 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Map, Value};
-use weir_client::json_tree::Tree;
+use weir_json::tree::Tree;
 
 use super::jwk::{Key, Material};
 use super::{Identity, Refusal};

@@ -14,7 +14,7 @@ pub fn readable(text: &str) -> String {
     if serde_json::from_str::<IgnoredAny>(text).is_err() {
         return text.trim_end().replace("\r\n", "\n");
     }
-    let tokens = tokens(text);
+    let tokens = Vec::from_iter(weir_json::tokens(text));
     let new_line = |depth: usize| format!("\n{}", "  ".repeat(depth.min(MAX_INDENT)));
     // For each open bracket, whether its members have lines of their own.
     let (mut laid_out, mut open) = (String::new(), Vec::new());
@@ -47,27 +47,6 @@ fn is_inline(inside: &[&str]) -> bool {
         }
     }
     false
-}
-
-/// The punctuation of valid JSON, and the values between it.
-fn tokens(json: &str) -> Vec<&str> {
-    let (mut tokens, mut start) = (Vec::new(), 0);
-    let (mut is_quoted, mut is_escaped) = (false, false);
-    for (at, byte) in json.bytes().enumerate() {
-        match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' => is_escaped = true,
-            b'"' => is_quoted = !is_quoted,
-            b'{' | b'}' | b'[' | b']' | b',' | b':' if !is_quoted => {
-                tokens.extend([json[start..at].trim(), &json[at..=at]]);
-                start = at + 1;
-            }
-            _ => {}
-        }
-    }
-    tokens.push(json[start..].trim());
-    tokens.retain(|token| !token.is_empty());
-    tokens
 }
 
 #[cfg(test)]

@@ -6,10 +6,10 @@
 
 use weir_admin::records::csv;
 use weir_admin::text::timestamp;
+use weir_json::{Json, Kind};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
 use weir_table::entry::{BadRecord, Entry, Part};
-use weir_table::json::{Json, Kind};
 use weir_table::mask::Mask;
 use weir_table::types::{names, timestamp_micros};
 

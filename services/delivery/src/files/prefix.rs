@@ -6,8 +6,8 @@
 use std::fmt::Write;
 
 use aws_lc_rs::digest::{SHA256, digest};
+use weir_json::{Json, Kind};
 use weir_table::entry::{BadRecord, Entry, Part};
-use weir_table::json::{Json, Kind};
 use weir_table::mask::Mask;
 
 use crate::settings::{Field, MAX_FOLDER_VALUE_BYTES, Template};

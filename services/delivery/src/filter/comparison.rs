@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 use std::net::IpAddr;
 
-use weir_table::json::{Json, Kind};
+use weir_json::{Json, Kind};
 
 /// A value without others inside.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,8 +12,8 @@ mod pattern;
 #[cfg(test)]
 mod tests;
 
+use weir_json::{Json, Kind};
 use weir_table::entry::Part;
-use weir_table::json::{Json, Kind};
 
 use self::comparison::Scalar;
 use self::pattern::{Pattern, Rule};

@@ -1,6 +1,6 @@
 //! The objects of a pattern: all fields must match, and one of the patterns in `$or`.
 
-use weir_table::json::{Json, Kind};
+use weir_json::{Json, Kind};
 
 use super::comparison::{Comparison, Scalar};
 

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use weir_json::Json;
 use weir_protocol::records::RecordError;
 use weir_table::entry::{BadRecord, Entry, Part};
-use weir_table::json::Json;
 use weir_table::mask::Mask;
 
 use super::chunk::Chunk;

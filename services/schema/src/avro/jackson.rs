@@ -5,8 +5,8 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 use serde_json::ser::{CharEscape, CompactFormatter, Formatter, Serializer};
+use weir_json::string_length;
 
-use super::literal::string_length;
 use crate::ordered_json::Json;
 
 pub(super) fn read(text: &str) -> serde_json::Result<Json> {
@@ -26,7 +26,7 @@ fn without_comments(mut rest: &str) -> String {
         text.push_str(&rest[..start]);
         rest = &rest[start..];
         let length = match rest.as_bytes() {
-            [b'"', ..] => Some(string_length(rest)),
+            [b'"', ..] => Some(string_length(rest.as_bytes())),
             [b'/', b'/', ..] => rest.find(['\n', '\r']).or(Some(rest.len())),
             [b'/', b'*', ..] => rest[2..].find("*/").map(|inner| inner + 4),
             _ => None,

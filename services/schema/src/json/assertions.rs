@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::multiple::is_multiple;
 use super::order::compare;
-use super::tree::{text_weight, weight};
+use super::weight::{text_weight, weight};
 
 /// Whether a value satisfies the argument of a keyword. A keyword accepts every value of a type that it does not judge.
 type Test = fn(value: &Value, argument: &Value) -> bool;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::assertions::Assertions;
 use super::pattern::Pattern;
-use super::tree::text_weight;
 use super::types::Types;
+use super::weight::text_weight;
 use crate::shape::Form;
 
 /// The place of a subschema in its graph.

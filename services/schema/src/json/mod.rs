@@ -2,7 +2,7 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `text`, `tree`, `order` | JSON as text and as a tree of bounded size |
+//! | `text`, `order`, `weight` | JSON as text; the order of values, and the cost of reading them |
 //! | `graph`, `types`, `assertions`, `multiple`, `pattern` | a schema in one form for all drafts |
 //! | `documents`, `parse`, `chains` | the way from texts to that form |
 //! | `validate`, `refusal` | the check of a payload, and its error |
@@ -28,14 +28,15 @@ mod refusal;
 #[cfg(test)]
 mod tests;
 mod text;
-mod tree;
 mod types;
 mod unfold;
 mod validate;
+mod weight;
+
+use weir_json::tree::TreeReader;
 
 use self::documents::Documents;
 use self::graph::Graph;
-use self::tree::TreeReader;
 pub(crate) use self::unfold::unfold;
 use self::validate::Validation;
 use crate::limits::{MAX_JSON_BYTES, MAX_PAYLOAD_DEPTH};
@@ -43,6 +44,8 @@ use crate::terms::{BadPayload, Import, Incompatibility, InvalidSchema, Origin, P
 
 /// The deepest nesting of a schema's text.
 const MAX_SCHEMA_DEPTH: usize = 120;
+/// The most memory for the tree of a payload, or the trees of a schema and its imports, apart from the text of strings.
+const MAX_TREE_BYTES: usize = 128 << 20;
 
 /// A JSON schema with all that it refers to. [`crate::Schema`] describes the methods.
 #[derive(Debug)]
@@ -54,7 +57,7 @@ pub(crate) struct JsonSchema {
 
 impl JsonSchema {
     pub(crate) fn parse(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self, InvalidSchema> {
-        let trees = TreeReader::new(MAX_SCHEMA_DEPTH);
+        let trees = TreeReader::new(MAX_SCHEMA_DEPTH, MAX_TREE_BYTES);
         let root = trees.read(text.as_bytes()).map_err(|reason| InvalidSchema(format!("it {reason}")))?;
         let read_import = |import: &Import<'_>| {
             let invalid = |reason| InvalidSchema(format!("the reference {} {reason}", text::quoted(import.name)));
@@ -105,5 +108,6 @@ fn read_payload(payload: &[u8]) -> Result<serde_json::Value, BadPayload> {
     if payload.len() > MAX_JSON_BYTES {
         return Err(BadPayload(format!("the payload has more than {MAX_JSON_BYTES} bytes")));
     }
-    TreeReader::new(MAX_PAYLOAD_DEPTH).read(payload).map_err(|reason| BadPayload(format!("the payload {reason}")))
+    let trees = TreeReader::new(MAX_PAYLOAD_DEPTH, MAX_TREE_BYTES);
+    trees.read(payload).map_err(|reason| BadPayload(format!("the payload {reason}")))
 }

@@ -1,12 +1,13 @@
 //! Prints JSON again, token by token, so that a number keeps all its digits; and prints names for messages.
 //!
-//! Every JSON text here has passed [`super::tree`]: it is well formed, and its depth is bounded.
+//! Every JSON text here has been read as a tree: it is well formed, and its depth is bounded.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::iter::{self, Peekable};
+use std::iter::Peekable;
 
 use serde_json::Value;
+use weir_json::tokens;
 
 /// The longest name or path in a message.
 const MAX_SHOWN_BYTES: usize = 300;
@@ -48,27 +49,6 @@ fn sorted_value<'a>(tokens: &mut Peekable<impl Iterator<Item = &'a str>>) -> Str
         }
         scalar => scalar.to_owned(),
     }
-}
-
-fn tokens(mut json: &str) -> impl Iterator<Item = &str> {
-    iter::from_fn(move || {
-        json = json.trim_ascii_start();
-        let bytes = json.as_bytes();
-        let length = match bytes.first()? {
-            b'{' | b'}' | b'[' | b']' | b',' | b':' => 1,
-            b'"' => {
-                let mut end = 1;
-                while *bytes.get(end)? != b'"' {
-                    end += if bytes[end] == b'\\' { 2 } else { 1 };
-                }
-                end + 1
-            }
-            _ => bytes.iter().position(|byte| b",]} \t\r\n".contains(byte)).unwrap_or(bytes.len()),
-        };
-        let (token, rest) = json.split_at(length);
-        json = rest;
-        Some(token)
-    })
 }
 
 /// Returns as much of `text` as a message shows, in one line.

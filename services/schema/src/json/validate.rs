@@ -9,8 +9,8 @@ use super::graph::{ArrayRules, Condition, Graph, Id, Node, ObjectRules};
 use super::order::are_unique;
 use super::pattern::Pattern;
 use super::refusal::{Refusal, Rule};
-use super::tree::{text_weight, weight};
 use super::types::Types;
+use super::weight::{text_weight, weight};
 
 /// The steps that every payload may take. A step is about one subschema applied to one value.
 const BASE_STEPS: usize = 100_000;

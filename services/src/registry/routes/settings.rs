@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use weir_json::tree::Tree;
 use weir_protocol::acl::Operation;
 
 use super::call::{Call, Outcome, malformed};
@@ -10,7 +11,6 @@ use crate::registry::decide::{configure, delete};
 use crate::registry::errors;
 use crate::registry::names::{self, DEFAULT_CONTEXT, GLOBAL};
 use crate::registry::state::{Config, Mode, State, named};
-use crate::registry::tree::Tree;
 use crate::web::{self, Body, Refusal};
 
 impl Call<'_> {

@@ -15,13 +15,13 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, from_slice, json};
 use uuid::Uuid;
+use weir_json::tree;
 use weir_schema::Format;
 
 use super::content::{Content, Entry, Extras, guid_of, to_json};
 use super::settings::{Config, Mode};
 use crate::registry::api::{Metadata, Reference, or_default};
 use crate::registry::names::{self, DEFAULT_CONTEXT};
-use crate::registry::tree;
 
 const HIGHEST_ID_SUBJECT: &str = "__weir_highest_id";
 const HIGHEST_ID_FORMAT: i32 = 1;

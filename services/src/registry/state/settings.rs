@@ -3,9 +3,9 @@
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use weir_json::tree;
 
 use crate::registry::api::Metadata;
-use crate::registry::tree;
 
 /// The versions that a new one is compared with, and the direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

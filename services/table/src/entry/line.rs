@@ -8,9 +8,9 @@ use std::io::Write;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use weir_json::{Json, write_string};
 
 use super::{BadRecord, Entry, Part};
-use crate::json::{Json, write_string};
 use crate::mask::{Mask, Rule};
 
 impl Entry {

@@ -12,11 +12,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use weir_json::{Json, Kind};
 use weir_protocol::records::{Header, Record, TimestampType};
 use weir_schema::Schema;
 use weir_schema::frame::SchemaId;
 
-use crate::json::{Json, Kind};
 use crate::mask::{Mask, Rewrite, Rule};
 
 /// The reason why a record is set aside. It quotes no value.

@@ -1,10 +1,10 @@
 //! Applies a rule to JSON. Names are compared without their escapes, and a repeated name is masked each time.
 
+use weir_json::{Json, Kind};
 use weir_schema::Schema;
 use weir_schema::limits::{MAX_JSON_BYTES, MAX_PAYLOAD_DEPTH};
 
 use super::{Mask, Rule};
-use crate::json::{Json, Kind};
 
 pub(crate) const NAMES_BRANCH: &str = "a path has the name of a branch of a union: name only the fields";
 const BROKEN_TEXT: &str = "it has a string that is not valid Unicode";

@@ -1,11 +1,11 @@
 //! The columns for all of a record except its value.
 
+use weir_json::Json;
 use weir_schema::shape::Value;
 
 use super::row::Row;
 use super::tree::{Kind, ROW, Tree};
 use crate::entry::{BadRecord, Entry, Part};
-use crate::json::Json;
 use crate::mask::Mask;
 use crate::types::{Primitive, names, timestamp_micros};
 

@@ -1,6 +1,6 @@
 //! The tokens of JSON (RFC 8259), checked in the one pass that reads them.
 //!
-//! A visitor of `serde_json` would get a long integer already rounded, and [`crate::json`] reads a text once for each level.
+//! A visitor of `serde_json` would get a long integer already rounded, and [`weir_json::Json`] reads a text once for each level.
 
 use serde::de::IgnoredAny;
 

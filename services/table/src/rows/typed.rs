@@ -1,12 +1,12 @@
 //! Puts the values of Avro and Protobuf into a row, by their plan.
 
+use weir_json::Json;
 use weir_schema::shape::{Shape, Sink, Value, Wanted};
 use weir_schema::{BadPayload, Walker};
 
 use super::plan::Target;
 use super::row::Row;
 use crate::entry::BadRecord;
-use crate::json::Json;
 use crate::mask::{Rewrite, Rule};
 
 pub(super) fn read(

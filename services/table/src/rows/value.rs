@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use weir_json::Json;
 use weir_schema::shape::{Form, ROOT, Value};
 use weir_schema::{Format, Schema};
 
@@ -11,7 +12,6 @@ use super::row::Row;
 use super::tree::{Kind, ROW, Tree};
 use super::{json, typed};
 use crate::entry::{BadRecord, Entry, Framing, Part};
-use crate::json::Json;
 use crate::mask::{Mask, Rewrite, Rule};
 use crate::types::{Primitive, names};
 

@@ -4,7 +4,7 @@
 
 use weir_client::http::Response;
 use weir_client::http::header::RETRY_AFTER;
-use weir_table::json::{Json, Kind};
+use weir_json::{Json, Kind};
 
 use crate::push::outcome::{Outcome, Verdict, quote};
 

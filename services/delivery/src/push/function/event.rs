@@ -5,10 +5,10 @@ use std::io::Write;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+use weir_json::write_string;
 use weir_protocol::records::TimestampType;
 use weir_schema::frame::{self, SchemaId};
 use weir_table::entry::{BadRecord, Entry, Framing, Part};
-use weir_table::json::write_string;
 use weir_table::mask::{Mask, Rule};
 
 use crate::settings::SchemaFormat;

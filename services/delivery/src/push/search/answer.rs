@@ -1,6 +1,6 @@
 //! Reads the answer to `_bulk`, which is HTTP 200 also if items fail. Pure.
 
-use weir_table::json::Json;
+use weir_json::Json;
 
 use crate::halt::Halt;
 use crate::push::outcome::{Verdict, error_name, quote};

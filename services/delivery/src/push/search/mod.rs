@@ -17,8 +17,8 @@ use std::sync::Arc;
 use serde::Serialize;
 use weir_client::http::{Request, Response, StatusCode};
 use weir_client::{Metadata, timestamp};
+use weir_json::{Json, Kind};
 use weir_table::entry::{BadRecord, Entry, Part};
-use weir_table::json::{Json, Kind};
 use weir_table::mask::Rule;
 
 use super::endpoint::Endpoint;

@@ -1,34 +1,58 @@
-//! Reads JSON into a tree of bounded depth and memory.
+//! Reads JSON of any shape into a `Value`, with bounded depth.
 //!
-//! `Value`'s own reader bounds no memory. It also reads the string under the key `$serde_json::private::RawValue` as JSON, with
-//! a fresh limit of depth, so a payload could pass for another one or overflow the stack.
+//! `Value`'s own reader must never see foreign JSON. It reads the string under the key `$serde_json::private::RawValue` as
+//! JSON, with a fresh limit of depth, so a document could pass for another one or overflow the stack.
 
 use std::cell::Cell;
 use std::fmt;
+use std::ops::Deref;
 
-use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
-/// The most memory for the tree of a payload, or the trees of a schema and its imports, apart from the text of strings.
-const MAX_TREE_BYTES: usize = 128 << 20;
 /// The estimated memory of a value, with its share of its container's spare capacity.
 const VALUE_BYTES: usize = 96;
 /// The memory of the first node of an object's B-tree.
 const OBJECT_BYTES: usize = 640;
 
+/// A `Value` that is safe to deserialize. `serde_json` limits its depth to 128, and the caller the size of its text.
+#[derive(Debug, Default)]
+pub struct Tree(pub Value);
+
+impl Deref for Tree {
+    type Target = Value;
+
+    fn deref(&self) -> &Value {
+        &self.0
+    }
+}
+
+impl<'de> Deserialize<'de> for Tree {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        Level { reader: &TreeReader::new(usize::MAX, usize::MAX), depth: 0 }.deserialize(input).map(Self)
+    }
+}
+
+/// Reads a field that may be null, for serde's `deserialize_with`.
+pub fn optional<'de, D: Deserializer<'de>>(input: D) -> Result<Option<Value>, D::Error> {
+    Ok(Option::deserialize(input)?.map(|Tree(value)| value))
+}
+
 /// Reads texts that share one allowance of memory.
-pub(super) struct TreeReader {
+pub struct TreeReader {
     max_depth: usize,
+    max_bytes: usize,
     used_bytes: Cell<usize>,
 }
 
 impl TreeReader {
-    pub(super) fn new(max_depth: usize) -> Self {
-        Self { max_depth, used_bytes: Cell::new(0) }
+    /// `max_bytes` limits the memory of all trees together, apart from the text of strings.
+    pub fn new(max_depth: usize, max_bytes: usize) -> Self {
+        Self { max_depth, max_bytes, used_bytes: Cell::new(0) }
     }
 
     /// The error is a sentence without its subject, and quotes nothing of `json`.
-    pub(super) fn read(&self, json: &[u8]) -> Result<Value, String> {
+    pub fn read(&self, json: &[u8]) -> Result<Value, String> {
         let mut input = serde_json::Deserializer::from_slice(json);
         Level { reader: self, depth: 0 }
             .deserialize(&mut input)
@@ -38,25 +62,10 @@ impl TreeReader {
 
     fn reserve<E: Error>(&self, bytes: usize) -> Result<(), E> {
         self.used_bytes.update(|used| used + bytes);
-        if self.used_bytes.get() > MAX_TREE_BYTES {
-            return Err(E::custom(format!("has more values than fit in {MAX_TREE_BYTES} bytes of memory")));
+        if self.used_bytes.get() > self.max_bytes {
+            return Err(E::custom(format!("has more values than fit in {} bytes of memory", self.max_bytes)));
         }
         Ok(())
-    }
-}
-
-/// The steps that it takes to read or compare `text` once.
-pub(super) fn text_weight(text: &str) -> usize {
-    1 + text.len() / 64
-}
-
-/// The steps that it takes to read or compare all of `value` once.
-pub(super) fn weight(value: &Value) -> usize {
-    match value {
-        Value::String(text) => text_weight(text),
-        Value::Array(items) => 1 + items.iter().map(weight).sum::<usize>(),
-        Value::Object(members) => 1 + members.iter().map(|(key, it)| text_weight(key) + weight(it)).sum::<usize>(),
-        _ => 1,
     }
 }
 
@@ -128,5 +137,23 @@ impl<'de> Visitor<'de> for Level<'_> {
             members.insert(key, entries.next_value_seed(inner)?);
         }
         Ok(Value::Object(members))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_private_key_is_a_key_like_any_other() {
+        let text = r#"[{"$serde_json::private::RawValue":"[[1]]"},null,true,-1,2.5]"#;
+        assert_eq!(serde_json::from_str::<Tree>(text).unwrap().0.to_string(), text);
+    }
+
+    #[test]
+    fn a_tree_is_nested_less_than_128_deep() {
+        let read = |depth| serde_json::from_str::<Tree>(&("[".repeat(depth) + &"]".repeat(depth)));
+        assert!(read(127).is_ok());
+        assert!(read(128).is_err());
     }
 }

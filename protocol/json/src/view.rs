@@ -7,6 +7,8 @@ use std::iter;
 
 use serde_json::value::RawValue;
 
+use crate::tokens::{scalar_length, string_length, unquote};
+
 /// Exactly one valid JSON value, without space around it.
 #[derive(Clone, Copy, Debug)]
 pub struct Json<'a>(&'a str);
@@ -40,6 +42,7 @@ impl<'a> Json<'a> {
     }
 
     /// Its type.
+    #[inline]
     pub fn kind(self) -> Kind {
         match self.0.as_bytes()[0] {
             b'n' => Kind::Null,
@@ -53,8 +56,7 @@ impl<'a> Json<'a> {
 
     /// The content of a string. `None` for other types, and for a string with half a surrogate pair.
     pub fn as_str(self) -> Option<Cow<'a, str>> {
-        let content = self.0.strip_prefix('"')?.strip_suffix('"')?;
-        if content.contains('\\') { serde_json::from_str(self.0).ok().map(Cow::Owned) } else { Some(content.into()) }
+        if self.0.starts_with('"') { unquote(self.0).ok() } else { None }
     }
 
     /// The items of an array. Other types have none.
@@ -96,31 +98,20 @@ fn take<'a>(rest: &mut &'a str) -> Option<Json<'a>> {
     let bytes = &rest.as_bytes()[start..];
     let length = match bytes[0] {
         b']' | b'}' => return None,
-        b'"' => string_length(bytes)?,
+        b'"' => string_length(bytes),
         b'[' | b'{' => container_length(bytes)?,
-        _ => bytes.iter().position(|byte| byte.is_ascii_whitespace() || matches!(byte, b',' | b']' | b'}'))?,
+        _ => scalar_length(bytes),
     };
     let (value, after) = rest[start..].split_at(length);
     *rest = after;
     Some(Json(value))
 }
 
-fn string_length(bytes: &[u8]) -> Option<usize> {
-    let mut at = 1;
-    loop {
-        at += memchr::memchr2(b'"', b'\\', bytes.get(at..)?)?;
-        if bytes[at] == b'"' {
-            return Some(at + 1);
-        }
-        at += 2;
-    }
-}
-
 fn container_length(bytes: &[u8]) -> Option<usize> {
     let (mut at, mut depth) = (1, 1_usize);
     while depth > 0 {
         match bytes.get(at)? {
-            b'"' => at += string_length(&bytes[at..])? - 1,
+            b'"' => at += string_length(&bytes[at..]) - 1,
             b'[' | b'{' => depth += 1,
             b']' | b'}' => depth -= 1,
             _ => {}
