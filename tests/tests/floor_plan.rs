@@ -162,6 +162,52 @@ fn dependencies(name: &str) -> Vec<String> {
     used.map(str::to_owned).collect()
 }
 
+/// The fields that serde reads with their type's own reader, from the tokens that begin with the `derive` of an item.
+fn read_fields<'a>(tokens: &'a [&'a str]) -> Vec<&'a [&'a str]> {
+    let mut braces = 0;
+    let mut items = tokens.split(|token| {
+        braces += i32::from(*token == "{") - i32::from(*token == "}");
+        braces == 0 && matches!(*token, "}" | ";")
+    });
+    let item = items.next().unwrap();
+    // With `from` or `try_from`, serde reads that type and not the fields.
+    if let Some(from) = item.windows(2).position(|pair| matches!(pair, ["from" | "try_from", "="])) {
+        return item[from..].split(|token| *token == ")").take(1).collect();
+    }
+    // The tokens begin inside an attribute. A comma outside attributes and generics ends a field.
+    let mut brackets = 1;
+    let fields = item.split(|token| {
+        brackets += i32::from(matches!(*token, "[" | "<")) - i32::from(matches!(*token, "]" | ">"));
+        brackets == 0 && *token == ","
+    });
+    fields.filter(|field| !field.contains(&"deserialize_with")).collect()
+}
+
+/// The places where a source text deserializes a `Value` or a `Map` of serde_json: a field or the `from` of a type that
+/// derives `Deserialize`, a `let` with that type, a turbofish, or `Value::deserialize`. A type that is only inferred is missed.
+fn reads_of_value(source: &str) -> Vec<String> {
+    let tokens = tokens(source);
+    let statements = || tokens.split(|token| *token == ";");
+    let is_value = |token: &&str| matches!(*token, "Value" | "Map");
+    if !statements().any(|it| it.contains(&"serde_json") && it.iter().any(is_value)) {
+        return Vec::new();
+    }
+    let until = |from: usize, end: &str| tokens[from..].split(|token| *token == end).next().unwrap();
+    let mut places = Vec::new();
+    for at in 0..tokens.len() {
+        match tokens[at..] {
+            ["derive", ..] if until(at, ")").contains(&"Deserialize") => places.extend(read_fields(&tokens[at..])),
+            ["let", ..] if !until(at, ";").contains(&"collect") => {
+                places.extend(until(at, "=").splitn(2, |token| *token == ":").nth(1));
+            }
+            [name, "::", "<", ..] if name != "collect" => places.push(until(at, "(")),
+            [_, "::", "deserialize" | "from_str", ..] => places.push(&tokens[at..at + 3]),
+            _ => {}
+        }
+    }
+    places.into_iter().filter(|place| place.iter().any(is_value)).map(|place| place.concat()).collect()
+}
+
 #[test]
 fn a_crate_depends_only_on_crates_before_it() {
     for (place, name) in CRATES.iter().enumerate() {
@@ -252,6 +298,41 @@ fn only_the_quorum_names_openraft() {
         outside.filter(|file| is_naming(&fs::read_to_string(file).unwrap())).collect::<Vec<_>>(),
         [""; 0].map(PathBuf::from)
     );
+}
+
+#[test]
+fn json_is_never_deserialized_as_a_value() {
+    let mut found = Vec::new();
+    for file in CRATES.iter().flat_map(|name| sources(&repository().join(name).join("src"))) {
+        let reads = reads_of_value(&fs::read_to_string(&file).unwrap());
+        found.extend(reads.iter().map(|read| format!("{}: {read}", file.display())));
+    }
+    assert!(found.is_empty(), "read a `weir_json::tree::Tree` instead: {found:#?}");
+}
+
+#[test]
+fn a_read_of_a_value_is_found_in_every_form() {
+    let count = |code: &str| reads_of_value(&format!("use serde_json::{{Map, Value}};\n{code}")).len();
+    for code in [
+        "let fields: serde_json::Value = serde_json::from_str(answer)?;",
+        "let all: Vec<Map<String, Tree>> = answer.read()?;",
+        "text.parse::<Value>()",
+        "Value::deserialize(input)",
+        "#[derive(Deserialize)] enum A { B { b: u8 }, C(Value) }",
+        "#[derive(Debug, Deserialize)] struct A { #[serde(deserialize_with = \"f\")] a: u8, b: BTreeMap<u8, Value> }",
+        "#[derive(Deserialize)] #[serde(try_from = \"Value\")] struct A { a: u8 }",
+    ] {
+        assert_eq!(count(code), 1, "{code}");
+    }
+    for code in [
+        "let Tree(Value::Object(claims)) = from_str(text)? else { return };",
+        "let all: Value = items.collect();",
+        "#[derive(Serialize)] struct A { a: Value }",
+        "#[derive(Deserialize)] struct A { #[serde(deserialize_with = \"tree::optional\", default)] a: Option<Value> }",
+        "#[derive(Deserialize)] #[serde(try_from = \"Tree\")] struct A { a: Value }",
+    ] {
+        assert_eq!(count(code), 0, "{code}");
+    }
 }
 
 #[test]

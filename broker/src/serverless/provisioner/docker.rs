@@ -23,6 +23,7 @@ use crate::config::definition::list;
 use crate::config::settings::environment_variable;
 use crate::config::{ConfigError, Key, Settings, Text, key};
 use limits::{CPU, Limits, MEMORY};
+use weir_json::tree::Tree;
 
 const IMAGE: Key<Text> = key!("serverless.docker.image");
 const MOUNTS: Key<Text> = key!("serverless.docker.mounts");
@@ -107,7 +108,7 @@ impl Engine<'_> {
     async fn log_driver(&self) -> Result<Option<String>, String> {
         let (major, minor) = self.version;
         let answer = self.api.send(Method::GET, &format!("/v{major}.{minor}/info"), None).await?;
-        let info: Value = answer.read("tell its log driver").unwrap_or_default();
+        let info: Tree = answer.read("tell its log driver").unwrap_or_default();
         Ok(info["LoggingDriver"].as_str().map(str::to_owned))
     }
 
@@ -154,7 +155,7 @@ impl Docker {
     }
 
     async fn engine(&self) -> Result<Engine<'_>, String> {
-        let answer: Value = self.api.send(Method::GET, "/version", None).await?.read("tell its version")?;
+        let answer: Tree = self.api.send(Method::GET, "/version", None).await?.read("tell its version")?;
         let oldest = answer["MinAPIVersion"].as_str().and_then(|version| {
             let (major, minor) = version.split_once('.')?;
             Some((major.parse().ok()?, minor.parse().ok()?))

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
+use weir_json::tree::Tree;
 use weir_protocol::troubles::{Severity, Trouble};
 
 use super::ROLE;
@@ -93,13 +94,13 @@ pub(super) struct Spec {
     pub(super) replicas: u16,
     pub(super) selector: Selector,
     #[serde(default)]
-    pub(super) ordinals: Value,
+    pub(super) ordinals: Tree,
     #[serde(default)]
-    volume_claim_templates: Vec<Value>,
+    volume_claim_templates: Vec<Tree>,
     #[serde(default)]
-    persistent_volume_claim_retention_policy: Value,
+    persistent_volume_claim_retention_policy: Tree,
     #[serde(default)]
-    update_strategy: Value,
+    update_strategy: Tree,
 }
 
 #[derive(Deserialize)]
@@ -121,17 +122,17 @@ pub(super) struct Pod {
 }
 
 #[derive(Deserialize)]
-#[serde(try_from = "Value")]
+#[serde(try_from = "Tree")]
 pub(super) struct Claim {
     pub(super) metadata: Metadata,
     /// The object as it was read: an update must send all of it back.
     whole: Value,
 }
 
-impl TryFrom<Value> for Claim {
+impl TryFrom<Tree> for Claim {
     type Error = serde_json::Error;
 
-    fn try_from(whole: Value) -> Result<Self, Self::Error> {
+    fn try_from(Tree(whole): Tree) -> Result<Self, Self::Error> {
         Ok(Self { metadata: Metadata::deserialize(&whole["metadata"])?, whole })
     }
 }

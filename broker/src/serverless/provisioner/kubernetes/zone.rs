@@ -3,7 +3,7 @@
 //! A failure fails the start. A broker without its zone would get replicas that belong in another one.
 
 use hyper::{Method, StatusCode};
-use serde_json::Value;
+use weir_json::tree::Tree;
 
 use super::{api_server, object_name};
 use crate::config::{ConfigError, Key, Settings, Text, key};
@@ -24,6 +24,6 @@ pub async fn zone_of_kubernetes_node(settings: &Settings) -> Result<Option<Strin
     } else {
         ""
     };
-    let node: Value = answer.read(&format!("show node {name}")).map_err(|error| refused(error + way_out))?;
+    let node: Tree = answer.read(&format!("show node {name}")).map_err(|error| refused(error + way_out))?;
     Ok(node["metadata"]["labels"][ZONE_LABEL].as_str().filter(|zone| !zone.is_empty()).map(str::to_owned))
 }

@@ -1,7 +1,9 @@
 //! The JSON of `aws cloudwatch get-metric-data` and `get-metric-statistics`. The console's CSV is read by `delimited`.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
-use serde_json::{Map, Value};
+use weir_json::tree::Tree;
 
 use super::fault::Fault;
 use super::heading::Heading;
@@ -19,7 +21,7 @@ struct MetricData {
 struct MetricDataResult {
     id: String,
     label: Option<String>,
-    timestamps: Vec<Value>,
+    timestamps: Vec<Tree>,
     values: Vec<f64>,
     status_code: Option<String>,
 }
@@ -28,7 +30,7 @@ struct MetricDataResult {
 #[serde(rename_all = "PascalCase")]
 struct MetricStatistics {
     label: String,
-    datapoints: Vec<Map<String, Value>>,
+    datapoints: Vec<BTreeMap<String, Tree>>,
 }
 
 pub(super) fn metric_data(text: &str, notes: &mut Notes) -> Result<Vec<Table>, Fault> {
@@ -54,7 +56,7 @@ pub(super) fn metric_data(text: &str, notes: &mut Notes) -> Result<Vec<Table>, F
 pub(super) fn metric_statistics(text: &str, notes: &mut Notes) -> Result<Vec<Table>, Fault> {
     let MetricStatistics { label, datapoints } = serde_json::from_str(text)?;
     let first = datapoints.first().ok_or(Fault::Short)?;
-    let field = |point: &Map<String, Value>, name: &str| point.get(name).map(cell).unwrap_or_default();
+    let field = |point: &BTreeMap<String, Tree>, name: &str| point.get(name).map(cell).unwrap_or_default();
     let unit = field(first, "Unit");
     let is_rate = Heading::new(&format!("{label} {unit}")).is_rate();
     let preferred = if is_rate { ["Average", "Maximum", "Sum"] } else { ["Sum", "Average", "Maximum"] };
@@ -73,6 +75,6 @@ pub(super) fn note_status(status: &str, heading: &str, notes: &mut Notes) {
     }
 }
 
-fn cell(value: &Value) -> String {
+fn cell(value: &Tree) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

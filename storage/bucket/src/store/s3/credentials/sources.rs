@@ -7,6 +7,7 @@ use bytes::Bytes;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use weir_client::http::header::{HeaderMap, HeaderValue};
 use weir_client::http::{HttpClient, Method, Request, Url};
+use weir_json::tree::Tree;
 
 use super::super::refusal::{element, quoted};
 use super::Lease;
@@ -92,7 +93,7 @@ async fn send(client: &HttpClient, request: &Request, token: &str) -> Result<Str
 }
 
 fn lease_in_json(answer: &str) -> Result<Lease, String> {
-    let fields: serde_json::Value = serde_json::from_str(answer).map_err(|_| "its answer is not JSON")?;
+    let fields: Tree = serde_json::from_str(answer).map_err(|_| "its answer is not JSON")?;
     lease(|name| fields.get(name)?.as_str())
 }
 
