@@ -1,4 +1,4 @@
-//! CRC-32C (Castagnoli), the checksum of record batches, producer snapshots and checkpoints.
+//! CRC-32C (Castagnoli), the checksum of record batches and of the bucket's blocks.
 
 /// The checksum of `bytes`.
 #[inline]

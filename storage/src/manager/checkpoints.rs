@@ -24,7 +24,7 @@ pub(super) struct LastWritten(Mutex<Option<(usize, u32)>>);
 impl LastWritten {
     fn write(&self, directory: &Directory, file: &str, entries: &[PartitionOffset]) -> io::Result<u64> {
         let text = checkpoint::encode(entries);
-        let content = (text.len(), weir_protocol::crc::crc32c(text.as_bytes()));
+        let content = (text.len(), crc32c::crc32c(text.as_bytes()));
         let mut last = self.0.lock();
         if *last == Some(content) {
             return Ok(0);

@@ -90,7 +90,7 @@ pub fn encode_snapshot<'a>(entries: impl Iterator<Item = &'a ProducerStateEntry>
         out.put_i32(entry.coordinator_epoch());
         out.put_i64(entry.current_transaction_first_offset().unwrap_or(Offset::NONE).0);
     }
-    let crc = weir_protocol::crc::crc32c(&out[ENTRIES_AT..]);
+    let crc = crc32c::crc32c(&out[ENTRIES_AT..]);
     out[2..ENTRIES_AT].copy_from_slice(&crc.to_be_bytes());
     out
 }
@@ -107,7 +107,7 @@ pub fn decode_snapshot(bytes: &[u8]) -> Result<Vec<ProducerStateEntry>, Snapshot
         return Err(SnapshotError::Version(version));
     }
     let stored = buf.get_u32();
-    let computed = weir_protocol::crc::crc32c(buf);
+    let computed = crc32c::crc32c(buf);
     if stored != computed {
         return Err(SnapshotError::Crc { stored, computed });
     }
