@@ -37,7 +37,6 @@ mod error;
 mod group_member;
 pub mod host;
 pub mod http;
-pub mod json_tree;
 mod producer;
 mod runtime;
 mod share_consumer;

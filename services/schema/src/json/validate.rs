@@ -9,8 +9,8 @@ use super::graph::{ArrayRules, Condition, Graph, Id, Node, ObjectRules};
 use super::order::are_unique;
 use super::pattern::Pattern;
 use super::refusal::{Refusal, Rule};
-use super::tree::{text_weight, weight};
 use super::types::Types;
+use super::weight::{text_weight, weight};
 
 /// The steps that every payload may take. A step is about one subschema applied to one value.
 const BASE_STEPS: usize = 100_000;
@@ -98,7 +98,9 @@ impl<'a> Validation<'a> {
         require(node.types.contains(Types::of(value)), Rule::Type(node.types), value)?;
         if !node.assertions.is_empty() {
             self.spend(node.assertions.cost(value))?;
-            require(node.assertions.accept(value), Rule::Assertions(&node.assertions), value)?;
+            if let Some(broken) = node.assertions.broken_by(value) {
+                return Err(Rule::Assertion(broken).at(value));
+            }
         }
         if let (Value::String(text), Some(pattern)) = (value, &node.pattern) {
             require(self.matches(pattern, text)? != Some(false), Rule::Pattern(&pattern.source), value)?;
