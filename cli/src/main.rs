@@ -35,6 +35,8 @@ mod kafka_tools;
 mod node;
 mod output;
 mod process;
+#[cfg(test)]
+mod reference;
 mod registry;
 mod terminal;
 

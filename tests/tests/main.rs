@@ -7,6 +7,7 @@ mod committed_offsets;
 mod compaction;
 mod controller_nodes;
 mod delete_records;
+mod docs;
 mod fetch_min_bytes;
 mod fetch_sessions;
 mod floor_plan;

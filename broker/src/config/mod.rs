@@ -30,7 +30,8 @@ pub mod listener;
 pub mod properties;
 pub mod providers;
 pub mod quorum;
-pub mod reference;
+#[cfg(test)]
+pub(crate) mod reference;
 pub(crate) mod restore;
 pub mod roles;
 pub(crate) mod secrets;

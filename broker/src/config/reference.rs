@@ -1,4 +1,4 @@
-//! The reference page of all keys, generated from the tables so that it is always up to date.
+//! Generates `docs/reference/configuration.md` from the tables of keys.
 
 use std::fmt::Write;
 
@@ -10,57 +10,69 @@ use super::topic_keys::{TOPIC_KEYS, UNLISTED_TOPIC_KEYS};
 
 /// Keys whose default differs from Kafka's: the key, Kafka's default, and the reason.
 const DIFFERENCES: &[(&str, &str, &str)] = &[
-    ("advertised.address.per.client", "(none)", "Weir's own: on in the container image"),
-    ("auto.finalize.features.enable", "(none)", "Weir's own: an upgrade needs no last step"),
-    ("broker.heartbeat.interval.ms", "2000", "a lost host is noticed sooner"),
-    ("broker.session.timeout.ms", "9000", "a lost host is noticed sooner"),
-    ("cluster.id", "(none)", "Weir's own: there is no format step that could set it"),
-    ("controller.quorum.election.timeout.ms", "1000", "a lost active controller is replaced sooner"),
-    ("controller.quorum.fetch.timeout.ms", "2000", "a lost active controller is replaced sooner"),
-    ("http.listener", "(none)", "Weir's own: metrics and health"),
-    ("listeners", "PLAINTEXT://:9092", "only this machine can connect, unless listeners is set"),
-    ("log.dir", "/tmp/kafka-logs", "a restart of the machine can empty /tmp"),
-    ("metrics.detail", "(none)", "Weir's own: how many metrics there are"),
-    ("node.id", "(required)", "a single node runs without a file"),
-    ("num.network.threads", "3", "network threads also handle requests"),
-    ("num.recovery.threads.per.data.dir", "2", "they mostly wait for the disk"),
-    ("process.roles", "(required)", "a single node runs without a file"),
-    ("queued.max.request.bytes", "-1 (no limit)", "-1 means 1 GiB"),
-    ("replica.lag.time.max.ms", "30000", "a replica that lags leaves the in-sync replicas sooner"),
-    ("socket.listen.backlog.size", "50", "a value below 1024 counts as 1024, so that a burst of clients is accepted"),
-    ("ssl.certificate.location", "(none)", "Weir's own: the certificate chain in a file of its own"),
-    ("ssl.crl.location", "(none)", "Weir's own: revoked certificates are refused"),
-    ("ssl.key.location", "(none)", "Weir's own: the private key in a file of its own"),
-    ("socket.receive.buffer.bytes", "102400", "the operating system tunes the buffer"),
-    ("socket.send.buffer.bytes", "102400", "the operating system tunes the buffer"),
+    ("advertised.address.per.client", "(no such key)", "The container image turns it on."),
+    ("auto.finalize.features.enable", "(no such key)", "An upgrade needs no manual last step."),
+    ("broker.heartbeat.interval.ms", "2000", "A failed broker is detected sooner."),
+    ("broker.session.timeout.ms", "9000", "A failed broker is detected sooner."),
+    ("cluster.id", "(no such key)", "Weir has no format step that could set the id."),
+    ("controller.quorum.election.timeout.ms", "1000", "A failed active controller is replaced sooner."),
+    ("controller.quorum.fetch.timeout.ms", "2000", "A failed active controller is replaced sooner."),
+    ("http.listener", "(no such key)", "It serves metrics and health checks."),
+    ("listeners", "PLAINTEXT://:9092", "Only this machine can connect until you set the key."),
+    ("log.dir", "/tmp/kafka-logs", "A reboot can empty /tmp."),
+    ("metrics.detail", "(no such key)", "It controls the number of metric series."),
+    ("node.id", "(required)", "A single node runs without a configuration file."),
+    ("num.network.threads", "3", "Network threads also handle the requests."),
+    ("num.recovery.threads.per.data.dir", "2", "Recovery threads mostly wait for the disk."),
+    ("process.roles", "(required)", "A single node runs without a configuration file."),
+    ("queued.max.request.bytes", "-1 (no limit)", "In Weir, -1 means 1 GiB."),
+    ("replica.lag.time.max.ms", "30000", "A lagging replica leaves the ISR sooner."),
+    ("socket.listen.backlog.size", "50", "A value below 1024 counts as 1024, to accept a burst of connections."),
+    ("socket.receive.buffer.bytes", "102400", "The operating system tunes the buffer."),
+    ("socket.send.buffer.bytes", "102400", "The operating system tunes the buffer."),
+    ("ssl.certificate.location", "(no such key)", "The certificate chain can be in a separate file."),
+    ("ssl.crl.location", "(no such key)", "Revoked certificates can be rejected."),
+    ("ssl.key.location", "(no such key)", "The private key can be in a separate file."),
 ];
 
-/// The page, in Markdown.
-pub fn page() -> String {
+/// Fails unless the file `name` in `docs/reference` holds `page`. With `WEIR_WRITE_DOCS` set, writes the file first.
+pub(crate) fn check_page(name: &str, page: &str) {
+    let path = format!("{}/../docs/reference/{name}", env!("CARGO_MANIFEST_DIR"));
+    if std::env::var_os("WEIR_WRITE_DOCS").is_some() {
+        std::fs::write(&path, page).unwrap();
+    }
+    let is_current = std::fs::read_to_string(&path).is_ok_and(|stored| stored == page);
+    assert!(is_current, "{name} is out of date: WEIR_WRITE_DOCS=1 cargo test --workspace generated_page");
+}
+
+#[test]
+fn the_generated_page_of_settings_is_up_to_date() {
+    check_page("configuration.md", &page());
+}
+
+fn page() -> String {
     let mut page = String::from(HEAD);
-    page.push_str("\n| key | here | Kafka | why |\n|---|---|---|---|\n");
+    page.push_str("\n| key | Weir | Kafka | reason |\n|---|---|---|---|\n");
     for (key, kafkas, why) in DIFFERENCES {
         let ours = super::broker_keys::broker_key(key).and_then(|key| key.default).unwrap_or("");
         let _ = writeln!(page, "| `{key}` | {} | {kafkas} | {why} |", code(ours));
     }
     page.push_str(SEVERAL_NODES);
-    page.push_str(RECORDS);
-    page.push_str("\n## Topic keys\n\nSet on a topic, or for all topics by the broker key beside.\n\n");
-    page.push_str("| key | default | values | broker keys | meaning |\n|---|---|---|---|---|\n");
+    page.push_str(TOPICS);
     for key in TOPIC_KEYS.iter().chain(UNLISTED_TOPIC_KEYS).filter(|key| acts(&key.definition)) {
         let synonyms: Vec<_> = key.synonyms.iter().map(|(name, _)| format!("`{name}`")).collect();
         let Definition { name, kind, doc, .. } = &key.definition;
         let _ =
             writeln!(page, "| `{name}` | {} | {kind} | {} | {doc} |", default(&key.definition), synonyms.join(", "));
     }
-    page.push_str("\n## Broker keys\n\n| key | default | values | changes | meaning |\n|---|---|---|---|---|\n");
+    page.push_str(BROKERS);
     for definition in BROKER_KEYS.iter().filter(|definition| acts(definition)) {
         let Definition { name, kind, update, doc, .. } = definition;
         let update = match update {
-            _ if definition.is_read_only_at_start() => "at start",
-            Update::ReadOnly => "at start",
-            Update::PerBroker => "at once, for one broker",
-            Update::ClusterWide => "at once",
+            _ if definition.is_read_only_at_start() => "restart",
+            Update::ReadOnly => "restart",
+            Update::PerBroker => "per broker",
+            Update::ClusterWide => "cluster-wide",
         };
         let _ = writeln!(page, "| `{name}` | {} | {kind} | {update} | {doc} |", default(definition));
     }
@@ -74,6 +86,7 @@ pub fn page() -> String {
             let _ = writeln!(page, "| `{name}` | {} | {kind} | {doc} |", default(definition));
         }
     }
+    page.push_str(RECORDS);
     without_effect(&mut page);
     page
 }
@@ -111,62 +124,91 @@ fn default(definition: &Definition) -> String {
     code(definition.default.unwrap_or("null"))
 }
 
-const HEAD: &str = "# Configuration
+const HEAD: &str = "\
+<!-- Generated from the tables in broker/src/config by reference.rs. Run: WEIR_WRITE_DOCS=1 cargo test --workspace generated_page -->
 
-Settings come from `--config server.properties`, then `WEIR_*` variables (`WEIR_LOG_DIRS` sets `log.dirs`; two underscores stand for
-one, three for a hyphen), then `-o key=value`. Names, units and meanings are Kafka's. This page is made from the tables in
-`broker/src/config`.
+# Configuration
 
-In Weir's container image, the variables and mounted files of `apache/kafka`, `confluentinc/cp-kafka` and `bitnami/kafka` work too. They rank
-between the file and `WEIR_*`. Elsewhere a `KAFKA_*` variable has no effect.
+Weir uses Kafka's setting names, units and meanings. This page lists the [topic keys](#topic-keys), [broker keys](#broker-keys),
+[group keys](#group-keys) and [client metrics keys](#client-metrics-keys).
 
-The file follows the rules of `java.util.Properties`, in UTF-8 or, with a byte-order mark, in UTF-16; comments may be in any encoding. Java
-takes each byte for a Latin-1 letter: write other letters than ASCII as `\\uXXXX` in a file for both.
+Weir accepts every key of Apache Kafka 4.4, so existing files and tools work. Some keys [have no effect](#keys-without-effect). At startup a node
+logs each such key that you have set, with the reason. It also logs each unknown key, with the closest known name. An invalid value stops the
+node from starting, and the error states the allowed range.
 
-Every key of Apache Kafka 4.4 is accepted and shown, so that its files and tools work. The [last table](#keys-without-effect) lists those
-that change nothing, and why. A start logs each such key in its settings with the reason, and each unknown key with the nearest known one. A
-wrong value stops the start, with the allowed range.
+## Sources of settings
+
+A node reads its settings from these sources at startup. A later source overrides an earlier one.
+
+1. The file given with `--config server.properties`.
+2. Only in Weir's [container image](../guides/containers.md): the variables and mounted files of the images `apache/kafka`,
+   `confluentinc/cp-kafka` and `bitnami/kafka`. Elsewhere, `KAFKA_*` variables have no effect.
+3. `WEIR_*` environment variables. `WEIR_LOG_DIRS` sets `log.dirs`. Write two underscores for an underscore in a key, and three for a hyphen.
+4. `-o key=value` on the command line.
+
+The file has the syntax of `java.util.Properties`. Its encoding is UTF-8, or UTF-16 with a byte-order mark. Comments may be in any encoding.
+Kafka reads the file as Latin-1, so write non-ASCII characters as `\\uXXXX` in a file that both must read.
 
 ## Where defaults differ from Kafka's
 ";
 
 const SEVERAL_NODES: &str = "
-Two defaults depend on the cluster, so that acknowledged records survive the loss of any one node:
+Two defaults depend on the size of the cluster, so that acknowledged records survive the loss of any one node:
 
-- Without `default.replication.factor`, a new topic gets as many replicas as brokers are registered, up to three. Internal topics do the
-  same.
-- Without `min.insync.replicas`, the value is 2 if `default.replication.factor` is three or more, or if it is not set and
-  `controller.quorum.voters` or `controller.quorum.bootstrap.servers` names several nodes. It is 1 for topics of fewer than three replicas.
+- If `default.replication.factor` is not set, a new topic gets one replica for each registered broker, up to three. So do internal topics.
+- If `min.insync.replicas` is not set, it is 2 in two cases: `default.replication.factor` is three or more, or that key is not set and
+  `controller.quorum.voters` or `controller.quorum.bootstrap.servers` names several nodes. It is 1 for topics with fewer than three replicas.
 
-A replica that left the ISR when fewer than `min.insync.replicas` remained can still be elected (eligible leader replicas, KIP-966). Unlike
-Kafka, Weir writes no cluster-wide value of that key into the metadata for this. So the value in the file keeps its effect, and should be the
-same on every node; one broker cannot get its own at run time.
+A replica that left the ISR when fewer than `min.insync.replicas` remained can still be elected (eligible leader replicas, KIP-966). Kafka writes
+a cluster-wide `min.insync.replicas` into the metadata for this feature, and Weir does not. The value in the configuration file therefore stays in
+effect, and should be the same on every node. You cannot set it for a single broker at run time.
+";
+
+const TOPICS: &str = "
+## Topic keys
+
+Set these keys on a topic, with [`weir config set`](commands.md#weir-config-set) or Kafka's tools. The broker keys in the fourth column set the
+default for all topics.
+
+| key | default | values | broker keys | meaning |
+|---|---|---|---|---|
+";
+
+const BROKERS: &str = "
+## Broker keys
+
+The column `update` says how a key can be changed:
+
+- `restart`: a new value takes effect when the node starts.
+- `per broker`: it can also be changed at run time, for one broker.
+- `cluster-wide`: it can also be changed at run time, for one broker or for all.
+
+| key | default | values | update | meaning |
+|---|---|---|---|---|
 ";
 
 const RECORDS: &str = "
-## What a produced batch may hold
+## Validation of produced batches
 
-Like Apache Kafka, the broker reads every batch to its end before it acknowledges it, and decompresses it for that. A batch that some
-consumer could not read is refused with INVALID_RECORD (Kafka: UNKNOWN_SERVER_ERROR if it does not decompress):
+Like Apache Kafka, the broker decompresses and reads every batch before it acknowledges the batch. It rejects a batch with INVALID_RECORD if some
+consumer could not read it. (Kafka returns UNKNOWN_SERVER_ERROR for a batch that does not decompress.) These batches are rejected:
 
-- the number of records differs from the batch header, or their offsets have gaps;
-- compressed data that is cut short, or in another format than the header names, such as zlib for gzip;
-- LZ4 frames with linked blocks (the default of the `lz4` tool and of some libraries), or several frames in a row;
-- more than `max.message.bytes` allows when decompressed, and with a zstd window of over 8 MiB (levels 20 to 22) more than 8 MiB that is
-  over 64 times the compressed size.
+- The number of records differs from the batch header, or their offsets have gaps.
+- The compressed data is truncated, or is not in the format that the header names, such as zlib instead of gzip.
+- An LZ4 frame has linked blocks (the default of the `lz4` tool and of some libraries), or the batch has several frames.
+- The batch decompresses to more than `max.message.bytes` allows.
+- The batch has a zstd window above 8 MiB (levels 20 to 22), and decompresses to more than 8 MiB and more than 64 times its compressed size.
 
-The answer names each record that breaks a rule of the topic (a missing key, a timestamp out of bounds), up to 1000 of them. The broker
-computes the largest timestamp of a batch from its records and ignores the producer's. So a wrong header changes neither retention nor
-look-ups by time. An idempotent producer is remembered for `producer.id.expiration.ms` after its last batch.
+The response names up to 1,000 records that break a rule of the topic, such as a missing key or a timestamp out of bounds.
 
-Reading 1 MB of records takes about 0.05 ms of one core (2 GHz) without compression, 1 ms with snappy or LZ4, 2 ms with zstd and 4 ms with
-gzip. Checking and writing 1 MB takes 0.5 ms.
+The broker computes the largest timestamp of a batch from its records, and ignores the value in the producer's header. A wrong header therefore
+affects neither retention nor lookups by time. The broker remembers an idempotent producer for `producer.id.expiration.ms` after its last batch.
 ";
 
 const WITHOUT_EFFECT: &str = "
 ## Keys without effect
 
-These keys are accepted and shown, and change nothing. Keys of brokers, unless another resource is named.
+Weir accepts these keys and shows their values, but they change nothing. They are broker keys, unless another resource is named in parentheses.
 
 | reason | keys |
 |---|---|
@@ -174,20 +216,4 @@ These keys are accepted and shown, and change nothing. Keys of brokers, unless a
 
 fn code(text: &str) -> String {
     if text.is_empty() { "(empty)".to_owned() } else { format!("`{text}`") }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/configuration.md");
-
-    /// `WEIR_WRITE_DOCS=1 cargo test -p weir-broker reference` updates the page.
-    #[test]
-    fn the_page_in_docs_is_what_the_tables_say() {
-        if std::env::var_os("WEIR_WRITE_DOCS").is_some() {
-            std::fs::write(PATH, page()).unwrap();
-        }
-        assert!(std::fs::read_to_string(PATH).unwrap() == page(), "docs/reference/configuration.md is out of date");
-    }
 }

@@ -3,13 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
-use prometheus_client::metrics::counter::ConstCounter;
-use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::registry::Unit;
+use prometheus_client::encoding::DescriptorEncoder;
 use weir_storage::manager::{CleaningStatus, LogManager, NextPass};
 
-use super::{COUNTER, GAUGE, gauge};
+use super::table;
 use crate::partition::PartitionTable;
 
 /// The compacted logs of a topic on this broker.
@@ -67,30 +64,18 @@ pub(super) fn encode(
     logs: &LogManager,
     topics: &[(Arc<str>, CleanedTopic)],
 ) -> std::fmt::Result {
-    let (metrics, bytes) = (logs.metrics(), Some(&Unit::Bytes));
-    let counters = [
-        ("log_cleaner_passes", "Passes of the cleaner over a log.", None, &metrics.cleaner_passes),
-        ("log_cleaner_failures", "Passes that failed.", None, &metrics.cleaner_failures),
-        ("log_cleaner_read", "Bytes that the cleaner read.", bytes, &metrics.cleaner_read_bytes),
-        ("log_cleaner_written", "Bytes that the cleaner wrote.", bytes, &metrics.cleaner_written_bytes),
-        ("log_cleaner_saved", "Bytes that the cleaner removed.", bytes, &metrics.cleaner_saved_bytes),
-        ("log_cleaner_removed_records", "Records that the cleaner removed.", None, &metrics.cleaner_removed_records),
-    ];
-    for (name, help, unit, counter) in counters {
-        ConstCounter::new(counter.get()).encode(encoder.encode_descriptor(name, help, unit, COUNTER)?)?;
-    }
+    let metrics = logs.metrics();
+    table::CLEANER_PASSES.write(encoder, metrics.cleaner_passes.get())?;
+    table::CLEANER_FAILURES.write(encoder, metrics.cleaner_failures.get())?;
+    table::CLEANER_READ.write(encoder, metrics.cleaner_read_bytes.get())?;
+    table::CLEANER_WRITTEN.write(encoder, metrics.cleaner_written_bytes.get())?;
+    table::CLEANER_SAVED.write(encoder, metrics.cleaner_saved_bytes.get())?;
+    table::CLEANER_REMOVED_RECORDS.write(encoder, metrics.cleaner_removed_records.get())?;
     let state = logs.cleaner_state();
-    let (ratio, overdue_seconds) = (state.highest_dirty_ratio, state.since_look_ms as f64 / 1_000.0);
-    let seconds = Some(&Unit::Seconds);
-    let gauges = [
-        ("log_cleaner_highest_dirty_ratio", "Highest share of new bytes in a compacted log.", None, ratio),
-        ("log_cleaner_overdue", "Time since the cleaner should have looked for work.", seconds, overdue_seconds),
-    ];
-    for (name, help, unit, value) in gauges {
-        ConstGauge::new(value).encode(encoder.encode_descriptor(name, help, unit, GAUGE)?)?;
-    }
-    let unreadable = topics.iter().map(|(_, topic)| topic.unreadable_segments).sum();
-    gauge(encoder, "log_unreadable_segments", "Segments that the cleaner could not read.", unreadable)
+    table::CLEANER_HIGHEST_DIRTY_RATIO.write(encoder, state.highest_dirty_ratio)?;
+    table::CLEANER_OVERDUE.write(encoder, state.since_look_ms as f64 / 1e3)?;
+    let unreadable: usize = topics.iter().map(|(_, topic)| topic.unreadable_segments).sum();
+    table::LOG_UNREADABLE_SEGMENTS.write(encoder, unreadable)
 }
 
 /// Writes the metrics of each topic.
@@ -98,28 +83,14 @@ pub(super) fn encode_topics(
     encoder: &mut DescriptorEncoder<'_>,
     topics: &[(Arc<str>, CleanedTopic)],
 ) -> std::fmt::Result {
-    type Pick = fn(&CleanedTopic) -> u64;
-    let bytes = Some(&Unit::Bytes);
-    let gauges: [(&str, Pick, Option<&Unit>, &str); 5] = [
-        ("topic_clean", |topic| topic.clean_bytes, bytes, "Bytes of compacted logs that were cleaned, by topic."),
-        ("topic_dirty", |topic| topic.dirty_bytes, bytes, "Bytes of compacted logs written since, by topic."),
-        ("topic_cleaning_saved", |topic| topic.saved_bytes, bytes, "Bytes that the last pass over each log saved."),
-        ("topic_cleaning_due", |topic| topic.due, None, "Logs that wait for a thread of the cleaner."),
-        ("topic_cleaning_blocked", |topic| topic.blocked, None, "Logs that cannot be cleaned."),
-    ];
-    for (name, pick, unit, help) in gauges {
-        let mut family = encoder.encode_descriptor(name, help, unit, GAUGE)?;
-        for (topic, cleaned) in topics {
-            ConstGauge::new(pick(cleaned) as i64).encode(family.encode_family(&[("topic", &**topic)])?)?;
-        }
-    }
-    let help = "End of the last pass over a log, in seconds since 1970, by topic.";
-    let mut family = encoder.encode_descriptor("topic_cleaned_timestamp", help, Some(&Unit::Seconds), GAUGE)?;
-    for (topic, cleaned) in topics {
-        let Some(ended_ms) = cleaned.last_ended_ms else { continue };
-        ConstGauge::new(ended_ms as f64 / 1_000.0).encode(family.encode_family(&[("topic", &**topic)])?)?;
-    }
-    Ok(())
+    let by_topic = |pick: fn(&CleanedTopic) -> u64| topics.iter().map(move |(name, topic)| ([name], pick(topic)));
+    table::TOPIC_CLEAN.write_all(encoder, by_topic(|topic| topic.clean_bytes))?;
+    table::TOPIC_DIRTY.write_all(encoder, by_topic(|topic| topic.dirty_bytes))?;
+    table::TOPIC_CLEANING_SAVED.write_all(encoder, by_topic(|topic| topic.saved_bytes))?;
+    table::TOPIC_CLEANING_DUE.write_all(encoder, by_topic(|topic| topic.due))?;
+    table::TOPIC_CLEANING_BLOCKED.write_all(encoder, by_topic(|topic| topic.blocked))?;
+    let ends = topics.iter().filter_map(|(name, topic)| Some(([name], topic.last_ended_ms? as f64 / 1e3)));
+    table::TOPIC_CLEANED_TIMESTAMP.write_all(encoder, ends)
 }
 
 #[cfg(test)]

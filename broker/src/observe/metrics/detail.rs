@@ -5,16 +5,13 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
-use prometheus_client::metrics::counter::ConstCounter;
-use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::registry::Unit;
+use prometheus_client::encoding::DescriptorEncoder;
 use weir_private::share::Backlog;
 
 use super::cleaning::{self, CleanedTopic};
-use super::{COUNTER, GAUGE};
+use super::table;
 use crate::cluster::survey::GroupLag;
-use crate::partition::{Traffic, Volume};
+use crate::partition::Traffic;
 
 /// Most topics whose traffic or compaction is told: those with the most bytes.
 const MAX_TOPICS: usize = 5_000;
@@ -60,74 +57,35 @@ pub(super) fn encode(
     cleaning::encode_topics(encoder, &cleaned)?;
     lag(encoder, &lags)?;
     queues(encoder, &lags)?;
-    let help = "Label sets that a limit left out of this scrape.";
-    let mut family = encoder.encode_descriptor("label_sets_left_out", help, None, GAUGE)?;
-    for (of, left_out) in [("topic", topics_left_out), ("cleaned", cleaned_left_out), ("group", groups_left_out)] {
-        ConstGauge::new(left_out as i64).encode(family.encode_family(&[("detail", of)])?)?;
-    }
-    Ok(())
+    let left_out = [(["topic"], topics_left_out), (["cleaned"], cleaned_left_out), (["group"], groups_left_out)];
+    table::LABEL_SETS_LEFT_OUT.write_all(encoder, left_out)
 }
 
 fn traffic(encoder: &mut DescriptorEncoder<'_>, topics: &[(Arc<str>, Traffic)]) -> std::fmt::Result {
-    type Pick = fn(&Traffic) -> &Volume;
-    let sides: [(&str, Pick, &str); 2] = [
-        ("produced", |traffic| &traffic.produced, "written to leaders here"),
-        ("consumed", |traffic| &traffic.consumed, "sent to consumers"),
-    ];
-    for (side, pick, meaning) in sides {
-        let (name, help) = (format!("topic_{side}_records"), format!("Records {meaning}, by topic."));
-        let mut records = encoder.encode_descriptor(&name, &help, None, COUNTER)?;
-        for (topic, traffic) in topics {
-            ConstCounter::new(pick(traffic).records()).encode(records.encode_family(&[("topic", &**topic)])?)?;
-        }
-        let (name, help) = (format!("topic_{side}"), format!("Bytes of records {meaning}, by topic."));
-        let mut bytes = encoder.encode_descriptor(&name, &help, Some(&Unit::Bytes), COUNTER)?;
-        for (topic, traffic) in topics {
-            ConstCounter::new(pick(traffic).bytes()).encode(bytes.encode_family(&[("topic", &**topic)])?)?;
-        }
-    }
-    Ok(())
+    let by_topic = |pick: fn(&Traffic) -> u64| topics.iter().map(move |(topic, traffic)| ([topic], pick(traffic)));
+    table::TOPIC_PRODUCED_RECORDS.write_all(encoder, by_topic(|it| it.produced.records()))?;
+    table::TOPIC_PRODUCED_BYTES.write_all(encoder, by_topic(|it| it.produced.bytes()))?;
+    table::TOPIC_CONSUMED_RECORDS.write_all(encoder, by_topic(|it| it.consumed.records()))?;
+    table::TOPIC_CONSUMED_BYTES.write_all(encoder, by_topic(|it| it.consumed.bytes()))
 }
 
 fn lag(encoder: &mut DescriptorEncoder<'_>, lags: &[GroupLag]) -> std::fmt::Result {
-    let help = "Records that a group has not committed or finished, by topic.";
-    let mut records = encoder.encode_descriptor("group_lag_records", help, None, GAUGE)?;
-    for lag in lags {
-        let labels = [("group", lag.group.as_str()), ("topic", &*lag.topic)];
-        ConstGauge::new(lag.records as i64).encode(records.encode_family(&labels)?)?;
-    }
-    let help = "Age of the oldest of them that is not delayed, by topic.";
-    let mut age = encoder.encode_descriptor("group_lag", help, Some(&Unit::Seconds), GAUGE)?;
-    for lag in lags {
-        let Some(age_ms) = lag.age_ms else { continue };
-        let labels = [("group", lag.group.as_str()), ("topic", &*lag.topic)];
-        ConstGauge::new(age_ms as f64 / 1_000.0).encode(age.encode_family(&labels)?)?;
-    }
-    Ok(())
+    table::GROUP_LAG_RECORDS.write_all(encoder, lags.iter().map(|lag| (labels(lag), lag.records)))?;
+    let ages = lags.iter().filter_map(|lag| Some((labels(lag), lag.age_ms? as f64 / 1e3)));
+    table::GROUP_LAG_SECONDS.write_all(encoder, ages)
 }
 
 fn queues(encoder: &mut DescriptorEncoder<'_>, lags: &[GroupLag]) -> std::fmt::Result {
-    type Pick = fn(&Backlog) -> i64;
-    let parts: [(&str, Pick, &str); 3] = [
-        ("queue_held_records", |it| it.held, "Records that members of a share group hold, by topic."),
-        ("queue_delayed_records", |it| it.delayed, "Records that wait for a time or for their key, by topic."),
-        ("queue_dying_records", |it| it.dying, "Records whose dead letters are not written yet, by topic."),
-    ];
-    let labelled =
-        lags.iter().filter_map(|lag| Some(([("group", lag.group.as_str()), ("topic", &*lag.topic)], lag.backlog?)));
-    let queues: Vec<_> = labelled.collect();
-    for (name, pick, help) in parts {
-        let mut family = encoder.encode_descriptor(name, help, None, GAUGE)?;
-        for (labels, backlog) in &queues {
-            ConstGauge::new(pick(backlog)).encode(family.encode_family(labels)?)?;
-        }
-    }
-    let help = "Records that were rejected or reached the limit of deliveries, by topic.";
-    let mut given_up = encoder.encode_descriptor("queue_given_up_records", help, None, COUNTER)?;
-    for (labels, backlog) in &queues {
-        ConstCounter::new(backlog.given_up.unsigned_abs()).encode(given_up.encode_family(labels)?)?;
-    }
-    Ok(())
+    let by_queue =
+        |pick: fn(&Backlog) -> i64| lags.iter().filter_map(move |lag| Some((labels(lag), pick(&lag.backlog?))));
+    table::QUEUE_HELD_RECORDS.write_all(encoder, by_queue(|it| it.held))?;
+    table::QUEUE_DELAYED_RECORDS.write_all(encoder, by_queue(|it| it.delayed))?;
+    table::QUEUE_DYING_RECORDS.write_all(encoder, by_queue(|it| it.dying))?;
+    table::QUEUE_GIVEN_UP_RECORDS.write_all(encoder, by_queue(|it| it.given_up))
+}
+
+fn labels(lag: &GroupLag) -> [&str; 2] {
+    [lag.group.as_str(), &lag.topic]
 }
 
 /// Keeps the `most` largest elements; returns how many others there were.

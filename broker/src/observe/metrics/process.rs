@@ -1,12 +1,9 @@
 //! The process' own metrics, with the names that Prometheus' client libraries give them.
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
-use prometheus_client::metrics::counter::ConstCounter;
-use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::registry::Unit;
+use prometheus_client::encoding::DescriptorEncoder;
 
-use super::{COUNTER, GAUGE};
+use super::table;
 
 /// Collects them; none where the kernel does not tell.
 #[derive(Debug)]
@@ -17,12 +14,8 @@ impl Collector for Process {
         let Some(usage) = std::fs::read_to_string("/proc/self/stat").ok().as_deref().and_then(Usage::parse) else {
             return Ok(());
         };
-        let help = "Processor time of the process.";
-        let cpu = encoder.encode_descriptor("process_cpu", help, Some(&Unit::Seconds), COUNTER)?;
-        ConstCounter::new(usage.cpu_seconds).encode(cpu)?;
-        let help = "Memory of the process.";
-        let memory = encoder.encode_descriptor("process_resident_memory", help, Some(&Unit::Bytes), GAUGE)?;
-        ConstGauge::new(usage.resident_bytes as i64).encode(memory)
+        table::PROCESS_CPU.write(&mut encoder, usage.cpu_seconds)?;
+        table::PROCESS_RESIDENT_MEMORY.write(&mut encoder, usage.resident_bytes)
     }
 }
 

@@ -2,14 +2,14 @@
 
 use prometheus_client::encoding::DescriptorEncoder;
 
-use super::{counter, gauge};
+use super::table;
 use crate::cluster::administration::Administration;
 
 pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, node: &Administration) -> std::fmt::Result {
-    let (counters, audit) = (&node.security.counters, &node.security.audit);
-    counter(encoder, "logins", "Logins with SASL or a certificate.", None, &counters.logins)?;
-    counter(encoder, "login_failures", "SASL logins that were refused.", None, &counters.failed_logins)?;
-    counter(encoder, "denials", "Operations that the authoriser refused.", None, &counters.denials)?;
-    counter(encoder, "audit_events_dropped", "Events that the audit log lacks.", None, &audit.dropped)?;
-    gauge(encoder, "acls", "ACLs of the cluster.", node.image().acls().count())
+    let counters = &node.security.counters;
+    table::LOGINS.write(encoder, &counters.logins)?;
+    table::LOGIN_FAILURES.write(encoder, &counters.failed_logins)?;
+    table::DENIALS.write(encoder, &counters.denials)?;
+    table::AUDIT_EVENTS_DROPPED.write(encoder, &*node.security.audit.dropped)?;
+    table::ACLS.write(encoder, node.image().acls().count())
 }
