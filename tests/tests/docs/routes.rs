@@ -1,7 +1,7 @@
 //! Keeps the tables of `docs/reference/routes.md` equal to the routes in the source of the routers.
 //!
-//! The rows, with their methods and paths, come from the source. So do the console's rights. The other cells are written
-//! in the page, and stay when it is regenerated. A new route gets empty cells, which fail the test until they are filled.
+//! The rows, with their methods and paths, come from the source. So do the console's rights. The other cells are
+//! written in the page, and stay when it is regenerated. A new route gets empty cells, which fail the test.
 
 use std::fs;
 
@@ -115,7 +115,7 @@ fn console(source: &str) -> Vec<Route> {
     source.lines().filter_map(route).collect()
 }
 
-/// Reads match arms such as `("GET" | "POST", ["config"] | ["config", _]) => …` and `(&Method::GET, ["sign-in"]) => …`.
+/// Reads match arms such as `("GET" | "POST", ["a"] | ["a", _]) => …` and `(&Method::GET, ["sign-in"]) => …`.
 fn matched(source: &str, root: &str) -> Vec<Route> {
     let mut routes = Vec::new();
     for line in source.lines() {

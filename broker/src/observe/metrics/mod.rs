@@ -1,7 +1,7 @@
 //! Counters and gauges, in Prometheus' text format.
 //!
-//! Events are counted where they happen, in plain atomics, and collected only for a request. `table` has the names, labels
-//! and meanings. Collecting them waits for no disk, and for no lock that an append or a fetch holds for long: the
+//! Events are counted where they happen, in plain atomics, and collected only for a request. `table` has the names,
+//! labels and meanings. Collecting them waits for no disk, and for no lock that an append or a fetch holds for long: the
 //! same thread answers `/health/live`. A figure that needs either comes from a survey (`survey`).
 
 mod bucket;
