@@ -2,7 +2,10 @@
 
 use std::fmt::Write;
 
-use super::broker_keys::BROKER_KEYS;
+use weir_controller::autoscale::{FLEET, SHORT_OF_DISK};
+use weir_controller::decide::{HELD_FEATURES, REMOVED_VOTERS};
+
+use super::broker_keys::{BROKER_KEYS, UNLISTED_KEYS};
 use super::client_metrics_keys::CLIENT_METRICS_KEYS;
 use super::definition::{Definition, Effect, Update};
 use super::group_keys::GROUP_KEYS;
@@ -17,6 +20,8 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("cluster.id", "(no such key)", "Weir has no format step that could set the id."),
     ("controller.quorum.election.timeout.ms", "1000", "A failed active controller is replaced sooner."),
     ("controller.quorum.fetch.timeout.ms", "2000", "A failed active controller is replaced sooner."),
+    ("group.share.max.record.lock.duration.ms", "60000", "A queue can have long jobs."),
+    ("group.share.max.size", "200", "A queue can have more workers."),
     ("http.listener", "(no such key)", "It serves metrics and health checks."),
     ("listeners", "PLAINTEXT://:9092", "Only this machine can connect until you set the key."),
     ("log.dir", "/tmp/kafka-logs", "A reboot can empty /tmp."),
@@ -66,7 +71,9 @@ fn page() -> String {
             writeln!(page, "| `{name}` | {} | {kind} | {} | {doc} |", default(&key.definition), synonyms.join(", "));
     }
     page.push_str(BROKERS);
-    for definition in BROKER_KEYS.iter().filter(|definition| acts(definition)) {
+    let notes = [FLEET, HELD_FEATURES, REMOVED_VOTERS, SHORT_OF_DISK];
+    let unlisted = UNLISTED_KEYS.iter().filter(|definition| !notes.contains(&definition.name));
+    for definition in BROKER_KEYS.iter().copied().chain(unlisted).filter(|definition| acts(definition)) {
         let Definition { name, kind, update, doc, .. } = definition;
         let update = match update {
             _ if definition.is_read_only_at_start() => "restart",

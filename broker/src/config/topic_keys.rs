@@ -96,7 +96,7 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
     key("min.compaction.lag.ms", Long(0, MAX_LONG), "0", &[("log.cleaner.min.compaction.lag.ms", 1)],
         "Minimum time until a record is compacted, in milliseconds."),
     key("min.insync.replicas", Int(1, MAX_INT), "1", &[("min.insync.replicas", 1)],
-        "Number of replicas that must be in sync for writes with acks=all."),
+        "Number of replicas that must be in sync for writes with acks=all. If it is set nowhere, 2 for three replicas in a cluster with several controllers."),
     key("preallocate", Boolean, "false", &[("log.preallocate", 1)],
         "Whether the file of a new segment is allocated at its full size."),
     key("remote.copy.lag.bytes", Long(-1, MAX_LONG), "-1", &[("log.remote.copy.lag.bytes", 1)],
@@ -130,7 +130,7 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
 #[rustfmt::skip]
 pub static UNLISTED_TOPIC_KEYS: &[TopicKey] = &[
     key("backup.enable", Boolean, "false", &[],
-        "Whether backups copy the topic's records; unless it is set, they copy tiered and compacted topics, or all with bucket.backup.all.topics."),
+        "Whether backups copy the topic's records. Not setting it differs from false: backups then copy tiered, compacted and repartition topics, or all with bucket.backup.all.topics."),
     key("confluent.key.schema.validation", Boolean, "false", &[],
         "Confluent's key: true means schema.validation.key=id, unless that key is set."),
     key("confluent.key.subject.name.strategy", OneOf(STRATEGY_CLASSES), "TopicNameStrategy", &[],

@@ -66,7 +66,7 @@ pub static BROKER_KEYS: LazyLock<Vec<&'static Definition>> = LazyLock::new(|| {
 
 /// Keys that are listed only if they are set: those of throttles (KIP-73), of the authoriser, and the controller's notes.
 #[rustfmt::skip]
-static UNLISTED_KEYS: [Definition; 9] = [
+pub(super) static UNLISTED_KEYS: [Definition; 9] = [
     row::key("allow.everyone.if.no.acl.found", Boolean, Some("false"), ReadOnly,
         "Whether a resource that no ACL covers is open to every client."),
     row::key("super.users", String, None, ReadOnly,

@@ -19,7 +19,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("sasl.client.callback.handler.class", Class, None, ReadOnly,
         "Class that answers the login callbacks of this node as a client.").without_effect(JVM),
     key("sasl.enabled.mechanisms", List, Some("GSSAPI"), PerBroker,
-        "Mechanisms with which clients can authenticate: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER, AWS_MSK_IAM."),
+        "Mechanisms with which clients can authenticate: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER, AWS_MSK_IAM. The default is Kafka's, and is not supported."),
     key("sasl.iam.hosts", List, Some(""), ReadOnly,
         "Names by which clients of AWS_MSK_IAM reach this broker besides its advertised one, such as a load balancer's."),
     key("sasl.jaas.config", Password, None, PerBroker,

@@ -12,9 +12,12 @@ use weir_protocol::quota::QuotaEntity;
 use crate::admin::{retry_code, text};
 use crate::{Admin, ClientError};
 
+/// The values of each entity's quotas, by key.
+type Quotas = BTreeMap<QuotaEntity, BTreeMap<String, f64>>;
+
 impl Admin {
     /// DescribeClientQuotas: every entity that has quotas, with their values by key.
-    pub fn describe_quotas(&self) -> BoxFuture<'_, Result<BTreeMap<QuotaEntity, BTreeMap<String, f64>>, ClientError>> {
+    pub fn describe_quotas(&self) -> BoxFuture<'_, Result<Quotas, ClientError>> {
         Box::pin(async move {
             let response = self.client().ask_any(&DescribeClientQuotasRequest::default()).await?;
             let (code, message) = (response.error_code, response.error_message.as_ref());
