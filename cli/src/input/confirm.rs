@@ -13,7 +13,7 @@ use crate::error::{CommandError, Failure};
 /// The option of commands that ask before they delete.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Confirmation {
-    /// Do not ask before deleting (only a terminal is asked).
+    /// Do not ask for confirmation (only a terminal is asked).
     #[arg(long, short = 'y')]
     yes: bool,
 }
