@@ -10,6 +10,16 @@ use crate::console::visit::Visit;
 
 const ROWS_PER_PAGE: usize = 50;
 
+/// The sort keys that columns had in earlier releases, with their present keys. Bookmarks still have the former.
+const FORMER_KEYS: [(&str, &str); 6] = [
+    ("behind", "time-lag"),
+    ("given-up", "failed"),
+    ("last", "last-seen"),
+    ("offsets", "offset-count"),
+    ("times", "count"),
+    ("took", "duration"),
+];
+
 type Order<'a, R> = Box<dyn Fn(&R, &R) -> Ordering + 'a>;
 type Words<'a, R> = Box<dyn Fn(&R) -> String + 'a>;
 
@@ -43,6 +53,10 @@ impl<'a, R> Column<'a, R> {
 
     fn key(&self) -> String {
         self.title.to_lowercase().replace(' ', "-")
+    }
+
+    fn has_key(&self, key: &str) -> bool {
+        key == self.key() || FORMER_KEYS.contains(&(key, &self.key()))
     }
 
     fn class(&self) -> Option<&'static str> {
@@ -103,7 +117,7 @@ impl<'a, R> Listing<'a, R> {
     /// Whether the rows descend by `column`, if they are sorted by it.
     fn descends_by(&self, column: &Column<'a, R>) -> Option<bool> {
         let sort = self.visit.field(&self.parameter("sort"))?;
-        (sort.trim_start_matches('-') == column.key()).then(|| sort.starts_with('-'))
+        column.has_key(sort.trim_start_matches('-')).then(|| sort.starts_with('-'))
     }
 
     fn chosen(&self) -> Vec<&'a R> {
@@ -211,5 +225,16 @@ impl<R> Render for Listing<'_, R> {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_renamed_column_keeps_its_former_sort_key() {
+        let column = Column::number("Time lag", |lag: &u32| *lag);
+        assert_eq!(["time-lag", "behind", "took"].map(|key| column.has_key(key)), [true, true, false]);
     }
 }
