@@ -99,10 +99,14 @@ public final class StreamsProtocol extends ToolCalls {
      */
     private static void lateTopicAndShutdown() throws Exception {
         String name = "kip1071-shutdown";
+        var group = new ConfigResource(ConfigResource.Type.GROUP, name);
+        // Kafka Streams waits only two heartbeat intervals for its input.
+        Brokers.configure(ADMIN, group, "streams.heartbeat.interval.ms", "10000");
         try (StreamsInstance one = new StreamsInstance(name, "one", false)) {
             awaitGroup(name);
             Outcome.line("shutdown.without-input", tasks(name));
             Brokers.create(ADMIN, name, 1);
+            Brokers.configure(ADMIN, group, "streams.heartbeat.interval.ms", "300");
             one.await(State.RUNNING);
             try (StreamsInstance other = new StreamsInstance(name, "other", false)) {
                 Outcome.line("shutdown.with-input", Outcome.eventually("equal shares", () -> tasks(name), "Stable [1+0, 1+0]"::equals));
