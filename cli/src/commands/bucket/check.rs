@@ -263,7 +263,7 @@ mod tests {
             "1 of 2 need a master key",
             "cannot delete objects: 403",
             "Next: allow s3:",
-            "Next: bring it",
+            "Next: restore it",
         ] {
             assert!(problems.contains(words), "{problems}");
         }

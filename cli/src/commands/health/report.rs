@@ -109,7 +109,7 @@ mod tests {
         let (group, member) = ("a\n1 problem: b".to_owned(), "app".to_owned());
         survey.readers = Ok(vec![Reader { group, member, lag: 1, behind, idle }]);
         let screen = Report::new(&survey).screen(false);
-        assert!(screen.lines().count() == 5 && screen.contains(r"far behind: a\n1 problem: b (1h)"), "{screen}");
+        assert!(screen.lines().count() == 5 && screen.contains(r"with high lag: a\n1 problem: b (1h)"), "{screen}");
     }
 
     #[test]

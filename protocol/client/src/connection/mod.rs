@@ -261,7 +261,7 @@ impl Connection {
         decode::frame::<R>(version, answer).map_err(|error| self.undecodable(error))
     }
 
-    /// Sends a request of Weir's own and waits for the body of its answer (see [`private_api`]).
+    /// Sends a request of Weir's own and waits for the body of its answer (see [`framing`]).
     pub async fn call_private(
         &self,
         api: PrivateApi,

@@ -133,7 +133,7 @@ impl SerialConnection {
         }
     }
 
-    /// Sends a request of Weir's own and receives the body of its answer (see [`private_api`]). It has no time limit.
+    /// Sends a request of Weir's own and receives the body of its answer (see [`framing`]). It has no time limit.
     pub async fn call_private(
         &mut self,
         api: PrivateApi,
