@@ -11,7 +11,7 @@ use weir_tests::wire::Wire;
 
 use crate::upgrade::features::signs_of;
 use crate::upgrade::group_version::GROUP_VERSION;
-use crate::upgrade::nodes::{self, COMPLAINTS, PATIENCE, Release, Version, create_topic};
+use crate::upgrade::nodes::{self, PATIENCE, Release, Version, create_topic};
 use crate::upgrade::transaction_version::{TRANSACTION_VERSION, commit_one};
 
 const NOT_BY_ITSELF: &str = "auto.finalize.features.enable=false";
@@ -30,7 +30,7 @@ pub(crate) fn single_node(release: Release<'_>, dir: &Path, verdict: &mut Verdic
     let signs = signs_of(&[GROUP_VERSION], &mut cluster, &[0])?;
     verdict.check("a feature that an operator turned off stays off after a restart", &signs);
     GROUP_VERSION.set(&mut cluster, 1)?;
-    verdict.check("a single node has nothing to complain of", &cluster.complaints(&COMPLAINTS)?);
+    verdict.check("a single node has nothing to complain of", &nodes::complaints(&cluster)?);
     Ok(())
 }
 
@@ -55,7 +55,7 @@ pub(crate) fn held(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> R
     let signs = signs_of(&[GROUP_VERSION], &mut cluster, &[0, 1, 2])?;
     verdict.check("an operator's hold outlasts snapshots, the way back and a second upgrade", &signs);
     GROUP_VERSION.set(&mut cluster, 1)?;
-    verdict.check("no node complains of a hold", &cluster.complaints(&COMPLAINTS)?);
+    verdict.check("no node complains of a hold", &nodes::complaints(&cluster)?);
     Ok(())
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn formed_mixed(release: Release<'_>, dir: &Path, verdict: &mut Verdi
     if release.has_features {
         TRANSACTION_VERSION.wait_for(&cluster, 2)?;
         commit_one(&mut cluster, "transactional")?;
-        verdict.check("no node of a mixed cluster complains", &cluster.complaints(&COMPLAINTS)?);
+        verdict.check("no node of a mixed cluster complains", &nodes::complaints(&cluster)?);
         return Ok(());
     }
     let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0])?;

@@ -12,7 +12,9 @@ use crate::upgrade::group_version::GROUP_VERSION;
 /// How long anything that must happen may take, on a machine that others use too.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// Texts in a node's log that report a fault.
-pub(crate) const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
+const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
+/// The error that 6144fda logs if a leadership ends while it loads groups, which is harmless. No later version has this module.
+const INTERRUPTED_LOAD: [&str; 2] = ["weir_broker::group_log", "another epoch took over"];
 const SETTINGS: [&str; 1] = ["offsets.topic.num.partitions=4"];
 
 /// A released version.
@@ -108,4 +110,11 @@ pub(crate) fn move_controller_to(cluster: &mut Cluster, places: &[usize]) -> io:
         restart(cluster, active, binary.as_deref().map_or(Version::Current, Version::Released))?;
     }
     Err(io::Error::other(format!("no node at {places:?} became the active controller")))
+}
+
+/// The lines of the nodes' logs that report a fault.
+pub(crate) fn complaints(cluster: &Cluster) -> io::Result<Vec<String>> {
+    let mut lines = cluster.complaints(&COMPLAINTS)?;
+    lines.retain(|line| !INTERRUPTED_LOAD.iter().all(|words| line.contains(words)));
+    Ok(lines)
 }

@@ -13,7 +13,7 @@ use weir_tests::verified_load::VerifiedLoad;
 
 use crate::upgrade::features::signs_of;
 use crate::upgrade::group_version::{self, GROUP_VERSION};
-use crate::upgrade::nodes::{self, COMPLAINTS, PATIENCE, Release, Version};
+use crate::upgrade::nodes::{self, PATIENCE, Release, Version};
 use crate::upgrade::transaction_version::{self, TRANSACTION_VERSION};
 
 const TOPIC: &str = "upgrade";
@@ -66,7 +66,7 @@ pub(crate) fn run(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Re
     verdict.check("the group is never stuck", &stood_still);
     group.end(verdict)?;
     load.end(verdict)?;
-    verdict.check("no node has anything to complain of", &cluster.complaints(&COMPLAINTS)?);
+    verdict.check("no node has anything to complain of", &nodes::complaints(&cluster)?);
     Ok(())
 }
 
