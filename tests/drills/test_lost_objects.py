@@ -244,7 +244,7 @@ def sweep_numbers(bucket):
 
 
 def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
-    cluster = site.start(nodes=3)
+    cluster = site.start(nodes=3, settings={"bucket.rewrite.max.bytes.per.second": 0, "bucket.sweep.interval.ms": 600_000})
     cluster.create("orders", {**TIERED, "local.retention.ms": 3_600_000})
     written = upload(cluster, "orders", "first", "second", off_disk=False)
     [follower] = cluster.partitions("orders")[0]["replicas"][:1]
@@ -253,10 +253,12 @@ def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
         eventually(lambda replicas=replicas: sorted(cluster.partitions("orders")[0]["isr"]) == sorted(replicas))
     eventually(lambda: cluster.attempt("partition", "elect", "orders-0") and cluster.partitions("orders")[0]["leader"] != follower)
     site.bucket.until_backups()
-    lose(site.bucket, b"first-0")
 
-    outcome = cluster.json("topic", "skip-lost", "orders")
-    assert (ranges(outcome["recovered"]), outcome["skipped"]) == ([("orders", 0, 9)], [])
+    # Each time, the leader is asked again before it may have learned of the follower's repair.
+    for _ in range(15):
+        lose(site.bucket, b"first-0")
+        outcome = cluster.json("topic", "skip-lost", "orders")
+        assert (ranges(outcome["recovered"]), outcome["skipped"]) == ([("orders", 0, 9)], [])
     assert cluster.read("orders") == written
     cluster.until_health(True)
 

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use ahash::AHashMap;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
+use weir_controller::decide::MovePointersRequest;
 use weir_private::Refused;
 use weir_private::lost::{Answer, LostRecords, Offsets, Task};
 use weir_protocol::error_code::ErrorCode;
@@ -19,6 +20,7 @@ use super::repair::Order;
 use super::survey::{Survey, manifest_of};
 use super::verify::verify;
 use crate::backup::time;
+use crate::partition::Partition;
 
 /// The most jobs at a time.
 const MAX_JOBS: usize = 8;
@@ -140,11 +142,32 @@ impl Losses {
         Ok(answer)
     }
 
+    /// This broker's replicas of a topic, with every pointer that the controller had when this was called. Another broker
+    /// may just have repaired records that an earlier pointer names as lost.
+    async fn current_replicas(&self, topic: &str) -> Result<Vec<Arc<Partition>>, Refused> {
+        // The answer comes once this broker has the metadata on which the controller has based it.
+        let no_change = MovePointersRequest { broker: self.node.id(), moves: Vec::new() };
+        let answer = self.node.submit(no_change).await;
+        answer.map_err(|code| Refused::new(code, "the controller does not answer; see `weir health`"))?;
+        let mut replicas = self.partitions.all();
+        replicas.retain(|partition| *partition.topic().name == *topic);
+        for partition in &replicas {
+            self.until_current(partition).await;
+        }
+        Ok(replicas)
+    }
+
+    fn check_may_repair(&self) -> Result<(), Refused> {
+        let message = "it may not write to the bucket at present, or a node of the cluster has an earlier release; see \
+                       `weir health`";
+        if self.may_repair() { Ok(()) } else { Err(storage_error(message)) }
+    }
+
     /// Repairs the `lost` offsets from this broker's replicas that are in sync.
     async fn supply(&self, topic: &str, lost: &[Offsets], read_bytes: &AtomicU64) -> Outcome {
         let objects = self.objects().counting(read_bytes);
-        let mut followed = self.partitions.all();
-        followed.retain(|it| *it.topic().name == *topic && it.tiered_pointer().is_some() && !self.leads(it));
+        let mut followed = self.current_replicas(topic).await?;
+        followed.retain(|it| it.tiered_pointer().is_some() && !self.leads(it));
         let mut sources = self.sources(&objects, &followed);
         let mut answer = Answer::default();
         for partition in &followed {
@@ -154,6 +177,7 @@ impl Losses {
             let on_disk = partition.opened_log().map(|log| log.log_start_offset()..log.high_watermark());
             let Some((on_disk, end)) = on_disk.zip(suspects.iter().map(|it| it.end).max()) else { continue };
             if is_in_sync && on_disk.start < end && end <= on_disk.end {
+                self.check_may_repair()?;
                 let order = Order { suspects: &suspects, searches: true, given_up: &[], gap_end: Some(end) };
                 let repaired = self.repair(&mut sources, partition, order).await.map_err(storage_error)?;
                 answer.recovered.extend(named(topic, index, Offset(0), &repaired.recovered));
@@ -164,12 +188,10 @@ impl Losses {
 
     /// Without offsets that are `given_up`, it reads every part.
     async fn repair_topic(&self, topic: &str, given_up: Option<&[Offsets]>, read_bytes: &AtomicU64) -> Outcome {
-        let mut led = self.partitions.all();
-        led.retain(|partition| *partition.topic().name == *topic && self.leads(partition));
-        if led.iter().any(|partition| partition.pointer().is_some()) && !self.may_repair() {
-            let message = "it may not write to the bucket at present, or a node of the cluster has an earlier release; see \
-                           `weir health`";
-            return Err(storage_error(message));
+        let mut led = self.current_replicas(topic).await?;
+        led.retain(|partition| self.leads(partition));
+        if led.iter().any(|partition| partition.pointer().is_some()) {
+            self.check_may_repair()?;
         }
         let objects = self.objects().counting(read_bytes);
         let mut sources = self.sources(&objects, &led);

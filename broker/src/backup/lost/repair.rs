@@ -192,7 +192,8 @@ impl Losses {
             output.add_pages(&mut manifest);
             let at = output.finish(vec![manifest.encode()]).await?[0];
             self.tiering.replace_pointer(key, before, pointer_to(&pointer, &manifest, at, end_epoch)).await?;
-            self.until_moved(partition, before).await;
+            self.until_current(partition).await;
+            self.tiering.forget_manifest(key);
         } else if order.searches && has_gap {
             self.tiering.note_searched(partition, local_start);
         }
@@ -221,17 +222,17 @@ impl Losses {
         Ok(surveyed)
     }
 
-    /// Waits a moment for the replaced pointer to reach the partition, so that no report is made from the former one.
-    pub(super) async fn until_moved(&self, partition: &Partition, before: Option<BucketPointer>) {
+    /// Waits a moment for the pointer in the metadata to reach the partition, so that no report is made from a former one.
+    pub(super) async fn until_current(&self, partition: &Partition) {
         const LOOKS: u32 = 100;
         const LOOK_INTERVAL: std::time::Duration = std::time::Duration::from_millis(20);
+        let (topic_id, index) = partition.key();
         for _ in 0..LOOKS {
-            if partition.pointer() != before {
+            if partition.pointer().as_ref() == self.node.image().bucket().pointer(topic_id, index) {
                 break;
             }
             tokio::time::sleep(LOOK_INTERVAL).await;
         }
-        self.tiering.forget_manifest(partition.key());
     }
 }
 

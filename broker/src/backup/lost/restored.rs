@@ -181,7 +181,8 @@ impl Losses {
             let at = output.finish(vec![manifest]).await?[0];
             let after = covering(pointer.start.offset, pointer.end.offset, Some(at));
             self.tiering.replace_pointer(key, Some(pointer), after).await?;
-            self.until_moved(partition, Some(pointer)).await;
+            self.until_current(partition).await;
+            self.tiering.forget_manifest(partition.key());
         }
         Ok(Repaired { lost: losses(&pieces), recovered, skipped })
     }
