@@ -29,6 +29,7 @@ pub mod queue_load;
 pub mod readiness;
 pub mod registrations;
 pub mod scaling;
+pub mod seed;
 pub mod services;
 pub mod tls_client;
 pub mod tls_traffic;

@@ -67,7 +67,7 @@ pub(crate) fn main(arguments: env::Args) -> Result<ExitCode, AnyError> {
         return frameworks::run(&arguments.collect::<Vec<String>>());
     }
     let minutes: u64 = arguments.next().map_or(Ok(MINUTES), |text| text.parse())?;
-    let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let seed = weir_tests::seed::choose(arguments.next())?;
     println!("applications: {minutes} minutes, seed {seed}");
     let dir = TempDir::new()?;
     let mut verdict = Verdict::new("applications");

@@ -49,7 +49,7 @@ const COMPLAINTS: [&str; 3] = ["panicked", "goes offline", " ERROR "];
 
 pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
     let kills: u32 = arguments.next().map_or(Ok(KILLS), |text| text.parse())?;
-    let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let seed = weir_tests::seed::choose(arguments.next())?;
     let mut random = StdRng::seed_from_u64(seed);
     println!("chaos: {kills} kills, seed {seed}");
     let mut verdict = Verdict::new("chaos");

@@ -53,7 +53,7 @@ const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
 
 pub(crate) fn main(mut arguments: env::Args, storage: Storage) -> Result<ExitCode, AnyError> {
     let faults: usize = arguments.next().map_or(Ok(FAULTS), |text| text.parse())?;
-    let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let seed = weir_tests::seed::choose(arguments.next())?;
     let pace = Duration::from_secs(1) / arguments.next().map_or(Ok(RATE), |text| text.parse())?.max(1);
     println!("cluster: {faults} faults, seed {seed}");
     let dir = TempDir::new()?;

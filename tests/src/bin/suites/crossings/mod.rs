@@ -56,7 +56,7 @@ struct Options {
     /// The time for all rounds. Every cluster has at least one round.
     #[arg(default_value_t = 2)]
     minutes: u32,
-    /// The seed of the schedule; by default a random one.
+    /// The seed of the schedule; by default `WEIR_TESTS_SEED`, or a random one.
     #[arg(long)]
     seed: Option<u32>,
     /// Only clusters of so many nodes.
@@ -85,7 +85,7 @@ fn names() -> PossibleValuesParser {
 
 pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
     let options = Options::parse_from(std::iter::once("crossings".to_owned()).chain(arguments));
-    let first_seed = options.seed.unwrap_or_else(rand::random);
+    let first_seed = options.seed.map_or_else(|| weir_tests::seed::choose(None), Ok)?;
     println!("crossings: {} minutes, seed {first_seed}", options.minutes);
     let is_chosen = |name: &str| {
         let is_in = |names: &[String]| names.iter().any(|it| it == name);

@@ -19,7 +19,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rand::Rng;
 use tempfile::TempDir;
 
 use weir_tests::certificates::Certificates;
@@ -45,7 +44,7 @@ const MAX_WITNESS_WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
     let frames: u64 = arguments.next().map_or(Ok(FRAMES), |text| text.parse())?;
-    let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let seed = weir_tests::seed::choose(arguments.next())?;
     println!("hostile: {frames} frames, seed {seed}");
     let dir = TempDir::new()?;
     let certificates = Certificates::make(&dir.path().join("certificates"))?;

@@ -1,8 +1,9 @@
-//! The instructions that a broker executes for one produce, one fetch and one heartbeat, against the recorded numbers.
+//! The instructions that a broker executes for one produce, one fetch and one heartbeat, and the size of its machine
+//! code, against the recorded numbers.
 //!
 //! `suites instructions` fails if a count has grown by more than 5 %; `suites instructions record` records the counts.
 //! Unlike a time, a count does not depend on the machine's speed or load. It does depend on the architecture, the
-//! compiler and its flags, so the numbers hold for the build of `tests/run` on the platform that their file names.
+//! compiler and its flags, so the numbers hold for the release binary on the platform that their file names.
 
 mod callgrind;
 mod recorded;
@@ -10,10 +11,12 @@ mod requests;
 
 use std::env;
 use std::path::Path;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use tempfile::TempDir;
 use weir_tests::load::AnyError;
+use weir_tests::paths;
+use weir_tests::process::output_of;
 use weir_tests::verdict::Verdict;
 use weir_tests::weir::WeirOptions;
 
@@ -65,18 +68,25 @@ fn count(dir: &Path) -> Result<Counts, AnyError> {
             client.heartbeat()?;
             least = least.min(broker.count(|| (0..REQUESTS_PER_ROUND).try_for_each(|_| send(&mut client)))?);
         }
-        counts.by_request.insert(name.to_owned(), least / REQUESTS_PER_ROUND);
+        counts.by_name.insert(name.to_owned(), least / REQUESTS_PER_ROUND);
     }
+    counts.by_name.insert(".text".to_owned(), text_bytes()?);
     Ok(counts)
+}
+
+fn text_bytes() -> Result<u64, AnyError> {
+    let sections = output_of(Command::new("size").arg("-A").arg(paths::weir_binary()))?;
+    let mut words = sections.split_whitespace().skip_while(|word| *word != ".text");
+    Ok(words.nth(1).ok_or("`size` names no section .text")?.parse()?)
 }
 
 fn compare(counted: &Counts, recorded: &Counts) -> Result<Verdict, AnyError> {
     let mut verdict = Verdict::new("instructions");
-    for (name, &count) in &counted.by_request {
-        let before = *recorded.by_request.get(name).ok_or(format!("{name} has no number; {HOW_TO_RECORD}"))?;
+    for (name, &count) in &counted.by_name {
+        let before = *recorded.by_name.get(name).ok_or(format!("{name} has no number; {HOW_TO_RECORD}"))?;
         let growth = growth_percent(before, count);
-        println!("instructions: one {name} takes {count}, {growth:+.1} % against the recorded {before}");
-        let rule = format!("one {name} takes at most {MAX_GROWTH_PERCENT} % more than recorded");
+        println!("instructions: {name} counts {count}, {growth:+.1} % against the recorded {before}");
+        let rule = format!("{name} counts at most {MAX_GROWTH_PERCENT} % more than recorded");
         verdict.holds(&rule, growth <= MAX_GROWTH_PERCENT, || format!("if the growth is intended, {HOW_TO_RECORD}"));
         if growth < -MAX_GROWTH_PERCENT {
             println!("instructions: to keep this gain, {HOW_TO_RECORD}");

@@ -10,15 +10,15 @@ use weir_tests::load::AnyError;
 use weir_tests::paths;
 use weir_tests::process::output_of;
 
-const HEADING: &str =
-    "# The broker's instructions for one request. `tests/run instructions:record` writes this file.\n";
+const HEADING: &str = "# The release binary's instructions for one request, and the bytes of its machine code.\n\
+                       # `tests/run instructions:record` writes this file.\n";
 
-/// The instructions for one request of each kind.
+/// The instructions for one request of each kind, and the bytes of `.text`.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     /// The architecture and the compiler, such as `x86_64 rustc 1.95.0`.
     pub(super) platform: String,
-    pub(super) by_request: BTreeMap<String, u64>,
+    pub(super) by_name: BTreeMap<String, u64>,
 }
 
 impl Counts {
@@ -26,7 +26,7 @@ impl Counts {
     pub(super) fn of_this_platform() -> io::Result<Counts> {
         let version = output_of(Command::new("rustc").arg("--version").current_dir(paths::tests_dir()))?;
         let compiler = version.split(" (").next().unwrap_or_default().trim();
-        Ok(Counts { platform: format!("{} {compiler}", env::consts::ARCH), by_request: BTreeMap::new() })
+        Ok(Counts { platform: format!("{} {compiler}", env::consts::ARCH), by_name: BTreeMap::new() })
     }
 
     pub(super) fn recorded() -> Result<Counts, AnyError> {
@@ -42,7 +42,7 @@ impl Counts {
 impl fmt::Display for Counts {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "platform {}", self.platform)?;
-        self.by_request.iter().try_for_each(|(name, count)| writeln!(formatter, "{name} {count}"))
+        self.by_name.iter().try_for_each(|(name, count)| writeln!(formatter, "{name} {count}"))
     }
 }
 
@@ -56,7 +56,7 @@ impl FromStr for Counts {
             if name == "platform" {
                 value.clone_into(&mut counts.platform);
             } else {
-                counts.by_request.insert(name.to_owned(), value.parse()?);
+                counts.by_name.insert(name.to_owned(), value.parse()?);
             }
         }
         Ok(counts)

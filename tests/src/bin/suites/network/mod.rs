@@ -64,7 +64,7 @@ const SETTINGS: [&str; 3] = ["default.replication.factor=3", "min.insync.replica
 
 pub(crate) fn main(mut arguments: env::Args, storage: Storage) -> Result<ExitCode, AnyError> {
     let faults: usize = arguments.next().map_or(Ok(Kind::COUNT), |text| text.parse())?;
-    let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let seed = weir_tests::seed::choose(arguments.next())?;
     let pace = Duration::from_secs(1) / arguments.next().map_or(Ok(RATE), |text| text.parse())?.max(1);
     let network = match Network::new(NODES) {
         Ok(network) => network,

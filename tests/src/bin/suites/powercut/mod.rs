@@ -68,7 +68,7 @@ const SMALL_SEGMENTS: [(&str, &str); 2] = [("segment.bytes", "1048576"), ("segme
 
 pub(crate) fn main(mut arguments: env::Args, storage: Storage) -> Result<ExitCode, AnyError> {
     let cuts: u32 = arguments.next().map_or(Ok(CUTS), |text| text.parse())?;
-    let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let seed = weir_tests::seed::choose(arguments.next())?;
     let dir = TempDir::new()?;
     let (tiering, mut options) = (storage.tiering(dir.path())?, WeirOptions::new(dir.path())?);
     options.settings.extend(tiering.iter().flat_map(Tiering::settings).chain(SETTINGS.map(str::to_owned)));

@@ -40,7 +40,7 @@ struct Options {
     /// The number of pairs of Avro schemas.
     #[arg(long, default_value_t = 1_000)]
     pairs: usize,
-    /// The seed of the pairs and of the kills; by default a random one.
+    /// The seed of the pairs and of the kills; by default `WEIR_TESTS_SEED`, or a random one.
     #[arg(long)]
     seed: Option<u32>,
 }
@@ -57,7 +57,7 @@ pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
 }
 
 fn run(options: &Options, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let seed = options.seed.unwrap_or_else(rand::random);
+    let seed = options.seed.map_or_else(|| weir_tests::seed::choose(None), Ok)?;
     println!("schemas: {} kills, seed {seed}", options.kills);
     let mut drivers = Driver::start_all(dir)?;
     let mut cluster = Cluster::start(dir, NODES, &SETTINGS.map(str::to_owned))?;

@@ -10,7 +10,6 @@ use std::env;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use rand::Rng;
 use tempfile::TempDir;
 use weir_tests::group_load::{Group, GroupLoad};
 use weir_tests::load::{AnyError, Load};
@@ -29,7 +28,7 @@ const COMPLAINTS: [&str; 3] = ["panicked", "goes offline", " ERROR "];
 
 pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
     let events: usize = arguments.next().map_or(Ok(EVENTS), |text| text.parse())?;
-    let seed: u64 = arguments.next().map_or(Ok(rand::rng().random()), |text| text.parse())?;
+    let seed = weir_tests::seed::choose(arguments.next())?;
     println!("serverless: {events} events, seed {seed}");
     let dir = TempDir::new()?;
     let mut verdict = Verdict::new("serverless");

@@ -1,0 +1,181 @@
+# shellcheck shell=bash
+# The suites of tests/run: what each needs, and how it starts. tests/README.md tells what each proves.
+
+: "${cache:?}"
+declare -A runners needs wants
+
+# suite NAME RUNNER [NEEDS [WANTS]] : declares a suite with the parts that it needs, and those without which it runs in part. The
+# runner gets the name, and the argument if there is one. A NAME with an argument declares other parts for that argument.
+# shellcheck disable=SC2034 # tests/run reads these tables.
+suite() { runners[$1]=$2 needs[$1]=${3:-} wants[$1]=${4:-}; }
+
+# run_rust NAME [ARGUMENT...] : a suite of tests/src/bin/suites.
+run_rust() { counted "$1" target/debug/suites "$@"; }
+
+# run_pytest NAME FOLDER TEXT [OPTION...] : the tests of tests/FOLDER whose names contain the text.
+run_pytest() {
+  # The examples need the packages of the deliveries.
+  PYTHONPATH="$cache/${2/examples/deliveries}" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 \
+    counted "$1" python3 -m pytest -qq --tb=short -p no:cacheprovider -k "$3" "${@:4}" "tests/$2"
+}
+
+suite unit run_unit "" "java"
+run_unit() {
+  build_targets --all-targets || return
+  # Tests the same cases in every run; set another seed or PROPTEST_CASES to test more.
+  PROPTEST_RNG_SEED="${PROPTEST_RNG_SEED:-1}" counted unit cargo_once test --workspace --no-fail-fast
+}
+
+suite sim run_sim
+run_sim() { counted sim target/debug/sim; }
+
+suite hostile run_rust
+suite chaos run_rust
+suite serverless run_rust
+suite elections run_rust
+suite bucket run_rust "" seaweedfs
+suite powercut run_rust root
+suite powercut-bucket run_rust root
+suite disks run_rust root
+suite disks-bucket run_rust root
+suite schemas run_rust schemas
+suite applications run_rust applications
+suite migration run_rust "applications flink python"
+
+suite cluster run_faults "" java
+suite cluster-bucket run_faults "" java
+suite network run_faults root
+suite network-bucket run_faults root
+# run_faults NAME [FAULTS] : a long run has 100 plain records a second.
+run_faults() { run_rust "$1" ${2:+"$2" "${WEIR_TESTS_SEED:-$RANDOM}" 100}; }
+
+suite crossings run_crossings
+# run_crossings NAME [MINUTES[:SEED]]
+run_crossings() {
+  local minutes seed
+  IFS=: read -r minutes seed <<<"${2:-}"
+  run_rust crossings ${minutes:+"$minutes"} ${seed:+--seed "$seed"}
+}
+
+suite clients run_clients "java applications" "python quix node go"
+suite clients:confluent-rust run_clients "java rust"
+# run_clients NAME [DRIVER]
+run_clients() {
+  run_rust "$@"
+  [ $# -eq 1 ] || return 0
+  counted clients-secured target/debug/suites clients --secured matrix sasl go-logins go-iam
+  run_frameworks frameworks small
+}
+
+suite clients-cluster run_clients_at java "python quix node go"
+suite clients-serverless run_clients_at java "python quix node go"
+suite clients-secured run_clients_at java "python node go iam"
+run_clients_at() { counted "$1" target/debug/suites clients "--${1#clients-}" "${@:2}"; }
+
+suite frameworks run_frameworks "applications flink spark"
+suite frameworks:flink run_frameworks "applications flink"
+suite frameworks:spark run_frameworks "applications spark"
+for framework in small streams connect mirror-maker; do suite "frameworks:$framework" run_frameworks applications; done
+run_frameworks() { counted "$1" target/debug/suites applications --frameworks "${@:2}"; }
+
+suite manual run_manual shell "java deliveries"
+run_manual() { PATH="$cache/deliveries/duckdb_cli:$PATH" run_rust "$@"; }
+
+suite examples run_examples "examples deliveries"
+run_examples() { run_pytest examples examples "${2:-}"; }
+
+suite console run_console console chromium
+run_console() {
+  local options=()
+  has chromium || options=(--ignore tests/console/test_browser.py)
+  run_pytest console console "${2:-}" "${options[@]}"
+}
+
+suite deliveries run_deliveries deliveries seaweedfs
+run_deliveries() { run_pytest deliveries deliveries "${2:-}"; }
+
+suite engines run_engines "deliveries seaweedfs engines"
+run_engines() { run_pytest engines deliveries "${2:-}" -m engines; }
+
+suite links run_links "links java"
+run_links() { run_pytest links links "${2:-}"; }
+
+suite links-long run_long "links java old_kafka"
+suite drills-long run_long drills
+run_long() { run_pytest "$1" "${1%-long}" "${2:-}" -m long --capture=no; }
+
+suite drills run_drills drills
+# The drills mostly wait, so three files run at a time.
+run_drills() { run_pytest drills drills "${2:-}" -p xdist.plugin -n 3 --dist loadfile; }
+
+suite release run_release "java applications schemas deliveries valgrind" "python quix node go seaweedfs"
+# The binary of the README's first command. Optimisation has changed a result before, and takes the assertions away.
+run_release() {
+  local -x WEIR_BINARY="${WEIR_BINARY:-}"
+  build_optimised release || return
+  say "release: instructions"
+  run_rust instructions
+  say "release: clients"
+  run_clients clients
+  say "release: schemas and deliveries"
+  begin release-deliveries run_pytest deliveries deliveries "test_tables or test_files or test_http" -m "not debug_build and not engines"
+  run_rust schemas
+  finish release-deliveries
+}
+
+suite instructions run_instructions valgrind
+run_instructions() {
+  local -x WEIR_BINARY="${WEIR_BINARY:-}"
+  build_optimised release && run_rust "$@"
+}
+
+suite container run_container "docker testcontainers python"
+# The size of the image and the time of its start are those of the binary that users get.
+run_container() {
+  local -x WEIR_BINARY="${WEIR_BINARY:-}"
+  build_optimised dist && run_rust container
+}
+
+suite chart run_chart helm
+run_chart() { counted chart python3 tests/kubernetes/chart.py; }
+
+suite kubernetes run_kubernetes "helm kubernetes python seaweedfs"
+run_kubernetes() { counted kubernetes "$cache/python/bin/python" tests/kubernetes/suite.py "${@:2}"; }
+
+suite package run_package root
+run_package() { counted package tests/package/run; }
+
+suite bench run_bench
+run_bench() { counted bench tests/bench/run; }
+
+suite bench-long run_bench_long "" seaweedfs
+run_bench_long() { counted bench tests/bench/run --release all; }
+
+suite released run_released python
+# The archives lie outside the checkout, because they outlive each version of it. The script beside them knows their contents.
+run_released() {
+  local archives="$PWD/../shared/released"
+  [ -x "$archives/open.sh" ] || { leave_out "released needs the archives in $archives"; return; }
+  counted released open_released "$archives"
+}
+
+open_released() {
+  local all=("$1"/*.tar.xz "$1"/format-*/*.tar.xz) bad
+  PYTHON="$cache/python/bin/python" "$1/open.sh" "${WEIR_BINARY:-target/debug/weir}"
+  bad=$?
+  echo "released: $((${#all[@]} - bad)) passed, $bad failed"
+  return "$bad"
+}
+
+suite upgrade run_upgrade
+# run_upgrade NAME [COMMIT]
+run_upgrade() {
+  local commit source
+  for commit in ${2:-6144fda a22d05d 0f91dd8}; do
+    source="$cache/released-$commit"
+    git cat-file -e "$commit^{commit}" 2>/dev/null || { skip "upgrade needs commit $commit in the history"; continue; }
+    say "upgrade from $commit"
+    build_released "$commit" "$source" || { fail "building $commit"; continue; }
+    counted "upgrade-$commit" target/debug/suites upgrade "$source/target/debug/weir"
+  done
+}
