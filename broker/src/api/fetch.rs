@@ -4,8 +4,11 @@
 //! request waits in the purgatory, and reads each partition again that grows (`watched`). A read finds where the records
 //! are; the network sends them from the file. The first read of a follower's fetch also tells the leader the follower's
 //! progress. Records that are only in the bucket come from the cache of `tiering`.
+//!
+//! This file is the shell. `decide` has the rules for when a request is answered.
 
 mod answer;
+mod decide;
 mod read_partitions;
 mod watched;
 
@@ -26,8 +29,8 @@ use crate::partition::purgatory::Wake;
 use crate::partition::{Isolation, Reader};
 use crate::security::{Operation, Resource};
 use answer::{answer, refuse};
+use decide::{Decision, FirstRead, Terms, Urgency, Wait};
 use read_partitions::{FetchResults, read_again, read_first};
-use watched::MAX_REST;
 pub(super) use watched::Watched;
 
 /// First version that names topics by id (KIP-516).
@@ -36,13 +39,6 @@ const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 13;
 const FIRST_VERSION_WITH_RACK: i16 = 11;
 /// First version in which a follower sends its broker epoch (KIP-903).
 const FIRST_VERSION_WITH_REPLICA_STATE: i16 = 15;
-/// Delay of a follower's response that has news but no records, such as a high watermark. If records follow soon, their
-/// response carries the news; if not, this is still early enough for consumers of the follower.
-const NEWS_DELAY: Duration = Duration::from_millis(5);
-
-/// Interval at which a fetch that waits for the bucket reads again. A download wakes it sooner, but nothing does when a
-/// quota or a full cache lets it go on.
-const BUCKET_RECHECK: Duration = Duration::from_millis(100);
 
 /// The sender of a fetch.
 enum Requester {
@@ -75,7 +71,8 @@ impl FetchParams {
         // Ids below 0 are consumers, including debugging ones.
         let (requester, reader) = match replica {
             0.. => {
-                let (broker, broker_epoch) = (BrokerId(replica), BrokerEpoch(broker_epoch));
+                let broker = BrokerId(replica);
+                let broker_epoch = BrokerEpoch(broker_epoch);
                 let sent_after = RollCall(call.connection.state.roll_call.get());
                 (Requester::Follower { broker, broker_epoch, sent_after }, Reader::Follower)
             }
@@ -123,33 +120,36 @@ pub(super) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let params = FetchParams::new(&call, &request);
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
     let mut session = session_request(&call, request, params.by_id);
-    let (local, now, epoch) = (call.node.partitions.local(), Instant::now(), Some(session.epoch));
-    let (purgatory, max_rest) =
-        if params.is_follower() { (local.appended(), MAX_REST.min(max_wait)) } else { (local.committed(), MAX_REST) };
+    let epoch = Some(session.epoch);
+    let now = Instant::now();
+    let terms = Terms { is_follower: params.is_follower(), min_bytes: params.min_bytes, max_wait, arrived_at: now };
+
+    // While the session's partitions rest, only those that were notified are read.
+    let local = call.node.partitions.local();
+    let purgatory = if terms.is_follower { local.appended() } else { local.committed() };
     let mut watched = Watched::resume(call.connection.state.watched.take(), purgatory, now);
-    let (rest_ends, notified) = (watched.on_request(&session, max_rest, now), watched.take_notified());
+    let rest_ends = watched.on_request(&session, terms.max_rest(), now);
+    let notified = watched.take_notified();
     session.woken = rest_ends.map(|_| notified);
-    let is_broker = params.is_follower() && call.allows(Operation::ClusterAction, Resource::Cluster);
+
+    let is_broker = terms.is_follower && call.allows(Operation::ClusterAction, Resource::Cluster);
     let sessions = if is_broker { &call.node.follower_sessions } else { &call.node.sessions };
     let plan = match sessions.begin(session, call.now_ms(), || fastrand::i32(..)) {
         Ok(plan) => plan,
         Err(code) => return Dispatch::Ready(refuse(&call, code)),
     };
+
     let waits_for_presence = params.waits_for_presence(&call);
     let results = read_first(&call, &plan, &params);
-    let is_enough = results.is_enough(&params) && !waits_for_presence;
-    let max_wait = match call.node.tiering.get() {
-        Some(tiering) if results.awaits_bucket && results.bytes == 0 => max_wait.max(tiering.fetch_wait()),
-        _ => max_wait,
-    };
     let has_partitions = !plan.partitions.is_empty() || plan.incremental.is_some();
-    // The leader hears of each replica as often as if none rested.
-    let deadline = rest_ends.filter(|_| params.is_follower()).unwrap_or(now + max_wait);
+    let read = FirstRead { findings: &results.findings, has_partitions, waits_for_presence, rest_ends };
+    let decision = terms.on_first_read(read, || call.node.tiering.get().map(|tiering| tiering.fetch_wait()));
+
     let fetch = Fetch { call, params, plan, epoch, is_whole: rest_ends.is_none(), watched, results };
-    if is_enough || max_wait.is_zero() || !has_partitions {
-        return Dispatch::Ready(fetch.answer());
+    match decision {
+        Decision::AnswerNow => Dispatch::Ready(fetch.answer()),
+        Decision::WaitUntil(deadline) => Dispatch::Waiting(Box::pin(fetch.wait(deadline))),
     }
-    Dispatch::Waiting(Box::pin(fetch.wait(deadline)))
 }
 
 /// A request that has been read at least once.
@@ -168,37 +168,28 @@ struct Fetch {
 impl Fetch {
     /// Reads again and again until there is enough to send, or until the deadline.
     async fn wait(mut self, deadline: Instant) -> Response {
-        // The time at which a follower is sent news without records.
-        let mut news_at: Option<Instant> = None;
-        // A read without presence has found nothing but errors.
-        let mut is_stale = self.results.is_enough(&self.params);
+        let mut wait = Wait::new(self.params.min_bytes, deadline);
+        // A first read that was enough lacked presence, and has found nothing but errors.
+        let mut is_stale = self.results.findings.is_enough(self.params.min_bytes);
         loop {
             if self.params.waits_for_presence(&self.call) {
                 // If it is still uncertain at the deadline, the read finds no partition that this broker leads.
                 let _ = tokio::time::timeout_at(deadline, self.call.node.lifecycle.presence().until_certain()).await;
             }
-            if std::mem::replace(&mut is_stale, true) {
+            if is_stale {
                 self.read_again();
             }
-            let (results, now) = (&self.results, Instant::now());
-            let is_time = news_at.is_some_and(|at| now >= at);
-            if results.is_enough(&self.params) || (results.has_news && is_time) {
-                break;
-            }
-            news_at = match results.has_news || results.is_unsettled {
-                true if is_time => Some(now + NEWS_DELAY),
-                true => news_at.or(Some(now + NEWS_DELAY)),
-                false => None,
-            };
-            let bucket_at = results.awaits_bucket.then(|| now + BUCKET_RECHECK);
-            let next_read_at =
-                [news_at, results.held_back_until, bucket_at].into_iter().flatten().fold(deadline, Instant::min);
+            let Decision::WaitUntil(next_read_at) = wait.on_read(Instant::now(), &self.results.findings) else { break };
             self.watch();
             match self.watched.wake(next_read_at).await {
                 Wake::Notified => {}
-                Wake::Deadline if Instant::now() < deadline => {}
-                Wake::Deadline | Wake::Closed | Wake::Full => break self.read_again(),
+                Wake::Deadline if !wait.is_over(Instant::now()) => {}
+                Wake::Deadline | Wake::Closed | Wake::Full => {
+                    self.read_again();
+                    break;
+                }
             }
+            is_stale = true;
         }
         self.answer()
     }
@@ -211,7 +202,8 @@ impl Fetch {
     }
 
     fn read_again(&mut self) {
-        let (notified, known) = (self.watched.take_notified(), self.plan.partitions.len());
+        let notified = self.watched.take_notified();
+        let known = self.plan.partitions.len();
         if let Some(session) = &self.plan.incremental {
             self.plan.partitions.extend(session.lock().wake(&notified));
         }
@@ -220,7 +212,8 @@ impl Fetch {
         // A roll call may have woken it, and only a first read answers that.
         let mut woken = self.plan.partitions.iter().zip(&self.results.partitions).skip(known);
         if self.params.is_follower() && woken.any(|(wanted, result)| result.is_at_end(wanted, &self.params)) {
-            (self.results.is_urgent, self.epoch) = (true, None);
+            self.results.findings.urgency = Some(Urgency::RollCall);
+            self.epoch = None;
         }
     }
 
@@ -256,11 +249,10 @@ fn session_request(call: &Call, request: FetchRequest, uses_topic_ids: bool) -> 
         let name = name_of(&image, &topic.topic, uses_topic_ids);
         forgotten.extend(topic.partitions.iter().map(|&index| (name.clone(), topic.topic_id, PartitionIndex(index))));
     }
-    let (session_id, epoch) = (request.session_id, request.session_epoch);
     SessionRequest {
         owner: call.principal().clone(),
-        session_id,
-        epoch,
+        session_id: request.session_id,
+        epoch: request.session_epoch,
         uses_topic_ids,
         partitions,
         forgotten,

@@ -9,6 +9,7 @@ use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, Offset};
 
+use super::decide::{Findings, News, Urgency};
 use super::{FetchParams, Requester};
 use crate::api::call::Call;
 use crate::api::limiting::LimitedRead;
@@ -21,32 +22,12 @@ use crate::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 /// The result of reading all partitions of a request.
 pub(super) struct FetchResults {
     pub(super) partitions: Vec<PartitionResult>,
-    pub(super) bytes: usize,
-    /// Whether some partition has more records than it may return at once: waiting would not add any.
-    pub(super) has_more: bool,
-    /// Whether the response must be sent at once, however few bytes there are.
-    pub(super) is_urgent: bool,
-    /// Whether there is news for a follower other than records: a high watermark or a log start offset.
-    pub(super) has_news: bool,
-    /// Whether there are uncommitted records: the high watermark is about to move.
-    pub(super) is_unsettled: bool,
+    /// The facts that decide when the request is answered.
+    pub(super) findings: Findings,
     /// Number of bytes that belong to throttled replicas.
     pub(super) throttled_bytes: usize,
-    /// The earliest time at which a replica that was held back may be sent records, if any was.
-    pub(super) held_back_until: Option<Instant>,
-    /// Whether some partition waits for the bucket.
-    pub(super) awaits_bucket: bool,
     /// The effect of the limits of serverless mode.
     pub(super) limited: LimitedRead,
-}
-
-impl FetchResults {
-    /// Whether the request can be answered now.
-    pub(super) fn is_enough(&self, params: &FetchParams) -> bool {
-        // Each upload brings a new manifest, so a consumer that asks seldom and never waits might never get records.
-        let min_bytes = if self.awaits_bucket { params.min_bytes.max(1) } else { params.min_bytes };
-        self.is_urgent || self.has_more || self.bytes >= min_bytes
-    }
 }
 
 /// The result for one partition.
@@ -162,19 +143,14 @@ fn read_partitions(
     let image = call.image();
     let mut results = FetchResults {
         partitions: Vec::with_capacity(plan.partitions.len()),
-        bytes: 0,
-        has_more: false,
-        is_urgent: params.is_called(call),
-        has_news: false,
-        is_unsettled: false,
+        findings: Findings { urgency: params.is_called(call).then_some(Urgency::RollCall), ..Findings::default() },
         throttled_bytes: 0,
-        held_back_until: None,
-        awaits_bucket: false,
         limited: LimitedRead::default(),
     };
+    let findings = &mut results.findings;
     let waits_for_presence = params.waits_for_presence(call);
     for wanted in &plan.partitions {
-        let left = params.max_bytes.saturating_sub(results.bytes);
+        let left = params.max_bytes.saturating_sub(findings.bytes);
         let max_bytes = (wanted.max_bytes.max(0) as usize).min(left) as u32;
         let takes_records = params.takes_records(wanted);
         let mut throttling = Throttling::None;
@@ -186,9 +162,9 @@ fn read_partitions(
             throttling = Throttling::of(call, &partition, params);
             let (max_bytes, min_one) = match throttling {
                 Throttling::HeldBack(_) | Throttling::InDebt(_) => (0, false),
-                Throttling::Limited(limit) => (max_bytes.min(limit), results.bytes == 0),
+                Throttling::Limited(limit) => (max_bytes.min(limit), findings.bytes == 0),
                 _ if !takes_records => (0, false),
-                Throttling::None | Throttling::Counted => (max_bytes, results.bytes == 0),
+                Throttling::None | Throttling::Counted => (max_bytes, findings.bytes == 0),
             };
             read_partition(call, partition, &image, wanted, params, (max_bytes, min_one, is_first))
         };
@@ -196,7 +172,7 @@ fn read_partitions(
         let result = known.map_or_else(read, Ok).unwrap_or_else(PartitionResult::Failed);
         match throttling {
             Throttling::HeldBack(until) => {
-                results.held_back_until = Some(results.held_back_until.map_or(until, |earliest| earliest.min(until)));
+                findings.held_back_until = Some(findings.held_back_until.map_or(until, |earliest| earliest.min(until)));
             }
             Throttling::Counted => results.throttled_bytes += result.records_bytes(),
             Throttling::Limited(_) => results.limited.has_records |= result.records_bytes() > 0,
@@ -204,7 +180,7 @@ fn read_partitions(
                 if matches!(&result, PartitionResult::Read(_, read) if wanted.fetch_offset < read.high_watermark) {
                     results.limited.partition_debt =
                         Some(results.limited.partition_debt.map_or(debt, |it| it.min(debt)));
-                    results.is_urgent = true;
+                    findings.urgency = Some(Urgency::OverLimit);
                 }
             }
             Throttling::None => {}
@@ -213,21 +189,28 @@ fn read_partitions(
             PartitionResult::Read(_, read) if params.is_follower() => {
                 let session = plan.incremental.as_ref().or(plan.started.as_ref());
                 let session_answer = result.session_answer();
-                results.has_news |= session.is_some_and(|session| session.lock().is_news(wanted, session_answer));
-                results.is_unsettled |= takes_records && read.high_watermark < read.log_end_offset;
+                if session.is_some_and(|session| session.lock().is_news(wanted, session_answer)) {
+                    findings.news = News::Ready;
+                } else if takes_records && read.high_watermark < read.log_end_offset {
+                    findings.news = findings.news.max(News::Expected);
+                }
             }
             PartitionResult::Read(..) => {}
             PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => {
-                results.has_more |= !batches.is_empty();
+                if !batches.is_empty() {
+                    findings.urgency = Some(Urgency::MoreRecords);
+                }
             }
             // An error waits too: a client would ask again at once.
-            PartitionResult::FromBucket(..) => results.awaits_bucket = true,
+            PartitionResult::FromBucket(..) => findings.awaits_bucket = true,
             PartitionResult::Elsewhere { .. } | PartitionResult::Diverging { .. } | PartitionResult::Failed(_) => {
-                results.is_urgent = true
+                findings.urgency = Some(Urgency::NotRead);
             }
         }
-        results.has_more |= matches!(&result, PartitionResult::Read(_, read) if read.has_more);
-        results.bytes += result.records_bytes();
+        if matches!(&result, PartitionResult::Read(_, read) if read.has_more) {
+            findings.urgency = Some(Urgency::MoreRecords);
+        }
+        findings.bytes += result.records_bytes();
         results.partitions.push(result);
     }
     results

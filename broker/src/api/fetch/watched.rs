@@ -3,7 +3,8 @@
 //! A fetcher asks for the same partitions again and again, and most of them have not changed. So they stay in the
 //! purgatory while the connection lasts, and only those that were notified are read again. A request of a session leaves
 //! the others out from the start: they *rest*. Some changes notify nobody, such as a new log start or a lost right, and
-//! a leader knows of its followers only by their fetches. So all partitions are read again after [`MAX_REST`].
+//! a leader knows of its followers only by their fetches. So all partitions are read again after
+//! [`MAX_REST`](super::decide::MAX_REST).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,9 +15,6 @@ use tokio::time::Instant;
 use crate::partition::PartitionKey;
 use crate::partition::fetch_session::SessionRequest;
 use crate::partition::purgatory::{Purgatory, Wake, Watch};
-
-/// The time after which a session's next request reads all its partitions: the default of `replica.fetch.wait.max.ms`.
-pub(super) const MAX_REST: Duration = Duration::from_millis(500);
 
 /// A watch of partitions that tells which of them were notified.
 #[derive(Debug)]
@@ -87,6 +85,7 @@ impl Watched {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::fetch::decide::MAX_REST;
     use crate::security::Principal;
 
     fn request(session_id: i32, epoch: i32, uses_topic_ids: bool) -> SessionRequest {
