@@ -32,7 +32,7 @@ use super::{produce_in_transaction, produced_batch};
 use crate::coordinators::transactions::Enlistment;
 use crate::metering::clients::Direction;
 use crate::net::{Dispatch, Frame, Response};
-use crate::partition::{Appended, Partition, PartitionError, Placement, ProduceOrigin};
+use crate::partition::{Append, Appended, Partition, PartitionError, Placement, ProduceOrigin};
 use crate::security::refusals::Fault;
 use crate::security::{Operation, Resource};
 use crate::validation::Verdict;
@@ -331,7 +331,14 @@ fn append(
     let origin =
         if call.connection.state.session.is_node() { ProduceOrigin::Coordinator } else { ProduceOrigin::Client };
     let append = |records: &mut [u8], screen: Option<&mut Screen<'_>>| {
-        partition.append_screened(records, origin, admission, screen, acks == ACKS_ALL, call.now_ms())
+        partition.append(Append {
+            records,
+            origin,
+            admission,
+            screen,
+            acks_all: acks == ACKS_ALL,
+            now_ms: call.now_ms(),
+        })
     };
     let (topic, rules) = (&*partition.topic().name, &partition.topic().config.load().schema_rules);
     // No key of a topic may stop the registry, the audit log or the bill.

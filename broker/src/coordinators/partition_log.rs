@@ -18,7 +18,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_storage::log::{Admission, FileSlice, Log, ReadUpperBound};
 
 use super::Coordinator;
-use crate::partition::{Partition, PartitionTable, ProduceOrigin};
+use crate::partition::{Append, Partition, PartitionTable, ProduceOrigin};
 
 /// Bytes of the log that are read at a time: Kafka's default of `offsets.load.buffer.size`, which has no effect here.
 const LOAD_BYTES: u32 = 5 * 1024 * 1024;
@@ -79,8 +79,8 @@ impl CoordinatorLog for PartitionLog {
     ) -> Result<Offset, ErrorCode> {
         let partition = self.partition(partition)?;
         partition.check_leadership(leader_epoch).map_err(|error| error.code)?;
-        let appended = partition.append_admitted(&mut batch, ProduceOrigin::Coordinator, admission, true, now_ms());
-        let appended = appended.map_err(|error| error.code)?;
+        let append = Append { admission, ..Append::new(&mut batch, ProduceOrigin::Coordinator, now_ms()) };
+        let appended = partition.append(append).map_err(|error| error.code)?;
         if appended.leader_epoch != leader_epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }

@@ -29,6 +29,29 @@ pub enum ProduceOrigin {
     Coordinator,
 }
 
+/// Records to append, and the conditions of their append.
+pub struct Append<'a, 's> {
+    /// One or more batches. The log writes their offsets into them.
+    pub records: &'a mut [u8],
+    /// Their producer.
+    pub origin: ProduceOrigin,
+    /// The grounds on which a batch or a marker of a transaction, or a conditional batch, is appended.
+    pub admission: &'a Admission,
+    /// A test that each record must pass: see [`Log::append_screened`].
+    pub screen: Option<&'a mut Screen<'s>>,
+    /// Whether the append is refused while too few replicas are in sync.
+    pub acks_all: bool,
+    /// The wall clock's time.
+    pub now_ms: i64,
+}
+
+impl<'a> Append<'a, '_> {
+    /// An append with `acks_all`, and without a check of admission or a screen.
+    pub fn new(records: &'a mut [u8], origin: ProduceOrigin, now_ms: i64) -> Self {
+        Self { records, origin, admission: &Admission::Unchecked, screen: None, acks_all: true, now_ms }
+    }
+}
+
 /// The result of an append.
 #[derive(Clone, Debug)]
 pub struct Appended {
@@ -41,54 +64,23 @@ pub struct Appended {
 }
 
 impl Partition {
-    /// Appends `records`, one or more batches, in place, and wakes the requests that wait for them. With `acks_all`,
-    /// the append is refused while too few replicas are in sync. If the outcome says `needs_fsync`, the caller calls
-    /// [`Self::flush_then`]: until then no consumer sees the records.
-    pub fn append(
-        &self,
-        records: &mut [u8],
-        origin: ProduceOrigin,
-        acks_all: bool,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        self.append_admitted(records, origin, &Admission::Unchecked, acks_all, now_ms)
-    }
-
-    /// [`Self::append`] for the batches and the markers of transactions.
-    pub(crate) fn append_admitted(
-        &self,
-        records: &mut [u8],
-        origin: ProduceOrigin,
-        admission: &Admission,
-        acks_all: bool,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        self.append_screened(records, origin, admission, None, acks_all, now_ms)
-    }
-
-    /// [`Self::append_admitted`] with a screen: see [`Log::append_screened`].
-    pub(crate) fn append_screened(
-        &self,
-        records: &mut [u8],
-        origin: ProduceOrigin,
-        admission: &Admission,
-        screen: Option<&mut Screen<'_>>,
-        acks_all: bool,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
-        if origin == ProduceOrigin::Client
+    /// Appends the records, and wakes the requests that wait for them. If the outcome says `needs_fsync`, the caller
+    /// calls [`Self::flush_then`]: until then no consumer sees the records.
+    pub fn append(&self, append: Append<'_, '_>) -> Result<Appended, PartitionError> {
+        if append.origin == ProduceOrigin::Client
             && self.refusals.is_recent(|| self.local.now_ms())
-            && self.continues_unknown_producer(records)
+            && self.continues_unknown_producer(append.records)
         {
             return Err(Refusals::send_again());
         }
-        if matches!(admission, Admission::Verified(_) | Admission::Added(_))
-            && origin == ProduceOrigin::Client
-            && BatchHeader::parse(records).is_ok_and(|it| self.unconfirmed.comes_too_early(&it, self.local.now_ms()))
+        if matches!(append.admission, Admission::Verified(_) | Admission::Added(_))
+            && append.origin == ProduceOrigin::Client
+            && BatchHeader::parse(append.records)
+                .is_ok_and(|it| self.unconfirmed.comes_too_early(&it, self.local.now_ms()))
         {
             return Err(Refusals::send_again());
         }
-        self.try_append(records, origin, admission, screen, acks_all, now_ms).map_err(|error| self.refuse(error))
+        self.try_append(append).map_err(|error| self.refuse(error))
     }
 
     /// See [`Log::admission`].
@@ -118,15 +110,8 @@ impl Partition {
         header.is_some_and(|header| self.log().is_ok_and(|log| !log.knows_producer(ProducerId(header.producer_id))))
     }
 
-    fn try_append(
-        &self,
-        records: &mut [u8],
-        origin: ProduceOrigin,
-        admission: &Admission,
-        screen: Option<&mut Screen<'_>>,
-        acks_all: bool,
-        now_ms: i64,
-    ) -> Result<Appended, PartitionError> {
+    fn try_append(&self, append: Append<'_, '_>) -> Result<Appended, PartitionError> {
+        let Append { records, origin, admission, screen, acks_all, now_ms } = append;
         let held = self.hold()?;
         if origin == ProduceOrigin::Client {
             self.refuse_if_cut_off_in(held.tenure())?;
@@ -315,7 +300,7 @@ mod tests {
             let mut batch = BatchBuilder::new(Codec::None).producer(9, 0, sequence);
             batch.append(1, None, Some(b"value"), &[]).unwrap();
             let mut batch = batch.build().unwrap();
-            self.partition.append(&mut batch, ProduceOrigin::Client, true, 1).unwrap()
+            self.partition.append(Append::new(&mut batch, ProduceOrigin::Client, 1)).unwrap()
         }
 
         fn flush(&self, appended: &Appended) {

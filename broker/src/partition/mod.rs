@@ -89,7 +89,7 @@ use crate::metering::limits::{MeteredPartition, PartitionRates};
 use crate::partition::decide::{Role, RoleHolder};
 
 pub(crate) use acknowledge::until_flushed;
-pub use append::{Appended, ProduceOrigin};
+pub use append::{Append, Appended, ProduceOrigin};
 pub use errors::{PartitionError, append_error, read_error};
 pub use follow::{Fetched, FollowError, FollowerAppend, FollowerLog};
 pub(crate) use leader_work::{LeaderWork, LeaderWorkers};

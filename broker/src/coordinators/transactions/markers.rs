@@ -9,7 +9,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 
 use super::Transactions;
-use crate::partition::{Placement, ProduceOrigin};
+use crate::partition::{Append, Placement, ProduceOrigin};
 
 /// Time that a marker waits to be replicated: Kafka's default of `request.timeout.ms`.
 pub(super) const MARKER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -51,7 +51,8 @@ fn try_append(
     }
     let now_ms = now_ms();
     let mut batch = marker.to_batch(now_ms).map_err(|_| ErrorCode::UnknownServerError)?;
-    let appended = partition.append_admitted(&mut batch, ProduceOrigin::Coordinator, &marker.admission(), true, now_ms);
+    let append = Append::new(&mut batch, ProduceOrigin::Coordinator, now_ms);
+    let appended = partition.append(Append { admission: &marker.admission(), ..append });
     let appended = appended.map_err(|error| error.code)?;
     if appended.info.needs_fsync {
         // The high watermark follows the flush.

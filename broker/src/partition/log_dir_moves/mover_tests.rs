@@ -9,8 +9,8 @@ use weir_storage::manager::Moving;
 
 use super::super::LogDirMoves;
 use super::*;
-use crate::partition::ProduceOrigin;
 use crate::partition::tests::world::*;
+use crate::partition::{Append, ProduceOrigin};
 
 /// A world in which broker 1 has the only replica, and its `LogDirMoves`.
 fn world() -> (World, LogDirMoves) {
@@ -129,14 +129,15 @@ fn write(world: &World, producer: Producer, sequence: i32, admission: &Admission
         BatchBuilder::new(Codec::None).transactional(true).producer(producer.id.get(), producer.epoch.get(), sequence);
     batch.append(1, None, Some(b"value"), &[]).unwrap();
     let mut batch = batch.build().unwrap();
-    let appended = world.partition(1).append_admitted(&mut batch, ProduceOrigin::Client, admission, true, now_ms());
+    let append = Append { admission, ..Append::new(&mut batch, ProduceOrigin::Client, now_ms()) };
+    let appended = world.partition(1).append(append);
     appended.map(drop).map_err(|error| error.code)
 }
 
 fn abort(world: &World, producer: Producer) {
     let marker = Marker { producer, committed: false, coordinator_epoch: 0, raises_epoch: false, attempt: None };
     let mut batch = marker.to_batch(now_ms()).unwrap();
-    world.partition(1).append(&mut batch, ProduceOrigin::Coordinator, true, now_ms()).unwrap();
+    world.partition(1).append(Append::new(&mut batch, ProduceOrigin::Coordinator, now_ms())).unwrap();
 }
 
 #[test]

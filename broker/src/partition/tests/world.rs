@@ -21,8 +21,8 @@ use crate::partition::decide::{
     FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Restart, RoleChange, RollCall,
 };
 use crate::partition::{
-    Appended, Fetched, FollowerLog, LocalBroker, Partition, PartitionError, PartitionTable, ProduceOrigin, Reader,
-    Throttles,
+    Append, Appended, Fetched, FollowerLog, LocalBroker, Partition, PartitionError, PartitionTable, ProduceOrigin,
+    Reader, Throttles,
 };
 
 pub(crate) const TOPIC: Uuid = Uuid::from_u128(7_000);
@@ -116,7 +116,7 @@ impl World {
     }
 
     pub(crate) fn append(&self, leader: i32, mut batch: Vec<u8>, acks_all: bool) -> Result<Appended, PartitionError> {
-        self.partition(leader).append(&mut batch, ProduceOrigin::Client, acks_all, 1)
+        self.partition(leader).append(Append { acks_all, ..Append::new(&mut batch, ProduceOrigin::Client, 1) })
     }
 
     /// Makes `follower` fetch once from the leader in the metadata and apply the answer. Returns the step taken.
