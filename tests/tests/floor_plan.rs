@@ -264,10 +264,10 @@ fn readers_reach_a_log_only_over_disk_and_bucket_together() {
         "link",
         "queues",
         "search",
-        "api/fetch",
-        "api/fetch.rs",
-        "api/list_offsets.rs",
-        "api/offset_for_leader_epoch.rs",
+        "api/records/fetch",
+        "api/records/fetch.rs",
+        "api/records/list_offsets.rs",
+        "api/records/offset_for_leader_epoch.rs",
     ];
     /// The methods of a partition that give its log on disk, or tell of only one part of its log.
     const OF_ONE_PART: [&str; 8] = [

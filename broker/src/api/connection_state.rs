@@ -3,7 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::time::Instant;
 
-use super::fetch::Watched;
+use super::records::fetch::Watched;
 use crate::metering::clients::Activity;
 use crate::metering::quota::ConnectionAccounts;
 use crate::metering::telemetry::Instance;

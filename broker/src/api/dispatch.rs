@@ -13,7 +13,7 @@ use weir_protocol::request::{self, RequestError, RequestHeader};
 use weir_protocol::response;
 
 use super::call::Call;
-use super::clients::roster;
+use super::cluster::clients::roster;
 use super::connection_state::{Connection, ConnectionState};
 use super::private_call::{PrivateCall, refuse_private};
 use super::table::{self, ApiHandler, ListenerKind};

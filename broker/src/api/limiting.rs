@@ -22,7 +22,7 @@ use weir_protocol::own_topics::USAGE_TOPIC;
 
 use super::call::Call;
 use super::table::ListenerKind;
-use super::topics::is_internal;
+use super::topics::names::is_internal;
 use crate::cluster::administration::Administration;
 use crate::metering::limits::{Bound, Limits, Tenancy};
 use crate::partition::Partition;

@@ -11,7 +11,7 @@
 //!
 //! # A change of the metadata
 //!
-//! 1. A handler, such as `api/create_topics.rs`, makes a `ControllerRequest`. `peers/controller_client.rs` submits it
+//! 1. A handler, such as `api/topics/create_topics.rs`, makes a `ControllerRequest`. `peers/controller_client.rs` submits it
 //!    to the active controller, on this node or another, and retries while there is none.
 //! 2. The active controller decides all waiting requests one after the other, and makes one Raft proposal of their
 //!    records.

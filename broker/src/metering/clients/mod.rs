@@ -1,4 +1,4 @@
-//! Keeps the facts behind the list of clients. `api/clients.rs` gathers them, and only when it is asked.
+//! Keeps the facts behind the list of clients. `api/cluster/clients.rs` gathers them, and only when it is asked.
 //!
 //! | file | owns |
 //! |---|---|

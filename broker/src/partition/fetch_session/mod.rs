@@ -4,7 +4,7 @@
 //! A pure core: time and new ids are arguments. The cache has a fixed number of slots; a fetcher without one is served
 //! without a session. A session's partitions are kept in the order in which they are served, and a partition that
 //! returned data moves to the end, so that none starves. A partition without news *rests*: requests leave it
-//! out until it is woken (`api/fetch/watched.rs`).
+//! out until it is woken (`api/records/fetch/watched.rs`).
 
 mod cache;
 mod session;

@@ -1,0 +1,49 @@
+//! Weir's own API about the last hours of this broker ([`weir_private::history`]). It is answered from memory.
+
+use weir_private::Outcome;
+use weir_private::history::{History, HistoryQuestion, Subject};
+
+use crate::api::private_call::{PrivateCall, refuse_private};
+use crate::net::Dispatch;
+use crate::security::{Operation, Resource};
+
+pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
+    let Some(question) = call.question() else { return refuse_private(&call.connection) };
+    Dispatch::Ready(call.answer::<HistoryQuestion>(answer(&call, &question)))
+}
+
+fn answer(call: &PrivateCall, question: &HistoryQuestion) -> Outcome<HistoryQuestion> {
+    match &question.subject {
+        Some(Subject::Broker) => call.authorise(Operation::Describe)?,
+        Some(Subject::Topic(name)) => call.authorise_on(Operation::Describe, Resource::Topic(name))?,
+        Some(Subject::Group(id)) => call.authorise_on(Operation::Describe, Resource::Group(id))?,
+        Some(Subject::Topics) | None => {}
+    }
+    let sees_topic = |name: &str| call.allows(Operation::Describe, Resource::Topic(name));
+    let sees_group = |id: &str| call.allows(Operation::Describe, Resource::Group(id));
+    let ledger = call.broker.history.read();
+    let samples =
+        |period_ms| question.subject.as_ref().map_or_else(Vec::new, |it| ledger.samples(it, period_ms, sees_topic));
+    Ok(History {
+        interval_ms: ledger.interval_ms(),
+        present: samples(0).pop(),
+        samples: samples(question.intervals.saturating_mul(ledger.interval_ms())),
+        topics: largest(ledger.busy_topics(), question.max_topics, |it| it.bytes_in + it.bytes_out, sees_topic),
+        groups: largest(ledger.lagging_groups(), question.max_groups, |it| it.seconds, sees_group),
+    })
+}
+
+/// The `most` largest subjects that the client may see.
+fn largest<'a, T>(
+    all: impl Iterator<Item = (&'a str, T)>,
+    most: usize,
+    size: fn(&T) -> f64,
+    may_see: impl Fn(&str) -> bool,
+) -> Vec<(String, T)> {
+    if most == 0 {
+        return Vec::new();
+    }
+    let mut all = Vec::from_iter(all);
+    all.sort_unstable_by(|one, other| size(&other.1).total_cmp(&size(&one.1)).then_with(|| one.0.cmp(other.0)));
+    all.into_iter().filter(|(name, _)| may_see(name)).take(most).map(|(name, it)| (name.to_owned(), it)).collect()
+}

@@ -1,0 +1,169 @@
+//! DeleteRecords (21): moves a partition's log start offset forward (KIP-107), and answers once every live replica has
+//! done so.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, timeout_at};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
+use weir_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
+use weir_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+
+use crate::api::call::Call;
+use crate::api::topics::names::is_internal;
+use crate::net::Dispatch;
+use crate::partition::purgatory::Wake;
+use crate::partition::{Partition, PartitionError, Placement};
+use crate::security::{Operation, Resource};
+
+/// The requested offset that stands for the high watermark.
+const UP_TO_HIGH_WATERMARK: i64 = -1;
+
+/// Minimum time that the deletion gets to reach this broker's disk, which takes milliseconds. `timeout.ms` bounds the
+/// wait for followers. Kafka writes the log start to disk later and does not wait for it, and a client may ask it not
+/// to wait at all.
+const OWN_WRITE_PATIENCE: Duration = Duration::from_secs(5);
+
+/// A partition of which some replica, possibly the leader, has yet to write its new log start to disk.
+struct Pending {
+    partition: Arc<Partition>,
+    before: Offset,
+    /// Whether the controller has yet to commit that start. Nothing is deleted before it has.
+    is_tiered: bool,
+    /// Topic and partition index of its answer in the response.
+    place: (usize, usize),
+}
+
+pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispatch {
+    let image = call.image();
+    let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.max(0) as u64);
+    let mut response = DeleteRecordsResponse::default();
+    let mut pending = Vec::new();
+    for (at_topic, topic) in request.topics.into_iter().enumerate() {
+        let mut results = Vec::with_capacity(topic.partitions.len());
+        let authorised = call.authorise(Operation::Delete, Resource::Topic(&topic.name));
+        for (at_part, asked) in topic.partitions.iter().enumerate() {
+            let index = PartitionIndex(asked.partition_index);
+            let placement = call.node.partitions.find(&image, &topic.name, index);
+            let allowed = authorised.map_err(PartitionError::from);
+            let deleted = allowed.and_then(|()| check(placement, &topic.name, asked.offset));
+            let deleted = deleted.and_then(|(partition, before)| {
+                if let Some(backups) = call.node.backups.get() {
+                    backups.on_trim(&partition, before);
+                }
+                let is_tiered = partition.is_tiered() || partition.pointer().is_some();
+                if !is_tiered {
+                    partition.delete_records(before)?;
+                }
+                let low = low_watermark(&call, &partition)?;
+                if low < before {
+                    pending.push(Pending { partition, before, is_tiered, place: (at_topic, at_part) });
+                }
+                Ok(low)
+            });
+            results.push(answer(asked.partition_index, deleted));
+        }
+        response.topics.push(DeleteRecordsTopicResult::default().with_partitions(results).with_name(topic.name));
+    }
+    if pending.is_empty() {
+        return call.ready(&response);
+    }
+    // Shared by all partitions: a full disk delays the answer no longer than for one of them.
+    let own_deadline = deadline.max(Instant::now() + OWN_WRITE_PATIENCE);
+    call.later(async move |call| {
+        let committed = join_all(pending.iter().map(|pending| delete_tiered(&call, pending, own_deadline))).await;
+        for (Pending { partition, before, place: (topic, part), .. }, committed) in pending.into_iter().zip(committed) {
+            let result = &mut response.topics[topic].partitions[part];
+            let deleted = match committed {
+                Ok(()) => deleted_for_good(&call, &partition, before, own_deadline, deadline).await,
+                Err(error) => Err(error),
+            };
+            *result = answer(result.partition_index, deleted);
+        }
+        response
+    })
+}
+
+/// Has the controller commit the start of a tiered log, and then deletes the records on this broker.
+async fn delete_tiered(call: &Call, pending: &Pending, deadline: Instant) -> Result<(), PartitionError> {
+    let Pending { partition, before, is_tiered: true, .. } = pending else { return Ok(()) };
+    let tiering = call.node.tiering.get().ok_or(ErrorCode::KafkaStorageError)?;
+    timeout_at(deadline, tiering.commit_start(partition, *before)).await.map_err(|_| ErrorCode::RequestTimedOut)??;
+    partition.delete_records(*before)
+}
+
+/// Returns the partition, and the offset that all replicas have to reach.
+fn check(placement: Placement, topic: &str, before: i64) -> Result<(Arc<Partition>, Offset), PartitionError> {
+    let partition = match placement {
+        // The coordinator would miss these records at its next load.
+        Placement::Local(_) | Placement::Elsewhere(_) if is_internal(topic) => {
+            return Err(ErrorCode::InvalidTopicException.into());
+        }
+        Placement::Local(partition) => partition,
+        Placement::Elsewhere(_) => return Err(ErrorCode::NotLeaderOrFollower.into()),
+        Placement::Unknown => return Err(ErrorCode::UnknownTopicOrPartition.into()),
+    };
+    partition.check_leadership(LeaderEpoch::NONE)?;
+    partition.refuse_if_copy()?;
+    let cleanup = partition.topic().config.load().log.cleanup;
+    if cleanup.compact && !cleanup.delete {
+        let message = format!("The records of {} are compacted, never deleted.", partition.topic_partition());
+        return Err(PartitionError::new(ErrorCode::PolicyViolation, message));
+    }
+    let high_watermark = partition.log()?.high_watermark();
+    let before = if before == UP_TO_HIGH_WATERMARK { high_watermark } else { Offset(before) };
+    if before < Offset(0) || before > high_watermark {
+        return Err(ErrorCode::OffsetOutOfRange.into());
+    }
+    Ok((partition, before))
+}
+
+/// The smallest log start offset of the live replicas, which the protocol calls the low watermark.
+fn low_watermark(call: &Call, partition: &Partition) -> Result<Offset, PartitionError> {
+    let image = call.image();
+    partition.low_watermark(|broker| image.broker(broker).is_some_and(|broker| !broker.fenced))
+}
+
+/// Waits until no crash can bring the records back, here first and then on the followers, each with its own deadline.
+async fn deleted_for_good(
+    call: &Call,
+    partition: &Partition,
+    before: Offset,
+    own_deadline: Instant,
+    deadline: Instant,
+) -> Result<Offset, PartitionError> {
+    reached(call, partition, before, own_deadline, || partition.low_watermark(|_| false)).await?;
+    reached(call, partition, before, deadline, || low_watermark(call, partition)).await
+}
+
+/// Waits until `low_watermark` is at `before` or above, and returns it.
+async fn reached(
+    call: &Call,
+    partition: &Partition,
+    before: Offset,
+    deadline: Instant,
+    low_watermark: impl Fn() -> Result<Offset, PartitionError>,
+) -> Result<Offset, PartitionError> {
+    let mut watch = call.node.arrivals.watch([partition.key()], Some(deadline));
+    loop {
+        let low = low_watermark()?;
+        if low >= before {
+            return Ok(low);
+        }
+        partition.refuse_if_cut_off()?;
+        match watch.wake().await {
+            Wake::Notified => {}
+            Wake::Deadline | Wake::Closed | Wake::Full => return Err(ErrorCode::RequestTimedOut.into()),
+        }
+    }
+}
+
+fn answer(index: i32, deleted: Result<Offset, PartitionError>) -> DeleteRecordsPartitionResult {
+    let answer = DeleteRecordsPartitionResult::default().with_partition_index(index);
+    match deleted {
+        Ok(start) => answer.with_low_watermark(start.get()),
+        Err(error) => answer.with_low_watermark(-1).with_error_code(error.code.code()),
+    }
+}

@@ -1,0 +1,319 @@
+//! Fetch (1): returns slices of segment files, at once or as soon as there are enough bytes (KIP-74, KIP-227, KIP-516).
+//!
+//! The ordered stage updates the session and reads its partitions once. If that finds fewer than `min_bytes`, the
+//! request waits in the purgatory, and reads each partition again that grows (`watched`). A read finds where the records
+//! are; the network sends them from the file. The first read of a follower's fetch also tells the leader the follower's
+//! progress. Records that are only in the bucket come from the cache of `tiering`.
+//!
+//! This file is the shell. `decide` has the rules for when a request is answered.
+
+mod answer;
+mod decide;
+mod read_partitions;
+mod watched;
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
+use weir_protocol::messages::FetchRequest;
+
+use crate::api::call::Call;
+use crate::metering::quota::ClientAccounts;
+use crate::net::{Dispatch, Response};
+use crate::partition::decide::{NO_RECORDS, RollCall};
+use crate::partition::fetch_session::{FetchPartition, FetchPlan, SessionRequest};
+use crate::partition::purgatory::Wake;
+use crate::partition::{Isolation, Reader};
+use crate::security::{Operation, Resource};
+use answer::{answer, refuse};
+use decide::{Decision, FirstRead, Terms, Urgency, Wait};
+use read_partitions::{FetchResults, read_again, read_first};
+pub(in crate::api) use watched::Watched;
+
+/// First version that names topics by id (KIP-516).
+const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 13;
+/// First version in which a consumer may be sent to, and served by, a follower (KIP-392).
+const FIRST_VERSION_WITH_RACK: i16 = 11;
+/// First version in which a follower sends its broker epoch (KIP-903).
+const FIRST_VERSION_WITH_REPLICA_STATE: i16 = 15;
+
+/// The sender of a fetch.
+enum Requester {
+    /// A consumer, with its rack.
+    Consumer { rack: String },
+    /// A follower, with its broker epoch. It sends one request at a time, so this one left after the roll call that came
+    /// before the connection's last answer.
+    Follower { broker: BrokerId, broker_epoch: BrokerEpoch, sent_after: RollCall },
+}
+
+/// Properties of a request that hold for all its partitions.
+struct FetchParams {
+    requester: Requester,
+    reader: Reader,
+    min_bytes: usize,
+    max_bytes: usize,
+    by_id: bool,
+    /// The accounts of this request's client id. A later request of the connection may name another.
+    accounts: Option<Rc<ClientAccounts>>,
+}
+
+impl FetchParams {
+    fn new(call: &Call, request: &FetchRequest) -> Self {
+        let version = call.version();
+        let (replica, broker_epoch) = if version >= FIRST_VERSION_WITH_REPLICA_STATE {
+            (request.replica_state.replica_id.0, request.replica_state.replica_epoch)
+        } else {
+            (request.replica_id.0, -1)
+        };
+        // Ids below 0 are consumers, including debugging ones.
+        let (requester, reader) = match replica {
+            0.. => {
+                let broker = BrokerId(replica);
+                let broker_epoch = BrokerEpoch(broker_epoch);
+                let sent_after = RollCall(call.connection.state.roll_call.get());
+                (Requester::Follower { broker, broker_epoch, sent_after }, Reader::Follower)
+            }
+            _ => {
+                let isolation = Isolation::from_wire(request.isolation_level);
+                let takes_followers = version >= FIRST_VERSION_WITH_RACK;
+                let requester = Requester::Consumer { rack: request.rack_id.to_string() };
+                (requester, Reader::Consumer { isolation, takes_followers })
+            }
+        };
+        let of_quota = call.max_fetch_bytes().filter(|_| replica < 0).unwrap_or(usize::MAX);
+        let max_bytes = (request.max_bytes.max(0) as usize).min(call.node.fetch_max_bytes).min(of_quota);
+        Self {
+            requester,
+            reader,
+            min_bytes: (request.min_bytes.max(0) as usize).min(max_bytes),
+            max_bytes,
+            by_id: version >= FIRST_VERSION_WITH_TOPIC_IDS,
+            accounts: call.connection.state.accounts.keep(),
+        }
+    }
+
+    fn is_follower(&self) -> bool {
+        matches!(self.requester, Requester::Follower { .. })
+    }
+
+    /// Whether a roll call may wait for the follower's next fetch.
+    fn is_called(&self, call: &Call) -> bool {
+        matches!(self.requester, Requester::Follower { sent_after, .. }
+            if sent_after < call.node.partitions.local().last_roll_call())
+    }
+
+    /// Whether the sender has room for records of this partition. Only a follower may have none.
+    fn takes_records(&self, wanted: &FetchPartition) -> bool {
+        !self.is_follower() || wanted.max_bytes != NO_RECORDS
+    }
+
+    /// Whether a consumer must wait until this broker knows which partitions it still leads.
+    fn waits_for_presence(&self, call: &Call) -> bool {
+        !self.is_follower() && !call.node.lifecycle.presence().is_certain()
+    }
+}
+
+pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
+    let params = FetchParams::new(&call, &request);
+    let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
+    let mut session = session_request(&call, request, params.by_id);
+    let epoch = Some(session.epoch);
+    let now = Instant::now();
+    let terms = Terms { is_follower: params.is_follower(), min_bytes: params.min_bytes, max_wait, arrived_at: now };
+
+    // While the session's partitions rest, only those that were notified are read.
+    let local = call.node.partitions.local();
+    let purgatory = if terms.is_follower { local.appended() } else { local.committed() };
+    let mut watched = Watched::resume(call.connection.state.watched.take(), purgatory, now);
+    let rest_ends = watched.on_request(&session, terms.max_rest(), now);
+    let notified = watched.take_notified();
+    session.woken = rest_ends.map(|_| notified);
+
+    let is_broker = terms.is_follower && call.allows(Operation::ClusterAction, Resource::Cluster);
+    let sessions = if is_broker { &call.node.follower_sessions } else { &call.node.sessions };
+    let plan = match sessions.begin(session, call.now_ms(), || fastrand::i32(..)) {
+        Ok(plan) => plan,
+        Err(code) => return Dispatch::Ready(refuse(&call, code)),
+    };
+
+    let waits_for_presence = params.waits_for_presence(&call);
+    let results = read_first(&call, &plan, &params);
+    let has_partitions = !plan.partitions.is_empty() || plan.incremental.is_some();
+    let read = FirstRead { findings: &results.findings, has_partitions, waits_for_presence, rest_ends };
+    let decision = terms.on_first_read(read, || call.node.tiering.get().map(|tiering| tiering.fetch_wait()));
+
+    let fetch = Fetch { call, params, plan, epoch, is_whole: rest_ends.is_none(), watched, results };
+    match decision {
+        Decision::AnswerNow => Dispatch::Ready(fetch.answer()),
+        Decision::WaitUntil(deadline) => Dispatch::Waiting(Box::pin(fetch.wait(deadline))),
+    }
+}
+
+/// A request that has been read at least once.
+struct Fetch {
+    call: Call,
+    params: FetchParams,
+    plan: FetchPlan,
+    /// Its epoch in its session; `None` if the next request must read all partitions.
+    epoch: Option<i32>,
+    /// Whether the plan has all partitions of the fetcher.
+    is_whole: bool,
+    watched: Box<Watched>,
+    results: FetchResults,
+}
+
+impl Fetch {
+    /// Reads again and again until there is enough to send, or until the deadline.
+    async fn wait(mut self, deadline: Instant) -> Response {
+        let mut wait = Wait::new(self.params.min_bytes, deadline);
+        // A first read that was enough lacked presence, and has found nothing but errors.
+        let mut is_stale = self.results.findings.is_enough(self.params.min_bytes);
+        loop {
+            if self.params.waits_for_presence(&self.call) {
+                // If it is still uncertain at the deadline, the read finds no partition that this broker leads.
+                let _ = tokio::time::timeout_at(deadline, self.call.node.lifecycle.presence().until_certain()).await;
+            }
+            if is_stale {
+                self.read_again();
+            }
+            let Decision::WaitUntil(next_read_at) = wait.on_read(Instant::now(), &self.results.findings) else { break };
+            self.watch();
+            match self.watched.wake(next_read_at).await {
+                Wake::Notified => {}
+                Wake::Deadline if !wait.is_over(Instant::now()) => {}
+                Wake::Deadline | Wake::Closed | Wake::Full => {
+                    self.read_again();
+                    break;
+                }
+            }
+            is_stale = true;
+        }
+        self.answer()
+    }
+
+    /// Watches the partitions that could be read. New records need not wake a follower that has no room for them.
+    fn watch(&mut self) {
+        let read = self.plan.partitions.iter().zip(&self.results.partitions);
+        let keys = read.filter(|(wanted, _)| self.params.takes_records(wanted)).filter_map(|(_, result)| result.key());
+        if self.is_whole { self.watched.set(keys) } else { self.watched.add(keys) }
+    }
+
+    fn read_again(&mut self) {
+        let notified = self.watched.take_notified();
+        let known = self.plan.partitions.len();
+        if let Some(session) = &self.plan.incremental {
+            self.plan.partitions.extend(session.lock().wake(&notified));
+        }
+        let earlier = std::mem::take(&mut self.results.partitions);
+        self.results = read_again(&self.call, &self.plan, &self.params, earlier, &notified);
+        // A roll call may have woken it, and only a first read answers that.
+        let mut woken = self.plan.partitions.iter().zip(&self.results.partitions).skip(known);
+        if self.params.is_follower() && woken.any(|(wanted, result)| result.is_at_end(wanted, &self.params)) {
+            self.results.findings.urgency = Some(Urgency::RollCall);
+            self.epoch = None;
+        }
+    }
+
+    fn answer(mut self) -> Response {
+        let in_session = self.plan.incremental.is_some() || self.plan.started.is_some();
+        if in_session {
+            self.watch();
+        }
+        let session = self.epoch.filter(|_| in_session).map(|epoch| (self.plan.session_id, epoch));
+        self.call.connection.state.watched.replace(self.watched.after(session));
+        answer(&self.call, &self.plan, &self.params, self.results)
+    }
+}
+
+fn session_request(call: &Call, request: FetchRequest, uses_topic_ids: bool) -> SessionRequest {
+    let image = call.image();
+    let mut partitions = Vec::new();
+    for topic in request.topics {
+        let name = name_of(&image, &topic.topic, uses_topic_ids);
+        partitions.extend(topic.partitions.into_iter().map(|wanted| FetchPartition {
+            topic: name.clone(),
+            topic_id: topic.topic_id,
+            partition: PartitionIndex(wanted.partition),
+            current_leader_epoch: LeaderEpoch(wanted.current_leader_epoch),
+            fetch_offset: Offset(wanted.fetch_offset),
+            last_fetched_epoch: LeaderEpoch(wanted.last_fetched_epoch),
+            log_start_offset: Offset(wanted.log_start_offset),
+            max_bytes: wanted.partition_max_bytes,
+        }));
+    }
+    let mut forgotten = Vec::new();
+    for topic in request.forgotten_topics_data {
+        let name = name_of(&image, &topic.topic, uses_topic_ids);
+        forgotten.extend(topic.partitions.iter().map(|&index| (name.clone(), topic.topic_id, PartitionIndex(index))));
+    }
+    SessionRequest {
+        owner: call.principal().clone(),
+        session_id: request.session_id,
+        epoch: request.session_epoch,
+        uses_topic_ids,
+        partitions,
+        forgotten,
+        woken: None,
+    }
+}
+
+/// The topic name to keep in the session, shared with the metadata if the topic is known. If ids identify topics, the
+/// name is left out, so that a session's keys do not depend on whether the id is known yet.
+fn name_of(image: &weir_controller::image::MetadataImage, name: &str, by_id: bool) -> Arc<str> {
+    match image.topic_by_name(name) {
+        _ if by_id => Arc::default(),
+        Some(topic) => topic.name.clone(),
+        None => Arc::from(name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use weir_protocol::ids::TopicId;
+
+    use super::read_partitions::PartitionResult;
+    use super::*;
+    use crate::partition::tests::world::World;
+
+    fn follower(id: i32) -> Requester {
+        Requester::Follower { broker: BrokerId(id), broker_epoch: BrokerEpoch(7), sent_after: RollCall::NONE }
+    }
+
+    fn params(requester: Requester) -> FetchParams {
+        FetchParams { requester, reader: Reader::Follower, min_bytes: 1, max_bytes: 1, by_id: true, accounts: None }
+    }
+
+    fn wanted(max_bytes: i32) -> FetchPartition {
+        FetchPartition {
+            topic: "".into(),
+            topic_id: TopicId::nil(),
+            partition: PartitionIndex(0),
+            current_leader_epoch: LeaderEpoch::NONE,
+            fetch_offset: Offset(0),
+            last_fetched_epoch: LeaderEpoch::NONE,
+            log_start_offset: Offset(0),
+            max_bytes,
+        }
+    }
+
+    #[test]
+    fn only_a_follower_that_says_so_takes_no_records() {
+        let takes_records = |requester, max_bytes| params(requester).takes_records(&wanted(max_bytes));
+        assert!(!takes_records(follower(2), NO_RECORDS));
+        assert!(takes_records(follower(2), 0), "replica.fetch.max.bytes may be 0");
+        assert!(takes_records(Requester::Consumer { rack: String::new() }, NO_RECORDS));
+    }
+
+    #[test]
+    fn a_partition_rests_only_for_a_follower_that_is_in_sync() {
+        let mut world = World::new();
+        world.set_isr(&[1, 2]);
+        let leader = world.partition(1);
+        let read = leader.read(Offset(0), LeaderEpoch::NONE, Reader::Follower, 1, true).unwrap();
+        let result = PartitionResult::Read(leader, read);
+        assert_eq!([2, 3].map(|id| result.may_rest(&wanted(1), &params(follower(id)))), [true, false]);
+    }
+}

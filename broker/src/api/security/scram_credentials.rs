@@ -1,0 +1,117 @@
+//! DescribeUserScramCredentials (50) and AlterUserScramCredentials (51) (KIP-554).
+//!
+//! A salted password suffices to log in, so it goes no further than this node: the controller gets the keys that follow
+//! from it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, ControllerResponse, CredentialChange};
+use weir_controller::image::Accounts;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
+use weir_protocol::messages::describe_user_scram_credentials_response::{
+    CredentialInfo, DescribeUserScramCredentialsResult,
+};
+use weir_protocol::messages::{
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, DescribeUserScramCredentialsRequest,
+    DescribeUserScramCredentialsResponse,
+};
+use weir_protocol::sasl::{ScramMechanism, Secret};
+
+use crate::api::call::Call;
+use crate::api::wire::{error_fields, owned, text};
+use crate::cluster::administration::Administration;
+use crate::net::Dispatch;
+use crate::security::{Operation, Resource};
+
+pub(in crate::api) fn describe(call: Call<Administration>, request: DescribeUserScramCredentialsRequest) -> Dispatch {
+    let (image, named) = (call.image(), request.users.unwrap_or_default());
+    let response = DescribeUserScramCredentialsResponse::default();
+    if let Err(code) = call.authorise(Operation::Describe, Resource::Cluster) {
+        let results = named.iter().map(|user| result(&user.name, Err(code.into())));
+        let response = response.with_error_code(code.code()).with_error_message(Some(text(code.message())));
+        return call.ready(&response.with_results(results.collect()));
+    }
+    // Each user, and whether it is named twice.
+    let mut users: BTreeMap<&str, bool> = BTreeMap::new();
+    for user in &named {
+        users.entry(&user.name).and_modify(|is_repeated| *is_repeated = true).or_default();
+    }
+    if named.is_empty() {
+        let all = ScramMechanism::ALL.into_iter().flat_map(|mechanism| image.accounts().credentials(mechanism));
+        users.extend(all.map(|(user, _)| (&**user, false)));
+    }
+    let results =
+        users.into_iter().map(|(user, is_repeated)| result(user, credentials(image.accounts(), user, is_repeated)));
+    call.ready(&response.with_results(results.collect()))
+}
+
+fn credentials(accounts: &Accounts, user: &str, is_repeated: bool) -> Result<Vec<CredentialInfo>, ApiError> {
+    if is_repeated {
+        let message = format!("Cannot describe SCRAM credentials for the same user twice in a single request: {user}");
+        return Err(ApiError::new(ErrorCode::DuplicateResource, message));
+    }
+    let found = ScramMechanism::ALL.into_iter().filter_map(|mechanism| {
+        let iterations = accounts.credential(user, mechanism)?.iterations;
+        Some(CredentialInfo::default().with_mechanism(mechanism.code()).with_iterations(iterations))
+    });
+    let missing = || {
+        ApiError::new(
+            ErrorCode::ResourceNotFound,
+            format!("Attempt to describe a user credential that does not exist: {user}"),
+        )
+    };
+    Some(found.collect::<Vec<_>>()).filter(|found| !found.is_empty()).ok_or_else(missing)
+}
+
+fn result(user: &str, outcome: Result<Vec<CredentialInfo>, ApiError>) -> DescribeUserScramCredentialsResult {
+    let (code, message) = error_fields(&outcome);
+    DescribeUserScramCredentialsResult::default()
+        .with_user(text(user))
+        .with_error_code(code)
+        .with_error_message(message)
+        .with_credential_infos(outcome.unwrap_or_default())
+}
+
+pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramCredentialsRequest) -> Dispatch {
+    let allowed = call.authorise(Operation::Alter, Resource::Cluster);
+    let deletions = request.deletions.iter().map(|deletion| CredentialChange {
+        user: owned(&deletion.name),
+        mechanism: ScramMechanism::from_code(deletion.mechanism),
+        credential: None,
+    });
+    let upsertions = request.upsertions.iter().map(|new| {
+        let mechanism = ScramMechanism::from_code(new.mechanism).filter(|_| allowed.is_ok());
+        let credential =
+            mechanism.map(|it| it.credential(&Secret::new(&new.salted_password), &new.salt, new.iterations));
+        CredentialChange { user: owned(&new.name), mechanism, credential }
+    });
+    let changes: Vec<_> = deletions.chain(upsertions).collect();
+    call.later(async move |call| {
+        let submitted = match allowed {
+            Ok(()) => call.node.submit(AlterScramCredentialsRequest { changes: changes.clone() }).await,
+            Err(code) => Err(code),
+        };
+        let outcomes: BTreeMap<_, _> = match submitted {
+            Ok(ControllerResponse::AlterScramCredentials(outcomes)) => outcomes.into_iter().collect(),
+            failed => {
+                let error = ApiError::from(failed.err().unwrap_or(ErrorCode::UnknownServerError));
+                let users: BTreeSet<_> = changes.iter().map(|change| change.user.clone()).collect();
+                users.into_iter().map(|user| (user, Err(error.clone()))).collect()
+            }
+        };
+        for change in changes.iter().filter(|change| outcomes.get(&change.user) == Some(&Ok(()))) {
+            let (verb, mechanism) = (if change.credential.is_some() { "set" } else { "deleted" }, change.mechanism);
+            let mechanism = mechanism.map_or("", ScramMechanism::name);
+            call.access().note_change(|| format!("{verb} the {mechanism} credential of User:{}", change.user));
+        }
+        let results = outcomes.iter().map(|(user, outcome)| {
+            let (code, message) = error_fields(outcome);
+            AlterUserScramCredentialsResult::default()
+                .with_user(text(&**user))
+                .with_error_code(code)
+                .with_error_message(message)
+        });
+        AlterUserScramCredentialsResponse::default().with_results(results.collect())
+    })
+}
