@@ -22,7 +22,6 @@ use weir_storage::manager::LogManager;
 use weir_coordinator::group::GroupCoordinator;
 use weir_coordinator::is_internal;
 
-use crate::backup::Backups;
 use crate::cluster::administration::Administration;
 use crate::cluster::departures::Departures;
 use crate::cluster::lifecycle::Lifecycle;
@@ -32,10 +31,15 @@ use crate::cluster::survey::Surveys;
 use crate::config::in_metadata::topic_config;
 use crate::config::internal_topics::{coordinator_topic, usage_topic};
 use crate::config::{Settings, TopicConfig};
+use crate::console::history::Ledger;
+use crate::console::search::Searches;
+use crate::console::sign_in;
 use crate::coordinators::Coordinators;
 use crate::coordinators::transactions::Transactions;
 use crate::deliveries::Deliveries;
-use crate::history::Ledger;
+use crate::durability::backup::Backups;
+use crate::durability::scrub;
+use crate::durability::tiering::Tiering;
 use crate::link::Links;
 use crate::metering::clients::Clients;
 use crate::metering::telemetry::Telemetry;
@@ -47,10 +51,6 @@ use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, P
 use crate::peers::other_metadata_than;
 use crate::queues::Queues;
 use crate::replication::Replicas;
-use crate::scrub;
-use crate::search::Searches;
-use crate::sign_in;
-use crate::tiering::Tiering;
 use crate::validation::Validation;
 
 /// A running broker, as its APIs see it.

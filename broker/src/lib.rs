@@ -1,17 +1,17 @@
 //! The server: listeners, one file per API, partitions, replication, metrics.
 //!
 //! A room imports only rooms before it in this list: `net`, `config`, `process`, `security`, `metering`, `partition`,
-//! `peers`, `coordinators`, `replication`, `cluster`, `tiering`, `backup`, `scrub`, `queues`, `validation`, `search`,
-//! `sign_in`, `deliveries`, `link`, `history`, `broker`, `api`, `observe`, `serverless`, `server`.
+//! `peers`, `coordinators`, `replication`, `cluster`, `durability`, `queues`, `validation`, `console`, `deliveries`,
+//! `link`, `broker`, `api`, `observe`, `serverless`, `server`.
 
 pub mod api;
-mod backup;
 pub mod broker;
 pub mod cluster;
 pub mod config;
+mod console;
 mod coordinators;
 mod deliveries;
-mod history;
+pub mod durability;
 mod link;
 mod metering;
 pub mod net;
@@ -21,11 +21,7 @@ pub mod peers;
 pub mod process;
 mod queues;
 mod replication;
-mod scrub;
-mod search;
 pub mod security;
 pub mod server;
 pub mod serverless;
-mod sign_in;
-pub mod tiering;
 mod validation;

@@ -27,7 +27,7 @@ const CRATES: [&str; 15] = [
 ];
 
 /// The broker's rooms. Each imports only those before it.
-const BROKER_ROOMS: [&str; 25] = [
+const BROKER_ROOMS: [&str; 21] = [
     "net",
     "config",
     "process",
@@ -38,16 +38,12 @@ const BROKER_ROOMS: [&str; 25] = [
     "coordinators",
     "replication",
     "cluster",
-    "tiering",
-    "backup",
-    "scrub",
+    "durability",
     "queues",
     "validation",
-    "search",
-    "sign_in",
+    "console",
     "deliveries",
     "link",
-    "history",
     "broker",
     "api",
     "observe",
@@ -263,7 +259,7 @@ fn readers_reach_a_log_only_over_disk_and_bucket_together() {
     const READERS: [&str; 7] = [
         "link",
         "queues",
-        "search",
+        "console/search",
         "api/records/fetch",
         "api/records/fetch.rs",
         "api/records/list_offsets.rs",

@@ -53,10 +53,10 @@ use weir_protocol::ids::BrokerId;
 
 use crate::cluster::administration::Administration;
 use crate::cluster::stored_secrets::StoredSecrets;
+use crate::durability::tiering::Tiering;
 use crate::partition::PartitionTable;
 use crate::peers::{Peers, other_metadata_than};
 use crate::process::lazy_thread::LazyHandle;
-use crate::tiering::Tiering;
 use copy::Copier;
 use driver::Driver;
 

@@ -17,9 +17,9 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 
 use super::copy::Standing;
 use super::{LinkName, Links, commands, refused};
+use crate::durability::tiering::{WholeLog, on_disk};
 use crate::partition::{Isolation, Partition, PartitionKey, Reader};
 use crate::peers::Purpose;
-use crate::tiering::{WholeLog, on_disk};
 
 /// The time that a broker has for a step other than a command.
 const PATIENCE: Duration = Duration::from_secs(3);

@@ -13,8 +13,8 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use super::settings::Start;
 use super::table::Table;
 use super::{Queue, dead_letters, store};
+use crate::durability::tiering::Sought;
 use crate::partition::{PartitionError, Reader};
-use crate::tiering::Sought;
 
 /// Time that a load may take. The next fetch begins another.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(30);

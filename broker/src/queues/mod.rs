@@ -34,10 +34,10 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::LeaderEpoch;
 
 use crate::cluster::administration::Administration;
+use crate::durability::tiering::Tiering;
 use crate::partition::{LeaderWork, Partition, PartitionError, PartitionKey};
 use crate::peers::Peers;
 use crate::process::lazy_thread::LazyHandle;
-use crate::tiering::Tiering;
 pub(crate) use fetch::{Room, Taken};
 pub(crate) use queue::{Holder, Queue};
 pub(crate) use sessions::{Member, SessionId, Sessions, Step};

@@ -10,9 +10,9 @@ use weir_storage::log::{AbortedTxn, MAX_DECOMPRESSED_BYTES};
 
 use super::Queue;
 use super::settings::QueueSettings;
+use crate::durability::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 use crate::net::read_slice;
 use crate::partition::{Isolation, PartitionError, Reader};
-use crate::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 
 /// The outcome of a read.
 pub(super) enum Found {

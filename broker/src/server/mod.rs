@@ -36,10 +36,10 @@ use std::sync::Arc;
 use weir_controller::record::BrokerEndpoint;
 
 use crate::api::{Apis, ControllerApis};
-use crate::backup::{Restore, join_read_only};
 use crate::broker::Broker;
 use crate::cluster::lifecycle;
 use crate::config::{BrokerConfig, serverless};
+use crate::durability::backup::{Restore, join_read_only};
 use crate::net::{InProcessNetwork, Network, SuperviseThreads};
 use crate::observe::http::HttpServer;
 use crate::observe::metrics::Exposition;

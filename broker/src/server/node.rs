@@ -14,8 +14,8 @@ use super::controller_node::ControllerNode;
 use super::host::ServiceHost;
 use super::host::delivery::{self, DeliveryNode};
 use super::zone;
-use crate::backup::choose_cluster;
 use crate::config::BrokerConfig;
+use crate::durability::backup::choose_cluster;
 use crate::process::{StartError, StartInterrupt};
 use crate::security::Security;
 

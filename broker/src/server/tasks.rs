@@ -19,12 +19,14 @@ use weir_coordinator::{InternalTopic, TRANSACTION_STATE};
 
 use super::own_clients::OwnClients;
 use super::recovery::spawn_files_thread;
-use crate::backup::Backups;
 use crate::broker::Broker;
 use crate::cluster::{deletion_hold, retention_holds};
 use crate::config::BrokerConfig;
+use crate::console::history::Sampler;
 use crate::coordinators::transactions::{DiskThreads, abort_hanging_transactions, finish_transactions};
-use crate::history::Sampler;
+use crate::durability::backup::Backups;
+use crate::durability::scrub::{Scrub, ScrubParts};
+use crate::durability::tiering::{Tiering, TieringParts};
 use crate::link::{LinkParts, Links};
 use crate::net::NetworkMetrics;
 use crate::observe::audit_topic::AuditTopic;
@@ -34,10 +36,8 @@ use crate::process::lazy_thread::{LazyHandle, LazyThread};
 use crate::process::runtime_thread::RuntimeThread;
 use crate::queues::{QueueParts, orphans};
 use crate::replication::files::FileTask;
-use crate::scrub::{Scrub, ScrubParts};
 use crate::serverless::usage::UsageWriter;
 use crate::serverless::{Scaling, Sensor};
-use crate::tiering::{Tiering, TieringParts};
 
 /// The tasks, in the order of their start. Within a stage they end in the reverse order.
 const TASKS: &[Task] = &[
@@ -218,7 +218,7 @@ fn bucket(inputs: &mut TaskInputs<'_>) -> Started {
     let broker = inputs.broker;
     let Some(settings) = &inputs.config.bucket else {
         let node = Arc::downgrade(&broker.administration);
-        broker.administration.troubles.watch(move || crate::backup::without_bucket(&*node.upgrade()?));
+        broker.administration.troubles.watch(move || crate::durability::backup::without_bucket(&*node.upgrade()?));
         return Ok(None);
     };
     let thread = RuntimeThread::spawn("weir-bucket").map_err(StartError::Thread)?;

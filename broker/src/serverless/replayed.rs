@@ -3,7 +3,7 @@
 use weir_controller::autoscale::ReplayedCluster;
 
 use crate::config::{Settings, key};
-use crate::tiering::OBJECT_BYTES;
+use crate::durability::tiering::OBJECT_BYTES;
 
 /// The shape of a replayed cluster, as far as no setting gives it.
 #[derive(Clone, Copy, Debug)]

@@ -1,4 +1,4 @@
-//! Weir's own API by which the broker that drives a backup has this one take a step ([`crate::backup`]).
+//! Weir's own API by which the broker that drives a backup has this one take a step ([`crate::durability::backup`]).
 //!
 //! The sender needs ClusterAction. Without ACLs every client has that right, so the sender must also know this broker's
 //! incarnation id, which no API tells to clients.
@@ -6,7 +6,7 @@
 use weir_private::Message;
 
 use crate::api::private_call::{PrivateCall, refuse_private};
-use crate::backup::{Answer, Call};
+use crate::durability::backup::{Answer, Call};
 use crate::net::Dispatch;
 use crate::security::Operation;
 

@@ -1,4 +1,4 @@
-//! Weir's own API behind `weir backup` and `weir cluster resume-deletions` ([`crate::backup`]).
+//! Weir's own API behind `weir backup` and `weir cluster resume-deletions` ([`crate::durability::backup`]).
 //!
 //! A question names topics, so it needs DescribeConfigs on the cluster. Every other request needs Alter.
 

@@ -1,4 +1,4 @@
-//! Weir's own API behind `weir topic restore` ([`crate::backup`]).
+//! Weir's own API behind `weir topic restore` ([`crate::durability::backup`]).
 //!
 //! A restore shows the records of one name under another, so it needs Read on the name in the backup and Create on the new
 //! one. Alter on the cluster suffices too, because that right can create any ACL. The offsets of a group are shown to a
@@ -10,7 +10,7 @@ use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
 use crate::api::private_call::{PrivateCall, refuse_private};
-use crate::backup::Payer;
+use crate::durability::backup::Payer;
 use crate::metering::limits::Bound;
 use crate::net::{Dispatch, User};
 use crate::security::{Operation, Resource};

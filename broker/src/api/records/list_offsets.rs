@@ -22,10 +22,10 @@ use weir_storage::log::TimestampAndOffset;
 
 use crate::api::call::Call;
 use crate::cluster::survey::Place;
+use crate::durability::tiering::{LookUp, Position, Sought, WholeLog};
 use crate::net::Dispatch;
 use crate::partition::{Isolation, Partition, PartitionError, Placement, Reader};
 use crate::security::{Operation, Resource};
-use crate::tiering::{LookUp, Position, Sought, WholeLog};
 
 /// First version whose answer has a field for the leader epoch; the codec fails if a lower version sets it.
 const FIRST_WITH_LEADER_EPOCH: i16 = 4;

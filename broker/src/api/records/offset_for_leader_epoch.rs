@@ -10,10 +10,10 @@ use weir_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochR
 use weir_storage::log::EpochEnd;
 
 use crate::api::call::Call;
+use crate::durability::tiering::{LookUp, WholeLog};
 use crate::net::Dispatch;
 use crate::partition::{Partition, Placement};
 use crate::security::{Operation, Resource};
-use crate::tiering::{LookUp, WholeLog};
 
 pub(in crate::api) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -> Dispatch {
     let image = call.image();

@@ -1,4 +1,4 @@
-//! Weir's own API for one step of a search ([`crate::search`]). The client needs Read on the topic.
+//! Weir's own API for one step of a search ([`crate::console::search`]). The client needs Read on the topic.
 //!
 //! | quota or limit | is charged with |
 //! |---|---|
@@ -20,10 +20,10 @@ use weir_protocol::ids::PartitionIndex;
 use weir_protocol::quota::QuotaKey;
 
 use crate::api::private_call::{PrivateCall, refuse_private};
+use crate::console::search::{Done, Job};
 use crate::metering::limits::Tenancy;
 use crate::metering::quota::ClientAccounts;
 use crate::net::{Dispatch, Response, User};
-use crate::search::{Done, Job};
 use crate::security::access::Access;
 use crate::security::{Operation, Resource};
 

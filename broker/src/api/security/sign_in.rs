@@ -12,10 +12,10 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::sasl::{Secret, random_bytes};
 
 use crate::api::private_call::{PrivateCall, refuse_private};
+use crate::console::sign_in::key::{self, Owner};
+use crate::console::sign_in::links::{Site, Ticket, ticket_text};
 use crate::net::Dispatch;
 use crate::security::{Operation, Principal};
-use crate::sign_in::key::{self, Owner};
-use crate::sign_in::links::{Site, Ticket, ticket_text};
 
 pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
     let Some(question) = call.question::<SignIn>() else { return refuse_private(&call.connection) };

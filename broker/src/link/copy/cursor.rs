@@ -26,10 +26,10 @@ use super::fetcher::Route;
 use super::progress::Starts;
 use super::{Copy, Halt};
 use crate::cluster::administration::Administration;
+use crate::durability::tiering::{Tiering, WholeLog};
 use crate::link::source::checked;
 use crate::partition::PartitionError;
 use crate::partition::decide::has_gap;
-use crate::tiering::{Tiering, WholeLog};
 
 /// The pause after the first error; it doubles with each further one.
 const FIRST_BACKOFF: Duration = Duration::from_millis(20);

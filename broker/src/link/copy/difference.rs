@@ -19,9 +19,9 @@ use super::Halt;
 use super::cursor::Cursor;
 use super::decide::{CopyPosition, SourceLog, Verdict, are_different, compare};
 use super::fetcher::{MAX_ANSWER_BYTES, MAX_PARTITION_BYTES, answer, ask, epoch_ends};
+use crate::durability::tiering::{FromBucket, ReadRequest, Tiering, WholeLog, WholeRead};
 use crate::link::source::topic_name;
 use crate::partition::{Isolation, Reader};
-use crate::tiering::{FromBucket, ReadRequest, Tiering, WholeLog, WholeRead};
 
 /// The limit for each partition in the first request for batches. Larger batches come with further requests.
 const SMALL_BATCH_BYTES: i32 = 16 << 10;

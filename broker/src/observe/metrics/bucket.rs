@@ -5,7 +5,7 @@ use weir_coordinator::clock::now_ms;
 
 use super::detail::{Detail, keep_largest};
 use super::table;
-use crate::tiering::{Lag, Tiering};
+use crate::durability::tiering::{Lag, Tiering};
 
 /// The most topics that a scrape shows.
 const MAX_SHOWN_TOPICS: usize = 1_000;

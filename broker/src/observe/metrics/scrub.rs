@@ -3,7 +3,7 @@
 use prometheus_client::encoding::DescriptorEncoder;
 
 use super::table;
-use crate::scrub::Figures;
+use crate::durability::scrub::Figures;
 
 pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, figures: &Figures, has_bucket: bool) -> std::fmt::Result {
     table::SCRUB_DISK_READ.write(encoder, &figures.disk_bytes)?;

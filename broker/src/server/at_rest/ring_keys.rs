@@ -14,8 +14,8 @@ use weir_client::one_thread_runtime;
 use weir_protocol::backoff::Backoff;
 use weir_storage::identity::{Owner, inspect};
 
-use crate::backup::is_taken_over;
 use crate::config::BrokerConfig;
+use crate::durability::backup::is_taken_over;
 use crate::process::StartError;
 use crate::server::data_dirs::holds_data;
 

@@ -13,12 +13,12 @@ use super::sessions::WebSessions;
 use crate::config::definition::list;
 use crate::config::web::{LISTENER, WebConfig};
 use crate::config::{BrokerConfig, console, host_name, key};
+use crate::console::sign_in::links::{Links, Site};
+use crate::console::sign_in::provider::Provider;
 use crate::net::TlsServerConfig;
 use crate::process::StartError;
 use crate::security::sasl::Scheme;
 use crate::security::tls::Certificates;
-use crate::sign_in::links::{Links, Site};
-use crate::sign_in::provider::Provider;
 
 /// A web listener that accepts no connection yet.
 pub(in crate::server) struct BoundWeb {

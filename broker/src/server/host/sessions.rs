@@ -18,14 +18,14 @@ use super::entrance::WebEntrance;
 use super::visitor::{Validity, Visitor};
 use crate::config::key;
 use crate::config::web::LISTENER;
+use crate::console::sign_in::cookie::{Cookie, Lifetimes};
+use crate::console::sign_in::key::{Owner, current, obtain};
+use crate::console::sign_in::links::issuer_of;
+use crate::console::sign_in::provider::Provider;
 use crate::peers::Purpose;
 use crate::security::Principal;
 use crate::security::audit::{Event, Kind};
 use crate::security::sasl::{Identity, Refusal, Scheme};
-use crate::sign_in::cookie::{Cookie, Lifetimes};
-use crate::sign_in::key::{Owner, current, obtain};
-use crate::sign_in::links::issuer_of;
-use crate::sign_in::provider::Provider;
 
 /// Time for the answer of the broker that has made a link.
 const REDEEM_TIMEOUT: Duration = Duration::from_secs(10);

@@ -13,11 +13,11 @@ use super::FetchParams;
 use super::read_partitions::{FetchResults, PartitionResult};
 use crate::api::call::Call;
 use crate::api::leaders::{Leader, node_endpoints};
+use crate::durability::tiering::{FromBucket, WholeLog};
 use crate::metering::clients::Direction;
 use crate::net::{Chunk, FileSlice, Response};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, NO_SESSION};
 use crate::partition::{Partition, Read, ReplicaSide};
-use crate::tiering::{FromBucket, WholeLog};
 
 /// First version whose response contains the endpoints of the leaders that it names (KIP-951).
 const FIRST_VERSION_WITH_ENDPOINTS: i16 = 16;

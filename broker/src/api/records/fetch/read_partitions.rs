@@ -13,11 +13,11 @@ use super::decide::{Findings, News, Urgency};
 use super::{FetchParams, Requester};
 use crate::api::call::Call;
 use crate::api::limiting::LimitedRead;
+use crate::durability::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 use crate::partition::decide::{EpochEnd, FollowerFetch};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
 use crate::partition::{Partition, PartitionError, PartitionKey, Placement, Read, ReadFailure, Reader, ReplicaSide};
 use crate::security::{Operation, Resource};
-use crate::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 
 /// The result of reading all partitions of a request.
 pub(super) struct FetchResults {

@@ -30,9 +30,9 @@ use crate::cluster::stored_secrets::StoredSecrets;
 use crate::config::delivery::delivery_settings;
 use crate::config::{BrokerConfig, ConfigError, http_client};
 use crate::deliveries::Deliveries;
+use crate::durability::tiering::{Standing, Tiering};
 use crate::net::{ConnectionContext, User};
 use crate::peers::other_metadata_than;
-use crate::tiering::{Standing, Tiering};
 use owner::Delegate;
 
 /// The folder of a single node's tables and files. No partition's folder has such a name.

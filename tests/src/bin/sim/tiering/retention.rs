@@ -1,7 +1,7 @@
 //! Retention on a replica's disk, and the shell around [`Expiry`] for the bucket.
 
+use weir_broker::durability::tiering::decide::Expiry;
 use weir_broker::partition::decide::tier::{gap, uploaded};
-use weir_broker::tiering::decide::Expiry;
 use weir_bucket::layout::Walk;
 use weir_controller::decide::{PointerChange, PointerMove};
 use weir_controller::record::PointerStart;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use rand::Rng;
 use rand::rngs::SmallRng;
-use weir_broker::tiering::decide::Draft;
+use weir_broker::durability::tiering::decide::Draft;
 use weir_bucket::layout::{Aborted, DataObject, Folder, Manifest, Part};
 use weir_controller::decide::{PointerChange, PointerMove};
 use weir_protocol::bucket::{Extent, ObjectId};

@@ -3,7 +3,7 @@
 //! Any broker may sweep, by an image of any age, and several at a time. So no rule rests on a clock, or on the choice of
 //! one broker.
 
-use weir_broker::tiering::decide::{is_settled, manifests_over};
+use weir_broker::durability::tiering::decide::{is_settled, manifests_over};
 use weir_bucket::layout::{Folder, Walk};
 use weir_controller::image::BucketImage;
 use weir_protocol::bucket::ObjectId;
