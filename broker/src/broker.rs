@@ -8,7 +8,6 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::RwLock;
 use tokio::sync::{SetOnce, oneshot};
 use tokio::time::Instant;
 use weir_controller::decide::{ControllerRequest, ControllerResponse, CreateTopicsRequest, NewTopic};
@@ -31,23 +30,18 @@ use crate::cluster::survey::Surveys;
 use crate::config::in_metadata::topic_config;
 use crate::config::internal_topics::{coordinator_topic, usage_topic};
 use crate::config::{Settings, TopicConfig};
-use crate::console::history::Ledger;
-use crate::console::search::Searches;
-use crate::console::sign_in;
+use crate::console::Console;
 use crate::coordinators::Coordinators;
 use crate::coordinators::transactions::Transactions;
 use crate::deliveries::Deliveries;
-use crate::durability::backup::Backups;
-use crate::durability::scrub;
-use crate::durability::tiering::Tiering;
+use crate::durability::Durability;
 use crate::link::Links;
 use crate::metering::clients::Clients;
 use crate::metering::telemetry::Telemetry;
 use crate::metering::usage::Stored;
 use crate::partition::fetch_session::FetchSessionCache;
 use crate::partition::log_dir_moves::LogDirMoves;
-use crate::partition::purgatory::Purgatory;
-use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, PartitionTable, until_flushed};
+use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionTable, until_flushed};
 use crate::peers::other_metadata_than;
 use crate::queues::Queues;
 use crate::replication::Replicas;
@@ -55,46 +49,52 @@ use crate::validation::Validation;
 
 /// A running broker, as its APIs see it.
 pub struct Broker {
+    // The node.
     /// The part that administration APIs use, with the broker's id, settings and controller.
     pub(crate) administration: Arc<Administration>,
     pub(crate) lifecycle: Lifecycle,
+    pub(crate) loaded: AtomicBool,
+    pub(crate) auto_create_topics: bool,
+    pub(crate) fetch_max_bytes: usize,
+
+    // Partitions and their replication.
     pub(crate) logs: Arc<LogManager>,
     pub(crate) partitions: Arc<PartitionTable>,
-    /// Fetches that wait for records, and produces that wait for replicas.
-    pub(crate) arrivals: Arc<Purgatory<PartitionKey>>,
     pub(crate) sessions: FetchSessionCache,
     /// The fetch sessions of followers, which consumers cannot crowd out.
     pub(crate) follower_sessions: FetchSessionCache,
     pub(crate) replicas: Arc<Replicas>,
     /// Replicas that move between log directories.
     pub(crate) moves: Arc<LogDirMoves>,
-    pub(crate) departures: Arc<Departures>,
+
+    // Work that follows the leadership of a partition.
     pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) groups: Arc<GroupCoordinator>,
     pub(crate) transactions: Arc<Transactions>,
     pub(crate) queues: Arc<Queues>,
-    pub(crate) retention_holds: Arc<RetentionHolds>,
-    pub(crate) telemetry: Telemetry,
-    pub(crate) clients: Clients,
     /// Owned here: the threads that call them hold weak references, so that they end with the broker.
     pub(crate) leader_workers: Arc<LeaderWorkers>,
+
+    // Metering.
+    pub(crate) telemetry: Telemetry,
+    pub(crate) clients: Clients,
+
+    // The cluster.
+    pub(crate) departures: Arc<Departures>,
+    pub(crate) retention_holds: Arc<RetentionHolds>,
     pub(crate) surveys: Surveys,
-    pub(crate) history: RwLock<Ledger>,
-    /// Set before the first request, if the node has a bucket.
-    pub(crate) tiering: OnceLock<Arc<Tiering>>,
-    /// Likewise.
-    pub(crate) backups: OnceLock<Arc<Backups>>,
-    pub(crate) scrub_figures: Arc<scrub::Figures>,
-    pub(crate) sign_in_links: sign_in::links::Links,
     pub(crate) secrets: Arc<StoredSecrets>,
+
+    // Features with a module of their own.
+    pub(crate) durability: Durability,
+    pub(crate) validation: Validation,
+    pub(crate) console: Console,
+
+    // Clients of this broker, which can therefore only be made after it.
     /// Set before the first request.
     pub(crate) links: OnceLock<Arc<Links>>,
-    pub(crate) validation: Validation,
-    pub(crate) searches: Searches,
+    /// Set when the services start. An earlier request waits for it.
     pub(crate) deliveries: SetOnce<Deliveries>,
-    pub(crate) auto_create_topics: bool,
-    pub(crate) fetch_max_bytes: usize,
-    pub(crate) loaded: AtomicBool,
 }
 
 impl std::fmt::Debug for Broker {

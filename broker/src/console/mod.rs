@@ -11,3 +11,12 @@
 pub(crate) mod history;
 pub(crate) mod search;
 pub(crate) mod sign_in;
+
+use parking_lot::RwLock;
+
+/// A broker's state of these modules.
+pub(crate) struct Console {
+    pub(crate) history: RwLock<history::Ledger>,
+    pub(crate) sign_in_links: sign_in::links::Links,
+    pub(crate) searches: search::Searches,
+}

@@ -27,8 +27,8 @@ use crate::cluster::stored_secrets::StoredSecrets;
 use crate::cluster::survey::{Leaders, Surveyor, Surveys};
 use crate::config::effective::Layers;
 use crate::config::{BrokerConfig, key, serverless};
+use crate::console::Console;
 use crate::console::history::Ledger;
-use crate::console::search::Searches;
 use crate::coordinators::ProducerIds;
 use crate::coordinators::transactions::Transactions;
 use crate::metering::quota::Quotas;
@@ -119,21 +119,14 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
     let administration = node.administration(reconfigurer);
     let leaders = Leaders { id: config.node_id, partitions: partitions.clone(), peers: peers.clone() };
     let surveyor = Surveyor::new(administration.clone(), logs.clone(), groups.clone(), leaders);
+    let secrets = Arc::new(StoredSecrets::new(administration.clone(), &config.metadata_log_dir));
     let broker = Arc::new(Broker {
-        secrets: Arc::new(StoredSecrets::new(administration.clone(), &config.metadata_log_dir)),
         administration,
-        surveys: Surveys::new(node.survey.clone(), surveyor),
-        tiering: OnceLock::new(),
-        backups: OnceLock::new(),
-        scrub_figures: Arc::default(),
-        sign_in_links: Default::default(),
-        links: OnceLock::new(),
-        validation: Validation::new(),
-        searches: Searches::default(),
-        deliveries: Default::default(),
         lifecycle,
+        loaded: AtomicBool::new(false),
+        auto_create_topics: config.settings.flag(key!("auto.create.topics.enable")),
+        fetch_max_bytes: config.settings.get(key!("fetch.max.bytes")),
         logs: logs.clone(),
-        arrivals: partitions.local().committed().clone(),
         partitions,
         sessions: FetchSessionCache::new(
             config.settings.get::<usize>(key!("max.incremental.fetch.session.cache.slots")),
@@ -141,19 +134,26 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         follower_sessions: FetchSessionCache::new(MAX_FOLLOWER_SESSIONS),
         replicas,
         moves,
-        departures,
         coordinators,
         groups,
         transactions,
         queues,
-        retention_holds,
-        clients: Default::default(),
-        history: Ledger::new(config.settings.get(key!("console.history.interval.ms"))).into(),
-        telemetry: Telemetry::new(config.settings.get(key!("telemetry.max.bytes"))),
         leader_workers,
-        auto_create_topics: config.settings.flag(key!("auto.create.topics.enable")),
-        fetch_max_bytes: config.settings.get(key!("fetch.max.bytes")),
-        loaded: AtomicBool::new(false),
+        telemetry: Telemetry::new(config.settings.get(key!("telemetry.max.bytes"))),
+        clients: Default::default(),
+        departures,
+        retention_holds,
+        surveys: Surveys::new(node.survey.clone(), surveyor),
+        secrets,
+        durability: Default::default(),
+        validation: Validation::new(),
+        console: Console {
+            history: Ledger::new(config.settings.get(key!("console.history.interval.ms"))).into(),
+            sign_in_links: Default::default(),
+            searches: Default::default(),
+        },
+        links: OnceLock::new(),
+        deliveries: Default::default(),
     });
     Ok(Assembled { broker, decisions, file_tasks, peers })
 }

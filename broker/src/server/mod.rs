@@ -196,7 +196,7 @@ impl Server {
     fn shutdown(mut self) {
         let broker = self.broker;
         let mut network = Some(self.network);
-        if let Some(backups) = broker.backups.get() {
+        if let Some(backups) = broker.durability.backups() {
             // Other brokers take part through the listeners. A node without any closes them first, so that no write follows.
             let is_alone = broker.administration.controller_client.is_alone();
             network.take_if(|_| is_alone).into_iter().for_each(Network::shutdown);

@@ -89,7 +89,8 @@ impl Node {
     pub fn host(&mut self) -> Option<(Arc<dyn Host>, Option<Web>)> {
         let Self::Broker(server) = self else { return None };
         let host = service_host(server);
-        let listener = server.web.take().map(|web| web.open(&host, &server.endpoints, &server.broker.sign_in_links));
+        let listener =
+            server.web.take().map(|web| web.open(&host, &server.endpoints, &server.broker.console.sign_in_links));
         Some((host, listener))
     }
 
@@ -116,7 +117,7 @@ impl Node {
     /// Has searches decode records with `schemas`. Until then, their clients are told to retry.
     pub fn install_schemas(&self, schemas: Arc<dyn Schemas>) {
         if let Self::Broker(server) = self {
-            server.broker.searches.install(schemas);
+            server.broker.console.searches.install(schemas);
         }
     }
 

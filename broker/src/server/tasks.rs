@@ -233,8 +233,7 @@ fn bucket(inputs: &mut TaskInputs<'_>) -> Started {
     let tiering = Tiering::start(parts, || Bucket::open(&settings.bucket, keys.clone())).map_err(StartError::Bucket)?;
     let (node, transactions) = (broker.administration.clone(), broker.transactions.clone());
     let backups = Backups::start(node, tiering.clone(), transactions, settings.upload_interval, thread.handle());
-    broker.tiering.get_or_init(|| tiering);
-    broker.backups.get_or_init(|| backups);
+    broker.durability.install(tiering, backups);
     // Its tasks may wait for a disk or a store that does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }
@@ -246,7 +245,7 @@ fn queues(inputs: &mut TaskInputs<'_>) -> Started {
         node: broker.administration.clone(),
         groups: broker.groups.clone(),
         peers: inputs.peers.clone(),
-        tiering: broker.tiering.get().cloned(),
+        tiering: broker.durability.tiering().cloned(),
         client: inputs.own_clients.of_node(Purpose::Queues),
         thread: thread.handle().clone(),
     });
@@ -267,7 +266,7 @@ fn links(inputs: &mut TaskInputs<'_>) -> Started {
         node: broker.administration.clone(),
         partitions: broker.partitions.clone(),
         peers: inputs.peers.clone(),
-        tiering: broker.tiering.get().cloned(),
+        tiering: broker.durability.tiering().cloned(),
         secrets: broker.secrets.clone(),
         client: inputs.own_clients.of_cluster(),
         thread: thread.handle().clone(),
@@ -299,19 +298,19 @@ fn scrub(inputs: &mut TaskInputs<'_>) -> Started {
         partitions: broker.partitions.clone(),
         logs: broker.logs.clone(),
         peers: inputs.peers.clone(),
-        tiering: broker.tiering.get().cloned(),
-        figures: broker.scrub_figures.clone(),
+        tiering: broker.durability.tiering().cloned(),
+        figures: broker.durability.scrub_figures.clone(),
     }))))
 }
 
 fn history(inputs: &mut TaskInputs<'_>) -> Started {
     let (broker, network) = (inputs.broker.clone(), inputs.network.clone());
-    if broker.history.read().is_off() {
+    if broker.console.history.read().is_off() {
         return Ok(None);
     }
     let sampling = async move {
-        let Broker { administration: node, partitions, logs, surveys, history: ledger, .. } = &*broker;
-        Sampler { node, partitions, logs, network: &network, surveys, ledger }.run().await;
+        let Broker { administration: node, partitions, logs, surveys, console, .. } = &*broker;
+        Sampler { node, partitions, logs, network: &network, surveys, ledger: &console.history }.run().await;
     };
     let mut task = JoinSet::new();
     task.spawn_on(sampling, inputs.side);

@@ -21,7 +21,7 @@ fn answer(call: &PrivateCall, question: &HistoryQuestion) -> Outcome<HistoryQues
     }
     let sees_topic = |name: &str| call.allows(Operation::Describe, Resource::Topic(name));
     let sees_group = |id: &str| call.allows(Operation::Describe, Resource::Group(id));
-    let ledger = call.broker.history.read();
+    let ledger = call.broker.console.history.read();
     let samples =
         |period_ms| question.subject.as_ref().map_or_else(Vec::new, |it| ledger.samples(it, period_ms, sees_topic));
     Ok(History {

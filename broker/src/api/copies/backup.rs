@@ -19,7 +19,7 @@ pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
 
 async fn answer(call: &PrivateCall) -> Answer {
     call.authorise(Operation::ClusterAction).map_err(|_| "the driver lacks the right ClusterAction")?;
-    let backups = call.broker.backups.get().ok_or("it has no bucket.url")?;
+    let backups = call.broker.durability.backups().ok_or("it has no bucket.url")?;
     let request = call.request.clone();
     // The copies of many partitions take too long for a network thread.
     let step = tokio::task::spawn_blocking(move || Call::decode(&request)).await;

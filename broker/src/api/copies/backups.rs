@@ -51,7 +51,8 @@ async fn resume_deletions(call: &PrivateCall, dry_run: bool) -> Outcome<BackupRe
 /// Answers on the thread of the bucket, to which the store's connections belong.
 async fn with_bucket(call: &PrivateCall, request: BackupRequest) -> Outcome<BackupRequest> {
     let refused = |message| Refused { code: ErrorCode::InvalidRequest, message };
-    let (Some(backups), Some(tiering)) = (call.broker.backups.get().cloned(), call.broker.tiering.get()) else {
+    let (Some(backups), Some(tiering)) = (call.broker.durability.backups().cloned(), call.broker.durability.tiering())
+    else {
         return Err(refused(format!("broker {} has no bucket: set bucket.url on every broker", call.node.id())));
     };
     let answered = tiering.runtime().spawn(async move {

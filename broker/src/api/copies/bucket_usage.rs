@@ -21,7 +21,7 @@ pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
 
 async fn answer(call: &PrivateCall, lists: bool) -> Outcome<ShowBucketUsage> {
     call.authorise(Operation::Describe)?;
-    let tiering = call.broker.tiering.get();
+    let tiering = call.broker.durability.tiering();
     let tiering =
         tiering.ok_or_else(|| Refused::new(ErrorCode::InvalidConfig, "the cluster has no bucket: set bucket.url"))?;
     let mut space = tiering.swept_space();

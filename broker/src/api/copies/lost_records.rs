@@ -28,5 +28,5 @@ async fn answer(call: &PrivateCall, question: LostRecords) -> Outcome<LostRecord
         }
     }
     let no_bucket = || Refused::new(ErrorCode::InvalidRequest, "the broker has no bucket.url");
-    call.broker.backups.get().ok_or_else(no_bucket)?.losses.answer(question).await
+    call.broker.durability.backups().ok_or_else(no_bucket)?.losses.answer(question).await
 }

@@ -38,7 +38,7 @@ async fn answer(call: &PrivateCall, request: TopicRestoreRequest) -> Outcome<Top
         }
         TopicRestoreRequest::Coverage { topics } => topics.iter().try_for_each(describe)?,
     }
-    let Some(backups) = call.broker.backups.get() else {
+    let Some(backups) = call.broker.durability.backups() else {
         if matches!(request, TopicRestoreRequest::Coverage { .. }) {
             return Ok(TopicRestoreAnswer::Coverage(None));
         }

@@ -149,7 +149,7 @@ fn refuse(call: Call, refusal: Refusal, max_wait: Duration) -> Dispatch {
     }
     // Clients ask again at once.
     call.later(async move |call| {
-        call.node.arrivals.watch([], Some(Instant::now() + max_wait)).wake().await;
+        call.node.partitions.local().committed().watch([], Some(Instant::now() + max_wait)).wake().await;
         response
     })
 }
@@ -176,7 +176,11 @@ impl Fetch {
 
     async fn take_or_wait(&mut self) {
         let node = self.call.node.clone();
-        let mut watch = node.arrivals.watch(self.queues.iter().map(|queue| queue.partition.key()), Some(self.deadline));
+        let mut watch = node
+            .partitions
+            .local()
+            .committed()
+            .watch(self.queues.iter().map(|queue| queue.partition.key()), Some(self.deadline));
         while matches!(self.outdated.has_changed(), Ok(false)) {
             // After this process was suspended, another broker may lead.
             let presence = node.lifecycle.presence();

@@ -50,7 +50,7 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
             let allowed = authorised.map_err(PartitionError::from);
             let deleted = allowed.and_then(|()| check(placement, &topic.name, asked.offset));
             let deleted = deleted.and_then(|(partition, before)| {
-                if let Some(backups) = call.node.backups.get() {
+                if let Some(backups) = call.node.durability.backups() {
                     backups.on_trim(&partition, before);
                 }
                 let is_tiered = partition.is_tiered() || partition.pointer().is_some();
@@ -89,7 +89,7 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
 /// Has the controller commit the start of a tiered log, and then deletes the records on this broker.
 async fn delete_tiered(call: &Call, pending: &Pending, deadline: Instant) -> Result<(), PartitionError> {
     let Pending { partition, before, is_tiered: true, .. } = pending else { return Ok(()) };
-    let tiering = call.node.tiering.get().ok_or(ErrorCode::KafkaStorageError)?;
+    let tiering = call.node.durability.tiering().ok_or(ErrorCode::KafkaStorageError)?;
     timeout_at(deadline, tiering.commit_start(partition, *before)).await.map_err(|_| ErrorCode::RequestTimedOut)??;
     partition.delete_records(*before)
 }
@@ -146,7 +146,7 @@ async fn reached(
     deadline: Instant,
     low_watermark: impl Fn() -> Result<Offset, PartitionError>,
 ) -> Result<Offset, PartitionError> {
-    let mut watch = call.node.arrivals.watch([partition.key()], Some(deadline));
+    let mut watch = call.node.partitions.local().committed().watch([partition.key()], Some(deadline));
     loop {
         let low = low_watermark()?;
         if low >= before {

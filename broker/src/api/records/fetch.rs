@@ -143,7 +143,7 @@ pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let results = read_first(&call, &plan, &params);
     let has_partitions = !plan.partitions.is_empty() || plan.incremental.is_some();
     let read = FirstRead { findings: &results.findings, has_partitions, waits_for_presence, rest_ends };
-    let decision = terms.on_first_read(read, || call.node.tiering.get().map(|tiering| tiering.fetch_wait()));
+    let decision = terms.on_first_read(read, || call.node.durability.tiering().map(|tiering| tiering.fetch_wait()));
 
     let fetch = Fetch { call, params, plan, epoch, is_whole: rest_ends.is_none(), watched, results };
     match decision {

@@ -136,7 +136,7 @@ struct Search {
 impl Search {
     /// Takes as long as the client allows (KIP-1075), or else `remote.list.offsets.request.timeout.ms`.
     async fn run(&self, call: &Call, reader: Reader, timeout_ms: i32) -> Result<Found, PartitionError> {
-        let tiering = call.node.tiering.get().ok_or(ErrorCode::KafkaStorageError)?;
+        let tiering = call.node.durability.tiering().ok_or(ErrorCode::KafkaStorageError)?;
         let allowed = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
         let search = WholeLog::new(&self.partition, Some(tiering)).find(self.sought);
         let search = timeout(allowed.unwrap_or_else(|| tiering.search_timeout()), search);
@@ -175,7 +175,7 @@ fn look_up(
     if reader != Reader::Follower {
         partition.refuse_if_cut_off()?;
     }
-    let log = WholeLog::new(partition, call.node.tiering.get());
+    let log = WholeLog::new(partition, call.node.durability.tiering());
     let leader_epoch = log.check_leader(LeaderEpoch(asked.current_leader_epoch))?;
     // The next record of a copy has an epoch of the source, and clients take no position with a lower epoch than their last.
     let leader_epoch = if partition.is_copy() { log.last_epoch()?.unwrap_or(LeaderEpoch::NONE) } else { leader_epoch };

@@ -30,7 +30,7 @@ pub(in crate::api) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -
             let found = match call.node.partitions.find(&image, &topic.topic, PartitionIndex(asked.partition)) {
                 _ if let Err(code) = authorised => Err(code),
                 Placement::Local(partition) => {
-                    let log = WholeLog::new(&partition, call.node.tiering.get());
+                    let log = WholeLog::new(&partition, call.node.durability.tiering());
                     match log.end_of_epoch_now(believed, epoch, is_follower) {
                         Ok(LookUp::Done(end)) => Ok(end),
                         Ok(LookUp::NeedsBucket) => {
@@ -72,7 +72,7 @@ struct Search {
 
 impl Search {
     async fn run(&self, call: &Call) -> Result<EpochEnd, ErrorCode> {
-        let log = WholeLog::new(&self.partition, call.node.tiering.get());
+        let log = WholeLog::new(&self.partition, call.node.durability.tiering());
         log.end_of_epoch(self.believed, self.epoch).await.map_err(|error| error.code)
     }
 }

@@ -54,11 +54,11 @@ pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
         partitions: step.spans.iter().map(find).collect(),
         step,
         rights: rights(&call),
-        tiering: call.broker.tiering.get().cloned(),
+        tiering: call.broker.durability.tiering().cloned(),
         allowed_bytes: accounts.as_ref().and_then(|it| it.max_fetch_bytes(&call.node.quotas)).map(|bytes| bytes as u64),
         arrived,
     };
-    match call.broker.searches.submit(job) {
+    match call.broker.console.searches.submit(job) {
         Err(refused) => refuse(refused),
         Ok(done) => Dispatch::Waiting(Box::pin(async move {
             let Ok(done) = done.await else { return Response::close() };

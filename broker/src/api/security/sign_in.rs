@@ -51,7 +51,7 @@ async fn link(call: &PrivateCall, expires_ms: Option<i64>) -> Outcome<SignIn> {
     }
     let text = ticket_text(call.node.id, random_bytes());
     let ticket = Ticket { text: Secret::new(&text), grant: Grant { user: user.clone(), expires_ms }, key };
-    if !call.broker.sign_in_links.keep(ticket, Instant::now()) {
+    if !call.broker.console.sign_in_links.keep(ticket, Instant::now()) {
         return Err(Refused::new(
             ErrorCode::ThrottlingQuotaExceeded,
             "Too many links are unused: open one, or wait a minute.",
@@ -65,7 +65,7 @@ fn redeem(call: &PrivateCall, text: &str) -> Outcome<SignIn> {
     let site = site(call)?;
     let holds = |it: &Ticket| key::current(&call.node, owner(site, &it.grant.user)).as_ref() == Some(&it.key);
     Ok(Answer::Redeemed(
-        call.broker.sign_in_links.take(&Secret::new(text), Instant::now()).filter(holds).map(|it| it.grant),
+        call.broker.console.sign_in_links.take(&Secret::new(text), Instant::now()).filter(holds).map(|it| it.grant),
     ))
 }
 
@@ -78,7 +78,7 @@ async fn end_sessions(call: &PrivateCall) -> Outcome<SignIn> {
 }
 
 fn site(call: &PrivateCall) -> Result<&Site, Refused> {
-    let message = match call.broker.sign_in_links.site.get() {
+    let message = match call.broker.console.sign_in_links.site.get() {
         None => "It has no web listener: start it with a free address in web.listener.",
         Some(Site { mode: ConsoleMode::Off, .. }) => "Its console is off: start it with another console.mode.",
         Some(Site { mode: ConsoleMode::Withheld, .. }) => {

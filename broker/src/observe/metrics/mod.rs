@@ -131,12 +131,12 @@ impl Collector for Gathered {
         tls::certificates(&mut encoder, &self.exposition.broker.administration.certificates.status())?;
         self.storage(&mut encoder)?;
         clients::encode(&mut encoder, &self.exposition.broker.telemetry)?;
-        if let Some(tiering) = self.exposition.broker.tiering.get() {
+        if let Some(tiering) = self.exposition.broker.durability.tiering() {
             bucket::encode(&mut encoder, tiering, self.detail)?;
             bucket::backups(&mut encoder, self.exposition.broker.administration.newest_backup())?;
         }
-        let Broker { partitions, logs, scrub_figures, tiering, .. } = &*self.exposition.broker;
-        scrub::encode(&mut encoder, scrub_figures, tiering.get().is_some())?;
+        let Broker { partitions, logs, durability, .. } = &*self.exposition.broker;
+        scrub::encode(&mut encoder, &durability.scrub_figures, durability.tiering().is_some())?;
         validation::encode(&mut encoder, &self.exposition.broker.validation.figures, self.detail)?;
         if let Some(links) = self.exposition.broker.links.get() {
             links::encode(&mut encoder, links)?;

@@ -172,7 +172,7 @@ fn partition_data(
             with_read(data, call, params, (&partition, &read), records)
         }
         PartitionResult::FromBucket(partition, read, FromBucket::Batches(batches)) => {
-            WholeLog::new(&partition, call.node.tiering.get()).on_sent(&batches);
+            WholeLog::new(&partition, call.node.durability.tiering()).on_sent(&batches);
             let batches = (!batches.is_empty()).then_some(Chunk::Bytes(batches));
             with_read(data, call, params, (&partition, &read), batches)
         }

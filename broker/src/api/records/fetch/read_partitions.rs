@@ -303,7 +303,7 @@ fn read_partition(
     params: &FetchParams,
     (max_bytes, min_one, is_first): (u32, bool, bool),
 ) -> Result<PartitionResult, ReadFailure> {
-    let log = WholeLog::new(&partition, call.node.tiering.get());
+    let log = WholeLog::new(&partition, call.node.durability.tiering());
     match &params.requester {
         Requester::Follower { broker, broker_epoch, sent_after } if is_first => {
             let fetch = FollowerFetch {

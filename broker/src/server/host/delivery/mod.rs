@@ -70,7 +70,7 @@ impl DeliveryNode {
             secrets: broker.secrets.clone(),
             proxies: OnceLock::new(),
             holds: broker.retention_holds.clone(),
-            tiering: broker.tiering.get().map_or_else(Weak::new, Arc::downgrade),
+            tiering: broker.durability.tiering().map_or_else(Weak::new, Arc::downgrade),
         }
     }
 }
