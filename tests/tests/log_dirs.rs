@@ -77,7 +77,7 @@ impl Nodes {
 
     fn write(&self, key: &str, value: Option<&str>) {
         let mut batch = BatchBuilder::new(Codec::None);
-        batch.append(weir_coordinator::clock::now_ms(), Some(key.as_bytes()), value.map(str::as_bytes), &[]).unwrap();
+        batch.append(weir_protocol::clock::now_ms(), Some(key.as_bytes()), value.map(str::as_bytes), &[]).unwrap();
         let batch = batch.build().unwrap().freeze();
         self.until(|| self.leader()?.produce(TOPIC, 0, batch.clone()).ok().filter(|answer| answer.error_code == 0));
     }

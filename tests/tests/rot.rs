@@ -80,9 +80,7 @@ impl Site {
         for number in 0..BATCHES {
             let mut builder = BatchBuilder::new(Codec::None);
             let (key, value) = (format!("k{number}"), format!("record-{number}"));
-            builder
-                .append(weir_coordinator::clock::now_ms(), Some(key.as_bytes()), Some(value.as_bytes()), &[])
-                .unwrap();
+            builder.append(weir_protocol::clock::now_ms(), Some(key.as_bytes()), Some(value.as_bytes()), &[]).unwrap();
             let batch = builder.build().unwrap().freeze();
             assert_eq!(batch.len() as u64, BATCH_BYTES);
             self.until("a write", |_| wire.produce(topic, 0, batch.clone()).unwrap().error_code == 0);

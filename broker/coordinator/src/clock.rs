@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-pub use weir_protocol::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 /// One reading of both clocks, in milliseconds.
 ///

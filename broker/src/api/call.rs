@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use weir_controller::image::{BrokerRegistration, MetadataImage};
 use weir_controller::record::BrokerEndpoint;
-use weir_coordinator::clock::now_ms;
 use weir_protocol::answer::Answer;
 use weir_protocol::api::ApiKey;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::request::RequestHeader;
 use weir_protocol::response::{self, ResponseError};

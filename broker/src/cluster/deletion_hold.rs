@@ -7,8 +7,8 @@
 use weir_client::timestamp;
 use weir_controller::decide::HoldDeletionsRequest;
 use weir_controller::image::{DeletionHold, MetadataImage, StepBack};
-use weir_coordinator::clock::now_ms;
 use weir_private::troubles::{Facts, Severity, Trouble};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 
 use super::administration::Administration;

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{LinkStage, TopicLink};
-use weir_coordinator::clock::now_ms;
 use weir_private::links::{LinkAnswer, LinkRequest};
 use weir_private::numbers::PrivateApi;
 use weir_private::{Outcome, Question, Refused};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 

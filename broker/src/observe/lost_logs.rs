@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
-use weir_coordinator::clock::now_ms;
 use weir_private::troubles::{Facts, Severity, Trouble};
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::TopicPartition;
 
 use crate::broker::Broker;

@@ -61,7 +61,7 @@ impl Partition {
     pub(crate) fn prepare_copy(&self, leader_epoch: LeaderEpoch) -> Result<(), PartitionError> {
         self.as_copy(leader_epoch, |held| {
             let log = held.log();
-            log.truncate_to(log.log_end_offset(), weir_coordinator::clock::now_ms()).map(drop).map_err(storage_error)
+            log.truncate_to(log.log_end_offset(), weir_protocol::clock::now_ms()).map(drop).map_err(storage_error)
         })
     }
 

@@ -16,9 +16,9 @@ use weir_controller::forward::{
     ForwardDecodeError, ForwardedOutcome, ForwardedQuorumRequest, ForwardedRequest, QuorumOutcome,
 };
 use weir_controller::quorum::{Controller, QuorumRequest, QuorumResponse, SubmitError};
-use weir_coordinator::clock::now_ms;
 use weir_private::numbers::PrivateApi;
 use weir_private::troubles::Trouble;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use weir_coordinator::clock::{Clock, now_ms};
+use weir_coordinator::clock::Clock;
 use weir_coordinator::share::{Progress, SharePartition, State, StateRequest};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use weir_coordinator::clock::now_ms;
 use weir_coordinator::share::{Acquired, Batch, Demand};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 

@@ -9,7 +9,7 @@ use ahash::AHashMap;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 use weir_client::ClientError;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 use weir_protocol::messages::fetch_response::PartitionData;

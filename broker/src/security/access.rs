@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 
 use weir_client::host::{CONSOLE_CLIENT_ID, DELIVERIES_TOPIC, SCHEMAS_TOPIC};
 use weir_controller::image::MetadataImage;
-use weir_coordinator::clock::now_ms;
 use weir_private::refusals::Standing;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::own_topics::USAGE_TOPIC;
 

@@ -12,7 +12,7 @@ use tokio::time::{sleep, sleep_until, timeout};
 use weir_controller::autoscale::{Autoscaler, Fleet, Now, Outcome, Policy, ProvisionerCall, Reports, Status, Steps};
 use weir_controller::decide::ControllerResponse::NoteFleet;
 use weir_controller::image::MetadataImage;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset};
 
 use super::earlier_topics::tiering_request;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use weir_admin::text::quantity::rough_duration;
-use weir_admin::text::timestamp;
 use weir_client::{Admin, TransactionDescription};
+use weir_protocol::clock;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::connection::ClusterOptions;
@@ -97,7 +97,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
 async fn list(admin: &Admin, pattern: Option<NamePattern>, all: bool, format: Format) -> Result<(), CommandError> {
     let found = admin.list_transactions(all).await.map_err(|error| CommandError::client("list transactions", error))?;
     let wanted = found.into_iter().filter(|it| pattern.as_ref().is_none_or(|pattern| pattern.matches(&it.id)));
-    let listed: Vec<_> = wanted.map(|transaction| Listed::new(transaction, timestamp::now_ms())).collect();
+    let listed: Vec<_> = wanted.map(|transaction| Listed::new(transaction, clock::now_ms())).collect();
     match format {
         Format::Json => output::print_json(&listed),
         Format::Table => output::print(&table(&listed)),

@@ -1,13 +1,14 @@
 //! Durations of ISO 8601, such as `PT2H` or `P7D`, as Java's `Duration.parse` reads them.
 
 use weir_admin::log_position::LogPosition;
-use weir_admin::text::{quantity, timestamp};
+use weir_admin::text::quantity;
+use weir_protocol::clock;
 
 /// The position in a log at this duration before now.
 pub(super) fn ago(text: &str) -> Option<LogPosition> {
     let age_ms = i64::try_from(quantity::duration(&units(text)?).ok()?.as_millis()).unwrap_or(i64::MAX);
     // A negative number would have another meaning in ListOffsets.
-    Some(LogPosition::At(timestamp::now_ms().saturating_sub(age_ms).max(0)))
+    Some(LogPosition::At(clock::now_ms().saturating_sub(age_ms).max(0)))
 }
 
 /// The duration with the units of other commands: `P1DT2H` is `1d2h`.

@@ -1,8 +1,8 @@
 //! `kafka-metadata-quorum describe` (Kafka: `MetadataQuorumCommand`).
 
 use clap::{Parser, Subcommand};
-use weir_admin::text::timestamp;
 use weir_client::Admin;
+use weir_protocol::clock;
 use weir_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
 use weir_storage::identity::format_uuid;
 
@@ -51,7 +51,7 @@ async fn run(arguments: &Arguments) -> Result<(), CommandError> {
     let Some(leader) = leader else { return Err(ToolError("The metadata quorum has no leader.".to_owned()).into()) };
     let Action::Describe { replication, human_readable, .. } = arguments.action;
     if replication {
-        return output::print(&members(&quorum, leader, human_readable.then(timestamp::now_ms)));
+        return output::print(&members(&quorum, leader, human_readable.then(clock::now_ms)));
     }
     let cluster_id = admin.client().metadata().cluster_id.clone().unwrap_or_default();
     output::print(&status(&cluster_id, &quorum, leader))

@@ -6,7 +6,7 @@
 use std::str::FromStr;
 
 use time::{Date, Month, SignedDuration, UtcDateTime};
-pub use weir_protocol::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 const DAY_MS: i64 = 86_400_000;
 /// The calendar repeats after 400 years.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::str::FromStr;
 
 use weir_client::{Client, Isolation, OffsetSpec};
+use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
 
 use crate::failure::Failed;
@@ -49,7 +50,7 @@ impl FromStr for LogPosition {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        parse(text, timestamp::now_ms()).ok_or_else(|| {
+        parse(text, clock::now_ms()).ok_or_else(|| {
             "say earliest, latest, an offset, -N for the last N, a time such as 2026-01-02T03:04:05Z or @MILLISECONDS, \
              or how long ago, such as 15m"
                 .to_owned()

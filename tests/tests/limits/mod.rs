@@ -22,7 +22,7 @@ const USAGE_TOPIC: &str = "__weir_usage";
 fn batch(bytes: usize) -> Bytes {
     let with_value = |value_bytes| {
         let mut builder = BatchBuilder::new(Codec::None);
-        builder.append(weir_coordinator::clock::now_ms(), None, Some(&vec![7; value_bytes]), &[]).expect("it fits");
+        builder.append(weir_protocol::clock::now_ms(), None, Some(&vec![7; value_bytes]), &[]).expect("it fits");
         builder.build().expect("a batch").freeze()
     };
     with_value(2 * bytes - with_value(bytes).len())

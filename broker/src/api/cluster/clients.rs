@@ -5,9 +5,9 @@
 
 pub(in crate::api) mod roster;
 
-use weir_coordinator::clock::now_ms;
 use weir_private::clients::{Census, Client, Clients, ListClients, MAX_CLIENTS, MAX_WORDS};
 use weir_private::{Outcome, Refused};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::api::private_call::{PrivateCall, refuse_private};

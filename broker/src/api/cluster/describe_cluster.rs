@@ -4,9 +4,9 @@
 
 use bytes::Bytes;
 use weir_controller::image::MetadataImage;
-use weir_coordinator::clock::now_ms;
 use weir_private::numbers::{BACKUP_AGE_TAG, TROUBLES_TAG};
 use weir_private::troubles::FOR_SECURITY_CHECK;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use weir_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse, StrBytes};

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use weir_controller::quorum::{
     CLUSTER_METADATA_TOPIC, QuorumDescription, QuorumRequest, QuorumResponse, ReplicaState as Member, SubmitError,
 };
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use weir_protocol::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse};

@@ -3,9 +3,9 @@
 //! A question names topics, so it needs DescribeConfigs on the cluster. Every other request needs Alter.
 
 use weir_controller::decide::{ControllerResponse, HoldDeletionsRequest};
-use weir_coordinator::clock::now_ms;
 use weir_private::backups::{BackupAnswer, BackupRequest};
 use weir_private::{Outcome, Refused};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::api::private_call::{PrivateCall, refuse_private};

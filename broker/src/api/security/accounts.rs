@@ -3,8 +3,8 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_controller::decide::{AccessKeyRequest, ApiError, ControllerResponse};
 use weir_controller::record::AccessKeyRecord;
-use weir_coordinator::clock::now_ms;
 use weir_private::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 use weir_protocol::sasl::{Secret, random_bytes};

@@ -5,9 +5,9 @@
 use std::time::Instant;
 
 use weir_client::host::ConsoleMode;
-use weir_coordinator::clock::now_ms;
 use weir_private::sign_in::{Answer, Grant, SignIn};
 use weir_private::{Outcome, Refused};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::sasl::{Secret, random_bytes};
 

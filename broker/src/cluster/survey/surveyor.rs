@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use weir_controller::image::MetadataImage;
-use weir_coordinator::clock::now_ms;
 use weir_coordinator::group::GroupCoordinator;
 use weir_coordinator::share::Progress;
 use weir_private::groups::GroupList;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_storage::manager::LogManager;
 

@@ -8,9 +8,9 @@ use ahash::AHashMap;
 use parking_lot::RwLock;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::CONSUMER_OFFSETS;
-use weir_coordinator::clock::now_ms;
 use weir_private::groups::BOOKMARK_SUFFIX;
 use weir_private::history::Lag;
+use weir_protocol::clock::now_ms;
 use weir_storage::manager::LogManager;
 
 use super::ledger::{Counters, Ledger, Reading};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use weir_coordinator::clock::now_ms;
 use weir_coordinator::{Marker, Reply};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::{join_all, try_join_all};
 use tokio::time::timeout;
 use weir_controller::image::{MetadataImage, Topic};
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::BrokerId;
 
 use super::coverage::Coverage;

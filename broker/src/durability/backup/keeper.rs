@@ -13,9 +13,9 @@ use weir_bucket::layout::Folder;
 use weir_controller::decide::{BackupsRequest, RestoreRequest};
 use weir_controller::image::{BucketImage, MetadataImage};
 use weir_controller::record::{BucketPointerRecord, BucketStateRecord};
-use weir_coordinator::clock::now_ms;
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::bucket::ObjectId;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::TopicId;
 
 use super::head::{Head, HeadName, Pin};

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 use weir_controller::decide::BackupsRequest;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::steps::{Done, Step, Terms};
 use super::{Backups, driving_broker, time};

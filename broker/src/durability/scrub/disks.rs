@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 use weir_client::one_thread_runtime;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_storage::log::Reading;
 
 use super::mending::{Case, Outcome};

@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use weir_coordinator::clock::now_ms;
 use weir_protocol::backoff::Backoff;
+use weir_protocol::clock::now_ms;
 use weir_storage::log::{DamagedSegment, Log, Reading, SoundCopy};
 use weir_storage::manager::usable_bytes;
 

@@ -19,8 +19,8 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use weir_bucket::BucketError;
 use weir_bucket::layout::{CHUNK_BYTES, Entry, Folder, HEADER_BYTES, contents_range};
 use weir_controller::record::BucketPointer;
-use weir_coordinator::clock::now_ms;
 use weir_protocol::bucket::ObjectId;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::parts::{Parts, Unreadable};

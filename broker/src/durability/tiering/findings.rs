@@ -8,8 +8,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Folder, Manifest};
-use weir_coordinator::clock::now_ms;
 use weir_protocol::bucket::Extent;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::Offset;
 
 use super::loader::Asker;

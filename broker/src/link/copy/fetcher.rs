@@ -12,7 +12,7 @@ use ahash::AHashMap;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use weir_client::{Address, ClientError, Isolation, SerialConnection};
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};

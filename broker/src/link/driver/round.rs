@@ -11,8 +11,8 @@ use weir_client::{Client, Isolation, Metadata};
 use weir_controller::decide::LinkChange;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, SealedAccess};
-use weir_coordinator::clock::now_ms;
 use weir_private::links::Remark;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::link::{Extra, LinkSettings};
 

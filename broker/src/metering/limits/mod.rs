@@ -35,7 +35,7 @@ pub(crate) use partition::{MeteredPartition, PartitionRates};
 pub(crate) use tenancy::Tenancy;
 use tenant::Tenant;
 use tenants::{Tenants, Terms};
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 /// The longest wait of a producer: below the 30 s after which clients give a request up.
 const MAX_WAIT: Duration = Duration::from_secs(20);

@@ -1,7 +1,7 @@
 //! The metrics of tiered storage. A node without a bucket has none.
 
 use prometheus_client::encoding::DescriptorEncoder;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::detail::{Detail, keep_largest};
 use super::table;

@@ -2,7 +2,7 @@
 
 use prometheus_client::encoding::DescriptorEncoder;
 use weir_client::host::{DeliveryFigures, DeliveryState};
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::table;
 

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use prometheus_client::encoding::DescriptorEncoder;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::detail::{Detail, keep_largest};
 use super::table;

@@ -34,7 +34,7 @@ use prometheus_client::registry::Registry;
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_controller::zones::Zones;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_storage::manager::FORECAST_HORIZON;
 
 use crate::broker::Broker;

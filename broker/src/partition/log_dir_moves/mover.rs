@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use uuid::Uuid;
-use weir_coordinator::clock::now_ms;
 use weir_protocol::backoff::Backoff;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{AppendError, Log, ReadError, ReadUpperBound, StorageError};
 use weir_storage::manager::MoveError;

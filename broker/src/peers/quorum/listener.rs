@@ -21,9 +21,9 @@ use weir_controller::forward::{
 };
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::{Controller, PeerRpcKind, PeerService};
-use weir_coordinator::clock::now_ms;
 use weir_private::framing::{self, PrivateRequest};
 use weir_private::numbers::PrivateApi;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset};
 
 use super::session_calls::{SessionCalls, TakeCall};

@@ -19,8 +19,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, sleep_until};
 use weir_controller::image::MetadataImage;
-use weir_coordinator::clock::now_ms;
 use weir_protocol::api::ApiKey;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::{
     Encodable, HeaderVersion, RequestKind, SaslAuthenticateResponse, SaslHandshakeResponse, StrBytes,

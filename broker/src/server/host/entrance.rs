@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until};
 use weir_client::host::{Caller, Entrance, Peer, Secured};
 use weir_controller::image::MetadataImage;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::ServiceHost;
 use super::visitor::{Validity, Visitor, context_of};

@@ -8,9 +8,9 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use weir_client::Client;
 use weir_client::host::{CONSOLE_CLIENT_ID, Caller, HTTP_CLIENT_ID, Peer, Proof, Resumed, Sessions, SignInError};
-use weir_coordinator::clock::now_ms;
 use weir_private::sign_in::{Answer, Grant, SignIn};
 use weir_private::{Outcome, Question};
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 

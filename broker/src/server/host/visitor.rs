@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use weir_client::ClientConfig;
 use weir_client::host::{self, Caller, Peer};
 use weir_controller::image::MetadataImage;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::sasl::{ScramCredential, ScramMechanism};
 
 use super::ServiceHost;

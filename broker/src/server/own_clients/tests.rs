@@ -133,7 +133,7 @@ pub(super) async fn until(mut is_done: impl AsyncFnMut() -> bool) {
 /// Sends a record to one broker, whatever the metadata says. Returns its error code, and whether the client must wait.
 pub(super) async fn produce(client: &Client, broker: i32, topic: &str) -> (ErrorCode, bool) {
     let mut batch = BatchBuilder::new(Codec::None);
-    batch.append(weir_coordinator::clock::now_ms(), None, Some(&[0; 1000]), &[]).unwrap();
+    batch.append(weir_protocol::clock::now_ms(), None, Some(&[0; 1000]), &[]).unwrap();
     let partition = PartitionProduceData::default().with_records(Some(batch.build().unwrap().freeze()));
     let name = TopicName(StrBytes::from_string(topic.to_owned()));
     let topic = TopicProduceData::default().with_name(name).with_partition_data(vec![partition]);

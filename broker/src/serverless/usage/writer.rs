@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 use weir_client::{Client, ClientError, Producer, ProducerConfig, TaggedFields};
-use weir_coordinator::clock::now_ms;
 use weir_private::numbers::LEADER_INCARNATION_TAG;
 use weir_protocol::backoff::Backoff;
+use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::own_topics::USAGE_TOPIC;
 

@@ -7,6 +7,7 @@ use weir_admin::text::quantity::rough_duration;
 use weir_admin::text::timestamp;
 use weir_client::Client;
 use weir_private::backups::{BackupAnswer, BackupList, BackupRequest, KeptFor, ListedBackup};
+use weir_protocol::clock;
 
 use crate::connection::backups::{ask, other_answer};
 use crate::error::CommandError;
@@ -19,7 +20,7 @@ pub(super) async fn run(client: &Client, format: Format) -> Result<(), CommandEr
         return Err(other_answer(DOING));
     };
     if format == Format::Table {
-        return output::print(&screen(&list, timestamp::now_ms()));
+        return output::print(&screen(&list, clock::now_ms()));
     }
     let BackupList { backups, retention_ms, topics_without_copy, problem } = list;
     let backups = backups.iter().map(|ListedBackup { cut_ms, generation, head_bytes, kept_for }| {

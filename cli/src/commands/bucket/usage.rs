@@ -8,12 +8,12 @@ use weir_admin::finding::counted;
 use weir_admin::text::quantity::rough_duration;
 use weir_controller::balance::Resource;
 use weir_private::bucket_usage::{ShowBucketUsage, Space, Usage};
+use weir_protocol::clock;
 use weir_protocol::ids::BrokerId;
 
 use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
 use crate::output::{self, Format, numbers, words};
-use weir_admin::text::timestamp;
 
 /// The age from which the figures are shown as those of the last sweep.
 const FRESH: Duration = Duration::from_secs(60);
@@ -56,7 +56,7 @@ pub(super) async fn run(cluster: &ClusterOptions) -> Result<(), CommandError> {
     let report = Report { url, space: space.ok_or(Unmeasured::Nowhere)? };
     match cluster.output {
         Format::Json => output::print_json(&report),
-        Format::Table => output::print(&report.screen(timestamp::now_ms())),
+        Format::Table => output::print(&report.screen(clock::now_ms())),
     }
 }
 

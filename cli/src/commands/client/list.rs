@@ -5,9 +5,9 @@ use std::time::Duration;
 use clap::Args;
 use weir_admin::clients::{OWN_ONLY, acks_word, clients_of_cluster};
 use weir_admin::text::quantity::rough_duration;
-use weir_client::timestamp;
 use weir_controller::balance::Resource;
 use weir_private::clients::{Client, Clients, Flows, ListClients};
+use weir_protocol::clock;
 
 use crate::connection::candidates;
 use crate::error::CommandError;
@@ -61,7 +61,7 @@ pub(super) fn print(answers: Vec<Clients>, format: Format) -> Result<(), Command
 
 fn row(client: &Client) -> [String; 10] {
     let filled = |text: String| or_dash(Some(text).filter(|text| !text.is_empty()));
-    let age = Duration::from_millis((timestamp::now_ms() - client.since_ms).max(0) as u64);
+    let age = Duration::from_millis((clock::now_ms() - client.since_ms).max(0) as u64);
     [
         filled(client.identity.client_id.clone()),
         client.identity.user.clone(),

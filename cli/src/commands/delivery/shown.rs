@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 use weir_admin::text::quantity::rough_duration;
-use weir_admin::text::timestamp;
 use weir_delivery::api::{Changed, Description, Obstacle};
 use weir_delivery::settings::Kind;
+use weir_protocol::clock;
 
 use crate::error::CommandError;
 use crate::output::{self, Format};
@@ -50,7 +50,7 @@ pub(super) fn obstacle(Obstacle { halt, partitions, since_ms }: &Obstacle) -> St
 }
 
 pub(super) fn age(time_ms: i64) -> String {
-    rough_duration(Duration::from_millis(timestamp::now_ms().saturating_sub(time_ms).try_into().unwrap_or(0)))
+    rough_duration(Duration::from_millis(clock::now_ms().saturating_sub(time_ms).try_into().unwrap_or(0)))
 }
 
 /// Returns the records that were delivered, and those that were not, by cause.

@@ -11,8 +11,8 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use weir_admin::groups::positions::Positions;
 use weir_admin::text::quantity::rough_duration;
-use weir_admin::text::timestamp;
 use weir_client::{Admin, GroupDescription};
+use weir_protocol::clock;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
@@ -173,7 +173,7 @@ impl Logs {
             failures.push(error);
             HashMap::new()
         });
-        let now_ms = timestamp::now_ms();
+        let now_ms = clock::now_ms();
         let behind: BTreeSet<_> =
             committed.values().flat_map(|it| &it.offsets).filter(|(it, at)| ends.get(it) > Some(at)).collect();
         let times = behind.into_iter().map(async |(partition, offset)| {

@@ -10,8 +10,9 @@ use weir_admin::groups::reset::{self, CommitError};
 use weir_admin::groups::target::{Target, TargetError};
 use weir_admin::log_position::LogPosition;
 use weir_admin::text::nearest::did_you_mean;
-use weir_admin::text::{quantity, timestamp};
+use weir_admin::text::quantity;
 use weir_client::{Admin, CommittedOffsets};
+use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
 
 use super::offsets_file::OffsetsFile;
@@ -69,7 +70,7 @@ pub(super) struct Arguments {
 fn age(text: &str) -> Result<Target, String> {
     let age_ms = i64::try_from(quantity::duration(text)?.as_millis()).unwrap_or(i64::MAX);
     // A negative number would have another meaning in ListOffsets.
-    Ok(Target::Position(LogPosition::At(timestamp::now_ms().saturating_sub(age_ms).max(0))))
+    Ok(Target::Position(LogPosition::At(clock::now_ms().saturating_sub(age_ms).max(0))))
 }
 
 #[derive(Debug, Serialize)]

@@ -8,8 +8,8 @@ use weir_admin::queues::dead_letters::{self, Owner};
 use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::setting::{Setting, settings};
 use weir_admin::text::quantity::rough_duration;
-use weir_admin::text::timestamp;
 use weir_client::{Admin, ConfigResource, ShareProgress};
+use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
 
 use crate::error::CommandError;
@@ -107,7 +107,7 @@ impl Partition {
             topic: partition.topic.to_string(),
             partition: partition.partition.get(),
             start_offset: progress.start_offset,
-            counts: Counts::new(progress, oldest_ms.map(|ms| timestamp::now_ms().saturating_sub(ms).max(0))),
+            counts: Counts::new(progress, oldest_ms.map(|ms| clock::now_ms().saturating_sub(ms).max(0))),
         }
     }
 }

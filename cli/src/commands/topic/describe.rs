@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, HashMap};
 use clap::Args;
 use serde::Serialize;
 use weir_admin::setting::{Setting, Source};
-use weir_admin::text::timestamp;
 use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 use weir_client::{Admin, ConfigResource, EligibleLeaders, Isolation, OffsetSpec, PartitionMetadata, TopicMetadata};
+use weir_protocol::clock;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
 use super::compaction::{self, CompactedLog};
@@ -233,7 +233,7 @@ impl Described {
         }
         let logs =
             self.partitions.iter().map(|it| (it.partition, it.leader, it.compaction.as_deref().unwrap_or_default()));
-        if let Some(compaction) = compaction::table(logs, timestamp::now_ms()) {
+        if let Some(compaction) = compaction::table(logs, clock::now_ms()) {
             text.push_str(&format!("\n\n{compaction}"));
         }
         let tiers = self.partitions.iter().filter_map(|it| {
@@ -244,7 +244,7 @@ impl Described {
                 tiers: it.tiers?,
             })
         });
-        if let Some(tiers) = tiering::table(tiers, timestamp::now_ms()) {
+        if let Some(tiers) = tiering::table(tiers, clock::now_ms()) {
             text.push_str(&format!("\n\n{tiers}"));
         }
         if let Some(risk) = &self.zone_risk {

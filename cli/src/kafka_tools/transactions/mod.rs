@@ -7,8 +7,8 @@ mod producers;
 use std::ffi::OsString;
 
 use clap::{Parser, Subcommand};
-use weir_admin::text::timestamp;
 use weir_client::{Admin, CoordinatorKind, TransactionDescription};
+use weir_protocol::clock;
 use weir_protocol::error_code::ErrorCode;
 
 use super::connection::Connection;
@@ -92,7 +92,7 @@ async fn run(arguments: &Arguments) -> Result<(), CommandError> {
 }
 
 async fn list(admin: &Admin, older_than_ms: Option<i64>, pattern: Option<&NamePattern>) -> Result<(), CommandError> {
-    let now_ms = timestamp::now_ms();
+    let now_ms = clock::now_ms();
     let is_meant = |it: &TransactionDescription| {
         pattern.is_none_or(|pattern| pattern.matches(&it.id))
             && older_than_ms
@@ -136,7 +136,7 @@ async fn describe(admin: &Admin, id: &str) -> Result<(), CommandError> {
         transaction.state,
         transaction.timeout_ms.to_string(),
         or_none(transaction.started_ms),
-        or_none(transaction.started_ms.map(|started_ms| timestamp::now_ms() - started_ms)),
+        or_none(transaction.started_ms.map(|started_ms| clock::now_ms() - started_ms)),
         transaction.partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(","),
     ];
     output::print(&tab_table::table(headings, [row]))

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
-use weir_admin::text::timestamp;
 use weir_client::{Admin, ClientError};
+use weir_protocol::clock;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::describe_producers_response::ProducerState;
 
@@ -77,7 +77,7 @@ pub(super) async fn describe(admin: &Admin, asked: &OfPartition) -> Result<(), C
 pub(super) async fn find_hanging(admin: &Admin, search: &Search) -> Result<(), CommandError> {
     let failed = |error| CommandError::client("look for hanging transactions", error);
     let mut open = admin.client().retry(|_| search.producers(admin)).await.map_err(failed)?;
-    let now_ms = timestamp::now_ms();
+    let now_ms = clock::now_ms();
     let silent_ms = |producer: &ProducerState| now_ms.saturating_sub(producer.last_timestamp);
     let timeout_ms = i64::from(search.max_transaction_timeout) * MINUTE_MS;
     open.retain(|(_, producer)| producer.current_txn_start_offset >= 0 && silent_ms(producer) > timeout_ms);

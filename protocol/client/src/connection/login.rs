@@ -10,12 +10,13 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use tokio::time::Instant;
+use weir_protocol::clock;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest, StrBytes};
 use weir_protocol::sasl::{Mechanism, ScramMechanism, Secret, scram};
 
 use super::iam::{self, AwsKeySource, AwsKeys};
-use crate::{Address, ClientConfig, ClientError, Connection, LoginAccess, SerialConnection, timestamp};
+use crate::{Address, ClientConfig, ClientError, Connection, LoginAccess, SerialConnection};
 
 /// Share of a session after which its connection takes no more requests.
 const USED_SHARE_OF_SESSION: f64 = 0.8;
@@ -192,8 +193,7 @@ impl Login {
                     IamKeys::Fixed(keys) => keys.clone(),
                     IamKeys::Renewed(source) => source.keys().await.map_err(|cause| talk.failed(cause))?,
                 };
-                let message =
-                    iam::message(&keys, &talk.connection.address().host, region.as_deref(), timestamp::now_ms());
+                let message = iam::message(&keys, &talk.connection.address().host, region.as_deref(), clock::now_ms());
                 talk.say(message).await?;
             }
         }

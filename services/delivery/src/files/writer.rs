@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 use weir_admin::text::timestamp;
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_table::types::Schema;
 
 use super::bundle::Bundle;

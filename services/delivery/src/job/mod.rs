@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use weir_client::Client;
 use weir_client::host::Caller;
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 
 pub(crate) use definition::{DEFINITIONS, Definition};
 pub use node::Node;

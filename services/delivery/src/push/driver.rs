@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::task::{JoinError, JoinSet};
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::courier::Courier;
 use super::lane::{Done, Schedule, Task};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
-use weir_client::timestamp::now_ms;
 use weir_protocol::backoff::Backoff;
+use weir_protocol::clock::now_ms;
 
 use super::board::Slot;
 use super::{identity, targets};

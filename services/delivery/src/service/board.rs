@@ -6,8 +6,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
-use weir_client::timestamp::now_ms;
 use weir_private::troubles::Trouble;
+use weir_protocol::clock::now_ms;
 
 use super::topic::lag;
 use crate::api::Obstacle;

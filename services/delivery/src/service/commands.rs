@@ -136,7 +136,7 @@ impl Session {
             (new.stop, new.restores) = (None, self.node.host.restores());
         }
         if !is_paused && identity::step_back(&self.node, &old).is_some() {
-            new.date_round(weir_client::timestamp::now_ms());
+            new.date_round(weir_protocol::clock::now_ms());
         }
         let is_changed = new != old;
         new.revision += 1;

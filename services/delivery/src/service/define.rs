@@ -7,10 +7,10 @@ use uuid::Uuid;
 use weir_admin::failure::reason;
 use weir_admin::log_position::{LogPosition, resolve};
 use weir_client::host::Resource;
-use weir_client::timestamp::now_ms;
 use weir_client::{Client, ClientConfig, Isolation};
 use weir_private::Refused;
 use weir_protocol::acl::Operation;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 

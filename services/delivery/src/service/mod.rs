@@ -46,8 +46,8 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use weir_bucket::BucketConfig;
 use weir_client::host::{Caller, DeliveryFigures, DeliveryHost, DeliveryService};
-use weir_client::timestamp::now_ms;
 use weir_private::troubles::Trouble;
+use weir_protocol::clock::now_ms;
 
 use self::board::Board;
 use self::commands::{Session, encode, failed};

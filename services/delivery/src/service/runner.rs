@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use weir_client::Client;
 use weir_client::host::Identity;
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::attempts::{Attempts, store_instead, store_stop};
 use super::board::{Slot, View};

@@ -13,7 +13,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use uuid::Uuid;
 use weir_client::Client;
 use weir_client::host::Hold;
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::board::{Board, Slot, View};
 use super::runner::Runner;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::buffer::Buffer;
 use super::flush::flush;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use uuid::Uuid;
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_table::iceberg::history::{ancestors, surplus_schemas, surplus_snapshots};
 use weir_table::iceberg::metadata::Metadata;
 use weir_table::iceberg::snapshot::{Change, Draft};

@@ -6,6 +6,7 @@ use std::time::Duration;
 use maud::{Markup, Render, html};
 use weir_admin::text::quantity::rough_duration;
 use weir_client::timestamp;
+use weir_protocol::clock;
 
 /// The content of a cell that has no value.
 pub(crate) const NONE: &str = "–";
@@ -70,7 +71,7 @@ pub(crate) fn time(timestamp_ms: i64) -> Markup {
 
 /// `2h 3m ago`, with the time under the pointer.
 pub(crate) fn ago(timestamp_ms: i64) -> Markup {
-    let (exact, age_ms) = (timestamp::format(timestamp_ms), timestamp::now_ms().saturating_sub(timestamp_ms));
+    let (exact, age_ms) = (timestamp::format(timestamp_ms), clock::now_ms().saturating_sub(timestamp_ms));
     html! { time datetime=(exact) title=(exact) { @if age_ms < 1000 { "now" } @else { (span(age_ms)) " ago" } } }
 }
 

@@ -12,10 +12,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use weir_client::host::{CONSOLE_CLIENT_ID, DELIVERY_CLIENT_ID};
-use weir_coordinator::clock::now_ms;
 use weir_private::Refused;
 use weir_private::clients::{Client, Identity, Kind};
 use weir_protocol::api::ApiKey;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::request::RequestHeader;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Aborted, Manifest, Part};
 use weir_controller::record::BucketPointer;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::lineage::Lineage;

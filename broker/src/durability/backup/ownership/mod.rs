@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use weir_controller::decide::{BackupsRequest, ControllerResponse, Lineage, RestoreRequest};
 use weir_controller::image::{BUCKET_VERSION_FEATURE, MetadataImage, StepBack};
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 
 use super::head::{Head, HeadName};
 use super::{Backups, generation};

@@ -27,8 +27,8 @@ use weir_controller::decide::{ControllerResponse, RestoreRequest};
 use weir_controller::image::{MetadataImage, StepBack};
 use weir_controller::quorum::{Controller, SubmitError};
 use weir_controller::record::RestoreStage;
-use weir_coordinator::clock::now_ms;
 use weir_coordinator::is_internal;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 
 use super::{generation, time};

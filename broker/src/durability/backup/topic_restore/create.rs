@@ -19,8 +19,8 @@ use weir_controller::decide::{
     RestoreTopicRequest,
 };
 use weir_controller::record::{BucketPointer, BucketStateRecord, PointerEnd, PointerStart, TopicOrigin};
-use weir_coordinator::clock::now_ms;
 use weir_private::topic_restore::{Change, Offsets, RestoreTopic, Restored};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
 

@@ -6,7 +6,7 @@
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Entry, Folder, Manifest, Step, Walk};
 use weir_controller::record::BucketPointer;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::{NO_TIMESTAMP, batches};
 use weir_storage::config::LogConfig;

@@ -16,8 +16,8 @@ use weir_bucket::layout::{DataObject, Entry, Folder, Manifest};
 use weir_controller::decide::{ControllerResponse, EarlierStart, UndoTrimRequest};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BucketPointer, BucketStateRecord, PointerEnd, PointerStart};
-use weir_coordinator::clock::now_ms;
 use weir_private::topic_restore::{Change, Offsets, RestoreTopic, Restored};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 

@@ -21,8 +21,8 @@ use ahash::AHashSet;
 use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BucketPointer;
-use weir_coordinator::clock::now_ms;
 use weir_protocol::bucket::ObjectId;
+use weir_protocol::clock::now_ms;
 
 use super::splice::{Edit, SpliceError};
 use super::sweep::{Sparse, contents, survey};

@@ -26,9 +26,9 @@ use weir_bucket::BucketError;
 use weir_bucket::layout::Folder;
 use weir_controller::decide::AdvanceSweepRequest;
 use weir_controller::image::BucketImage;
-use weir_coordinator::clock::now_ms;
 use weir_private::bucket_usage::Space;
 use weir_protocol::bucket::ObjectId;
+use weir_protocol::clock::now_ms;
 
 use super::decide::is_settled;
 use super::rewrite::Rewriter;

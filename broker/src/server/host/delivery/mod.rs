@@ -19,7 +19,7 @@ use weir_client::host::{
 };
 use weir_client::http::Proxies;
 use weir_controller::image::StepBack;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, TopicId};
 
 use super::ServiceHost;

@@ -13,8 +13,9 @@ mod webhook;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use weir_client::Metadata;
 use weir_client::http::{Request, Response};
-use weir_client::{Metadata, timestamp};
+use weir_protocol::clock;
 use weir_table::entry::{BadRecord, Entry};
 
 use super::endpoint::Endpoint;
@@ -69,7 +70,7 @@ impl Function {
         let mut request = to.post("application/json", body.clone());
         if let Some(key) = &self.signing_key {
             let id = webhook::message_id(&format!("{}/{}", self.job.definition.id, self.job.definition.round), batch);
-            key.sign(&id, timestamp::now_ms(), &body, &mut request.headers);
+            key.sign(&id, clock::now_ms(), &body, &mut request.headers);
         }
         request
     }
@@ -77,7 +78,7 @@ impl Function {
     pub(super) fn outcome(&self, from: &Endpoint, batch: &Batch, response: &Response) -> Outcome {
         let (origin, is_invoke, topic) = (&from.origin, self.is_invoke(), &self.job.definition.topic);
         let call = Call { origin, is_invoke, topic, partition: batch.partition, offsets: &batch.offsets };
-        call.outcome(response, timestamp::now_ms())
+        call.outcome(response, clock::now_ms())
     }
 
     fn body(&self, shape: EventShape, batch: &Batch) -> Bytes {

@@ -15,9 +15,10 @@ mod naming;
 use std::sync::Arc;
 
 use serde::Serialize;
+use weir_client::Metadata;
 use weir_client::http::{Request, Response, StatusCode};
-use weir_client::{Metadata, timestamp};
 use weir_json::{Json, Kind};
+use weir_protocol::clock;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Rule;
 
@@ -89,7 +90,7 @@ impl Search {
         // No record can spoil a whole request: ids are bounded, and a document is one line.
         if response.status != StatusCode::OK {
             let error = Json::parse(&response.body).and_then(|json| json.get("error")?.get("type")?.as_str());
-            return Ok(Outcome::of_status(&from.origin, response, error.as_deref(), timestamp::now_ms()));
+            return Ok(Outcome::of_status(&from.origin, response, error.as_deref(), clock::now_ms()));
         }
         let Some(mut answer) = Answer::read(&response.body, batch.offsets.len()) else {
             return Ok(Outcome::nonsense(&from.origin, "_bulk"));
@@ -108,7 +109,7 @@ impl Search {
     fn action(&self, partition: i32, entry: &Entry) -> Result<Option<Action>, BadRecord> {
         let (definition, record) = (&self.job.definition, &entry.record);
         let place = |id, version: Option<i64>| {
-            let index = naming::index(&self.index, record.timestamp, definition.created_ms, timestamp::now_ms());
+            let index = naming::index(&self.index, record.timestamp, definition.created_ms, clock::now_ms());
             Place { index, id, version, version_type: version.and(Some("external")) }
         };
         let key = if self.is_keyed { entry.text(Part::Key, &self.job.settings.mask)? } else { None };

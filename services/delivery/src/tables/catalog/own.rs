@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_bucket::{BucketError, Folder, TABLES_FOLDER};
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_table::iceberg::metadata::{Metadata, NewTable};
 use weir_table::iceberg::update::{Commit, MAX_METADATA_LOG};
 

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use futures_util::future::join_all;
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_table::iceberg::history;
 use weir_table::iceberg::metadata::{Metadata, Snapshot};
 use weir_table::iceberg::snapshot::Change;

@@ -1,7 +1,7 @@
 //! Replaces small files by larger ones. The same commit joins their manifests and the other small ones.
 
 use futures_util::future::try_join_all;
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_table::iceberg::DataFile;
 use weir_table::iceberg::manifest_list::Manifest;
 use weir_table::iceberg::merging::Size;

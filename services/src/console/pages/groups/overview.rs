@@ -7,9 +7,10 @@ use maud::{Markup, Render, html};
 use tokio::time::timeout;
 use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
-use weir_client::{GroupMember, Isolation, TransactionDescription, timestamp};
+use weir_client::{GroupMember, Isolation, TransactionDescription};
 use weir_private::groups::Group;
 use weir_private::rebalances::Timeline;
+use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
 
 use super::lookup::{self, Found};
@@ -36,7 +37,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
     let rows = rows(group, description.as_ref().map_or(&[], |it| &it.members));
     let (holder, starts) = tokio::join!(holder(visit, &rows), starts(visit, &rows));
     let facts =
-        Facts { group, rows: &rows, timeline: &timeline, holder: holder.as_ref(), starts, now_ms: timestamp::now_ms() };
+        Facts { group, rows: &rows, timeline: &timeline, holder: holder.as_ref(), starts, now_ms: clock::now_ms() };
     let content = html! {
         div #verdict { (verdict(visit, &facts)) }
         (stats(&found, &timeline, description.as_ref().map_or("", |it| &it.assignor)))

@@ -10,6 +10,7 @@ use maud::{Markup, html};
 use tokio::time::timeout;
 use weir_admin::search::{Bound, Query};
 use weir_client::{Client, ClientError, Isolation, OffsetSpec, timestamp};
+use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
 
 use super::selection::carried_to;
@@ -70,7 +71,7 @@ async fn measure(
     let first_ms = oldest.values().filter_map(|it| it.timestamp).min().unwrap_or(i64::MAX);
     // A leader does not tell its newest timestamp while that record is being replicated.
     let last_ms = oldest.iter().filter_map(|(partition, first)| {
-        Some(first.timestamp?.max(newest.get(partition)?.timestamp.unwrap_or_else(timestamp::now_ms)))
+        Some(first.timestamp?.max(newest.get(partition)?.timestamp.unwrap_or_else(clock::now_ms)))
     });
     let last_ms = last_ms.max().unwrap_or(0).min(until_ms - 1);
     let edges: Vec<_> =

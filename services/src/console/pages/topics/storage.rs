@@ -3,10 +3,10 @@
 use maud::{Markup, html};
 use weir_admin::setting::Setting;
 use weir_admin::topics::compaction::{in_words, saved, soonest};
-use weir_client::timestamp::now_ms;
 use weir_private::log_cleaning::{LogCleaning, NextPass};
 use weir_private::topics::Replica;
 use weir_protocol::acl::Operation;
+use weir_protocol::clock::now_ms;
 
 use super::survey::Survey;
 use crate::console::problem::Problem;

@@ -12,8 +12,9 @@ pub(crate) mod overview;
 use std::collections::BTreeSet;
 
 use maud::Markup;
-use weir_client::{TransactionDescription, timestamp};
+use weir_client::TransactionDescription;
 use weir_private::groups::Group;
+use weir_protocol::clock;
 use weir_protocol::error_code::ErrorCode;
 
 use super::groups::lookup;
@@ -54,7 +55,7 @@ async fn readers(visit: &Visit, topics: &BTreeSet<&str>) -> Vec<Group> {
 
 fn open_ms(transaction: &TransactionDescription) -> Option<u64> {
     let started_ms = transaction.started_ms.filter(|_| transaction.is_unfinished())?;
-    Some(timestamp::now_ms().saturating_sub(started_ms).try_into().unwrap_or(0))
+    Some(clock::now_ms().saturating_sub(started_ms).try_into().unwrap_or(0))
 }
 
 fn state(transaction: &TransactionDescription) -> Markup {

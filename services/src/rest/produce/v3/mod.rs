@@ -20,6 +20,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 use weir_client::{NewRecord, timestamp};
 use weir_protocol::acl::Operation;
+use weir_protocol::clock;
 use weir_schema::JsonStyle;
 
 use super::encode::{Draft, Encoder, Encoding};
@@ -182,7 +183,7 @@ impl Target {
     }
 
     async fn prepare(&self, object: &Bytes, known: &mut Known) -> Result<Prepared, Refusal> {
-        let (draft, [key, value]) = messages::parse(object, timestamp::now_ms())?;
+        let (draft, [key, value]) = messages::parse(object, clock::now_ms())?;
         let (key, value) = (self.encoding("key", key, known).await?, self.encoding("value", value, known).await?);
         Ok(Prepared { draft, encodings: [key.0, value.0], subjects: [key.1, value.1] })
     }

@@ -49,7 +49,7 @@ fn start(dir: &Path, small: &str, settings: &[&str]) -> Result<(SmallDisk, Weir,
 /// Writes a large record to partition 0, and returns the error code.
 fn write(wire: &mut Wire, topic: &str) -> Result<i16, AnyError> {
     let mut batch = BatchBuilder::new(Codec::None);
-    batch.append(weir_coordinator::clock::now_ms(), None, Some(&vec![7; VALUE_BYTES]), &[])?;
+    batch.append(weir_protocol::clock::now_ms(), None, Some(&vec![7; VALUE_BYTES]), &[])?;
     Ok(wire.produce(topic, 0, batch.build()?.freeze())?.error_code)
 }
 

@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 use weir_schema::Format;

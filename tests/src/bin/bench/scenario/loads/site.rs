@@ -198,6 +198,6 @@ fn secure(node: &mut NodeOptions) -> io::Result<(String, Vec<(String, String)>)>
 
 fn one_record(producer_id: i64) -> io::Result<Bytes> {
     let mut builder = BatchBuilder::new(Codec::None).producer(producer_id, 0, 0);
-    builder.append(weir_coordinator::clock::now_ms(), None, Some(b"idle"), &[]).map_err(io::Error::other)?;
+    builder.append(weir_protocol::clock::now_ms(), None, Some(b"idle"), &[]).map_err(io::Error::other)?;
     Ok(builder.build().map_err(io::Error::other)?.freeze())
 }

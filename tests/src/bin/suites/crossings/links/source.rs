@@ -10,7 +10,7 @@ use bytes::Bytes;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use weir_client::timestamp::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 use weir_tests::bucket::{Partition, RECORD_TEXT};
