@@ -37,6 +37,9 @@
 //! | `weir-telemetry` | decodes the metrics that clients push |
 //! | `weir-web` | the services: connections of the web listener, the schema registry |
 //! | `weir-delivery`, `weir-compute` | the jobs of deliveries; their computing, at nice 10 |
+//! | the main thread | waits for signals, and stops the node |
+//! | short-lived, with their parent's name | start the node and the runtimes of deliveries; load and close logs in parallel |
+//! | one with the main thread's name | waits for the end of input or for a lock, if `weir serve` is to stop then |
 
 #[cfg(test)]
 pub(crate) mod kernel_thread;

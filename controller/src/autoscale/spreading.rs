@@ -91,7 +91,7 @@ impl Spreading {
         self.stuck.iter().any(|(id, _)| *id == broker)
     }
 
-    /// The next requests. The metadata must show the outcome of the last ones.
+    /// Returns the next requests for the controller. `census` must already show the outcome of the previous requests.
     pub(super) fn next(&mut self, census: &Census<'_>, reports: &Reports, traffic: &Traffic) -> Vec<ControllerRequest> {
         let takers: BTreeSet<_> = census.staff().filter(|id| takes_replicas(census, reports, *id)).collect();
         let stalled = self.stalled(census, reports);

@@ -93,7 +93,7 @@ pub type Outcome<Q> = Result<<Q as Question>::Answer, Refused>;
 pub struct Refused {
     /// The nearest of Kafka's codes.
     pub code: ErrorCode,
-    /// The cause and the way out.
+    /// The cause and the remedy.
     pub message: String,
 }
 

@@ -502,8 +502,8 @@ pub(super) fn is_copied(header: &BatchHeader, first_own_epoch: LeaderEpoch) -> b
     header.partition_leader_epoch.max(LeaderEpoch::NONE.0) < first_own_epoch.0
 }
 
-/// The producer's fields of a data batch. `appended_ms` is the time of the append, or -1 if the batch's timestamp alone
-/// counts.
+/// Extracts the fields of a data batch that the state of its producer needs. `appended_ms` is the time of the append. If
+/// it is -1, the producer expires by the batch's timestamp alone.
 pub(super) fn producer_batch(header: &BatchHeader, appended_ms: i64) -> ProducerBatch {
     ProducerBatch {
         producer_id: ProducerId(header.producer_id),

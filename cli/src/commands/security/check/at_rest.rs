@@ -37,7 +37,7 @@ pub(super) fn former_keys(survey: &Survey) -> Outcome {
     places(survey, Kind::UnderFormerKey, "a former master key may still be needed")
 }
 
-/// A problem with the places that have troubles of this kind. Each kind of place has its own way out.
+/// A problem with the places that have troubles of this kind. Each kind of place has its own remedy.
 fn places(survey: &Survey, kind: Kind, what: &str) -> Outcome {
     let place = |broker: BrokerId, Facts { place, node, .. }: &Facts| match node {
         Some(controller) => format!("{place} on controller {controller}"),

@@ -39,7 +39,7 @@ pub(super) struct Series {
     pub(super) direction: Direction,
     /// The units that the column was read in.
     pub(super) units: BTreeSet<String>,
-    /// One sample at least, and one for a second at most.
+    /// Never empty. No two samples have the same second.
     pub(super) samples: Vec<Sample>,
 }
 
