@@ -194,11 +194,19 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(ShareState, queues::share_state::handle, [ClusterAction on Cluster]),
     private_api!(Topics, topics::topic_figures::handle, [Describe on Topic | Cluster]),
     private_api!(Clients, cluster::clients::handle, [Describe on Cluster | Topic]),
-    private_api!(Refusals, security::refusals::handle, [Describe on Cluster | Topic | Group | TransactionalId, Alter on Cluster]),
+    private_api!(
+        Refusals,
+        security::refusals::handle,
+        [Describe on Cluster | Topic | Group | TransactionalId, Alter on Cluster]
+    ),
     private_api!(LostRecords, copies::lost_records::handle, [Alter on Cluster, Delete on Topic]),
     private_api!(Search, records::search::handle, [Read on Topic]),
     private_api!(SignIn, security::sign_in::handle, [ClusterAction on Cluster, Alter on Cluster]),
-    private_api!(Deliveries, copies::deliveries::handle, [Describe on Cluster | Topic, Alter on Cluster, Read on Topic]),
+    private_api!(
+        Deliveries,
+        copies::deliveries::handle,
+        [Describe on Cluster | Topic, Alter on Cluster, Read on Topic]
+    ),
     private_api!(Links, copies::links::handle, [DescribeConfigs on Cluster, Alter on Cluster]),
     private_api!(
         TopicRestore,

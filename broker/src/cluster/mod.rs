@@ -11,8 +11,8 @@
 //!
 //! # A change of the metadata
 //!
-//! 1. A handler, such as `api/topics/create_topics.rs`, makes a `ControllerRequest`. `peers/controller_client.rs` submits it
-//!    to the active controller, on this node or another, and retries while there is none.
+//! 1. A handler, such as `api/topics/create_topics.rs`, makes a `ControllerRequest`. `peers/controller_client.rs`
+//!    submits it to the active controller, on this node or another, and retries while there is none.
 //! 2. The active controller decides all waiting requests one after the other, and makes one Raft proposal of their
 //!    records.
 //! 3. Once a majority has fsynced the entry, each node applies it to its image and calls its publishers. The broker's

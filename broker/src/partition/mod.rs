@@ -9,8 +9,8 @@
 //!
 //! 1. The connection's task (`net/connection.rs`) receives the request into a buffer of its own. `api/dispatch.rs`
 //!    finds its row in the table of APIs, and has it checked and decoded without copying.
-//! 2. `api/records/produce.rs` authorises, and passes each batch to its partition. `append.rs` checks that this broker leads
-//!    and, for acks=all, that enough replicas are in sync.
+//! 2. `api/records/produce.rs` authorises, and passes each batch to its partition. `append.rs` checks that this broker
+//!    leads and, for acks=all, that enough replicas are in sync.
 //! 3. The log checks the CRC, every record and the producer's sequence. It writes base offset and leader epoch into the
 //!    batch in place, and makes one write to the page cache. It compresses again only if the topic asks for another
 //!    codec.
@@ -20,7 +20,8 @@
 //!
 //! # Fetch
 //!
-//! 1. `api/records/fetch.rs` updates the fetch session, and reads each partition once. A read gives slices of segment files.
+//! 1. `api/records/fetch.rs` updates the fetch session, and reads each partition once. A read gives slices of segment
+//!    files.
 //! 2. If the slices have too few bytes, the request waits in the purgatory, and reads again when one of its partitions
 //!    grows.
 //! 3. `net/transport` sends the slices: with `sendfile` in plaintext, read and encrypted with TLS. Another thread first

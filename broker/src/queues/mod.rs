@@ -6,7 +6,8 @@
 //!
 //! # A delivery
 //!
-//! 1. `api/queues/share_fetch.rs` moves the member's session on (`sessions`), and finds the queue of each partition (`table`).
+//! 1. `api/queues/share_fetch.rs` moves the member's session on (`sessions`), and finds the queue of each partition
+//!    (`table`).
 //! 2. The task of a new queue (`driver`) takes the state over at the group's coordinator (`store`).
 //! 3. The fetch asks the core where to read, reads the disk or the bucket (`source`), and has the core lock records of
 //!    what it has read (`fetch`). If there are none, it waits for records or for the core's news.

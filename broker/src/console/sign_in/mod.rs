@@ -9,7 +9,8 @@
 //!
 //! # From a link to a session
 //!
-//! 1. `weir console` logs in at a broker and asks for a link (`api/security/sign_in.rs`). That broker alone keeps the ticket.
+//! 1. `weir console` logs in at a broker and asks for a link (`api/security/sign_in.rs`). That broker alone keeps the
+//!    ticket.
 //! 2. The browser posts the ticket to any broker, which has the first one use it up (`server/host/sessions.rs`).
 //! 3. The second broker signs a cookie. Each later request is checked against the credentials that the user has by then.
 

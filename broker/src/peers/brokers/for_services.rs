@@ -1,7 +1,7 @@
 //! Opens the sockets by which this node's services reach other brokers.
 //!
-//! Each logs in as the node. For a user, its first request passes the user on (`api::security::act_for` answers it). A broker that
-//! is frozen closes no connection, so each socket fails as soon as its broker is fenced.
+//! Each logs in as the node. For a user, its first request passes the user on (`api::security::act_for` answers it). A
+//! broker that is frozen closes no connection, so each socket fails as soon as its broker is fenced.
 
 use std::io;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The core of Fetch: decides whether a request is answered now, or until when it waits.
 //!
-//! It reads no clock, takes no lock and reads no log. [`Terms::on_first_read`] decides whether a request waits at all, and
-//! sets its deadline. [`Wait::on_read`] then judges each read, and sets the time of the next.
+//! It reads no clock, takes no lock and reads no log. [`Terms::on_first_read`] decides whether a request waits at all,
+//! and sets its deadline. [`Wait::on_read`] then judges each read, and sets the time of the next.
 
 use std::time::Duration;
 

@@ -6,8 +6,8 @@
 //! | any other with copies | names the copies themselves; each replica downloads them |
 //! | any other | covers nothing, so that the log starts at its former end |
 //!
-//! A missing or corrupt object costs only its own offsets ([`crate::durability::backup::lost`]). Those at the end of a tiered log become
-//! a flagged hole, so that consumers reach the records that are written afterwards.
+//! A missing or corrupt object costs only its own offsets ([`crate::durability::backup::lost`]). Those at the end of a
+//! tiered log become a flagged hole, so that consumers reach the records that are written afterwards.
 //!
 //! The same backup and generation give the same objects, on any node.
 
