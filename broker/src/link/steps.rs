@@ -8,18 +8,18 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{LinkStage, TopicLink};
-use weir_coordinator::clock::now_ms;
 use weir_private::links::{LinkAnswer, LinkRequest};
 use weir_private::numbers::PrivateApi;
 use weir_private::{Outcome, Question, Refused};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 
 use super::copy::Standing;
 use super::{LinkName, Links, commands, refused};
+use crate::durability::tiering::{WholeLog, on_disk};
 use crate::partition::{Isolation, Partition, PartitionKey, Reader};
 use crate::peers::Purpose;
-use crate::tiering::{WholeLog, on_disk};
 
 /// The time that a broker has for a step other than a command.
 const PATIENCE: Duration = Duration::from_secs(3);

@@ -5,16 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use weir_coordinator::clock::{Clock, now_ms};
+use weir_coordinator::clock::Clock;
 use weir_coordinator::share::{Progress, SharePartition, State, StateRequest};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::settings::Start;
 use super::table::Table;
 use super::{Queue, dead_letters, store};
+use crate::durability::tiering::Sought;
 use crate::partition::{PartitionError, Reader};
-use crate::tiering::Sought;
 
 /// Time that a load may take. The next fetch begins another.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(30);

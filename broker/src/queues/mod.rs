@@ -6,7 +6,8 @@
 //!
 //! # A delivery
 //!
-//! 1. `api/share_fetch.rs` moves the member's session on (`sessions`), and finds the queue of each partition (`table`).
+//! 1. `api/queues/share_fetch.rs` moves the member's session on (`sessions`), and finds the queue of each partition
+//!    (`table`).
 //! 2. The task of a new queue (`driver`) takes the state over at the group's coordinator (`store`).
 //! 3. The fetch asks the core where to read, reads the disk or the bucket (`source`), and has the core lock records of
 //!    what it has read (`fetch`). If there are none, it waits for records or for the core's news.
@@ -34,10 +35,10 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::LeaderEpoch;
 
 use crate::cluster::administration::Administration;
+use crate::durability::tiering::Tiering;
 use crate::partition::{LeaderWork, Partition, PartitionError, PartitionKey};
 use crate::peers::Peers;
 use crate::process::lazy_thread::LazyHandle;
-use crate::tiering::Tiering;
 pub(crate) use fetch::{Room, Taken};
 pub(crate) use queue::{Holder, Queue};
 pub(crate) use sessions::{Member, SessionId, Sessions, Step};

@@ -36,10 +36,10 @@ use std::sync::Arc;
 use weir_controller::record::BrokerEndpoint;
 
 use crate::api::{Apis, ControllerApis};
-use crate::backup::{Restore, join_read_only};
 use crate::broker::Broker;
 use crate::cluster::lifecycle;
 use crate::config::{BrokerConfig, serverless};
+use crate::durability::backup::{Restore, join_read_only};
 use crate::net::{InProcessNetwork, Network, SuperviseThreads};
 use crate::observe::http::HttpServer;
 use crate::observe::metrics::Exposition;
@@ -196,7 +196,7 @@ impl Server {
     fn shutdown(mut self) {
         let broker = self.broker;
         let mut network = Some(self.network);
-        if let Some(backups) = broker.backups.get() {
+        if let Some(backups) = broker.durability.backups() {
             // Other brokers take part through the listeners. A node without any closes them first, so that no write follows.
             let is_alone = broker.administration.controller_client.is_alone();
             network.take_if(|_| is_alone).into_iter().for_each(Network::shutdown);

@@ -19,12 +19,14 @@ use weir_coordinator::{InternalTopic, TRANSACTION_STATE};
 
 use super::own_clients::OwnClients;
 use super::recovery::spawn_files_thread;
-use crate::backup::Backups;
 use crate::broker::Broker;
 use crate::cluster::{deletion_hold, retention_holds};
 use crate::config::BrokerConfig;
+use crate::console::history::Sampler;
 use crate::coordinators::transactions::{DiskThreads, abort_hanging_transactions, finish_transactions};
-use crate::history::Sampler;
+use crate::durability::backup::Backups;
+use crate::durability::scrub::{Scrub, ScrubParts};
+use crate::durability::tiering::{Tiering, TieringParts};
 use crate::link::{LinkParts, Links};
 use crate::net::NetworkMetrics;
 use crate::observe::audit_topic::AuditTopic;
@@ -34,10 +36,8 @@ use crate::process::lazy_thread::{LazyHandle, LazyThread};
 use crate::process::runtime_thread::RuntimeThread;
 use crate::queues::{QueueParts, orphans};
 use crate::replication::files::FileTask;
-use crate::scrub::{Scrub, ScrubParts};
 use crate::serverless::usage::UsageWriter;
 use crate::serverless::{Scaling, Sensor};
-use crate::tiering::{Tiering, TieringParts};
 
 /// The tasks, in the order of their start. Within a stage they end in the reverse order.
 const TASKS: &[Task] = &[
@@ -218,7 +218,7 @@ fn bucket(inputs: &mut TaskInputs<'_>) -> Started {
     let broker = inputs.broker;
     let Some(settings) = &inputs.config.bucket else {
         let node = Arc::downgrade(&broker.administration);
-        broker.administration.troubles.watch(move || crate::backup::without_bucket(&*node.upgrade()?));
+        broker.administration.troubles.watch(move || crate::durability::backup::without_bucket(&*node.upgrade()?));
         return Ok(None);
     };
     let thread = RuntimeThread::spawn("weir-bucket").map_err(StartError::Thread)?;
@@ -233,8 +233,7 @@ fn bucket(inputs: &mut TaskInputs<'_>) -> Started {
     let tiering = Tiering::start(parts, || Bucket::open(&settings.bucket, keys.clone())).map_err(StartError::Bucket)?;
     let (node, transactions) = (broker.administration.clone(), broker.transactions.clone());
     let backups = Backups::start(node, tiering.clone(), transactions, settings.upload_interval, thread.handle());
-    broker.tiering.get_or_init(|| tiering);
-    broker.backups.get_or_init(|| backups);
+    broker.durability.install(tiering, backups);
     // Its tasks may wait for a disk or a store that does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }
@@ -246,7 +245,7 @@ fn queues(inputs: &mut TaskInputs<'_>) -> Started {
         node: broker.administration.clone(),
         groups: broker.groups.clone(),
         peers: inputs.peers.clone(),
-        tiering: broker.tiering.get().cloned(),
+        tiering: broker.durability.tiering().cloned(),
         client: inputs.own_clients.of_node(Purpose::Queues),
         thread: thread.handle().clone(),
     });
@@ -267,7 +266,7 @@ fn links(inputs: &mut TaskInputs<'_>) -> Started {
         node: broker.administration.clone(),
         partitions: broker.partitions.clone(),
         peers: inputs.peers.clone(),
-        tiering: broker.tiering.get().cloned(),
+        tiering: broker.durability.tiering().cloned(),
         secrets: broker.secrets.clone(),
         client: inputs.own_clients.of_cluster(),
         thread: thread.handle().clone(),
@@ -299,19 +298,19 @@ fn scrub(inputs: &mut TaskInputs<'_>) -> Started {
         partitions: broker.partitions.clone(),
         logs: broker.logs.clone(),
         peers: inputs.peers.clone(),
-        tiering: broker.tiering.get().cloned(),
-        figures: broker.scrub_figures.clone(),
+        tiering: broker.durability.tiering().cloned(),
+        figures: broker.durability.scrub_figures.clone(),
     }))))
 }
 
 fn history(inputs: &mut TaskInputs<'_>) -> Started {
     let (broker, network) = (inputs.broker.clone(), inputs.network.clone());
-    if broker.history.read().is_off() {
+    if broker.console.history.read().is_off() {
         return Ok(None);
     }
     let sampling = async move {
-        let Broker { administration: node, partitions, logs, surveys, history: ledger, .. } = &*broker;
-        Sampler { node, partitions, logs, network: &network, surveys, ledger }.run().await;
+        let Broker { administration: node, partitions, logs, surveys, console, .. } = &*broker;
+        Sampler { node, partitions, logs, network: &network, surveys, ledger: &console.history }.run().await;
     };
     let mut task = JoinSet::new();
     task.spawn_on(sampling, inputs.side);

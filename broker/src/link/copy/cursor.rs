@@ -14,8 +14,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weir_controller::decide::EPOCH_MARGIN;
 use weir_controller::image::StepBack;
-use weir_coordinator::clock::now_ms;
 use weir_protocol::backoff::Backoff;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::messages::fetch_response::PartitionData;
@@ -26,10 +26,10 @@ use super::fetcher::Route;
 use super::progress::Starts;
 use super::{Copy, Halt};
 use crate::cluster::administration::Administration;
+use crate::durability::tiering::{Tiering, WholeLog};
 use crate::link::source::checked;
 use crate::partition::PartitionError;
 use crate::partition::decide::has_gap;
-use crate::tiering::{Tiering, WholeLog};
 
 /// The pause after the first error; it doubles with each further one.
 const FIRST_BACKOFF: Duration = Duration::from_millis(20);

@@ -34,7 +34,7 @@ use prometheus_client::registry::Registry;
 use weir_controller::image::MetadataImage;
 use weir_controller::quorum::Controller;
 use weir_controller::zones::Zones;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_storage::manager::FORECAST_HORIZON;
 
 use crate::broker::Broker;
@@ -131,12 +131,12 @@ impl Collector for Gathered {
         tls::certificates(&mut encoder, &self.exposition.broker.administration.certificates.status())?;
         self.storage(&mut encoder)?;
         clients::encode(&mut encoder, &self.exposition.broker.telemetry)?;
-        if let Some(tiering) = self.exposition.broker.tiering.get() {
+        if let Some(tiering) = self.exposition.broker.durability.tiering() {
             bucket::encode(&mut encoder, tiering, self.detail)?;
             bucket::backups(&mut encoder, self.exposition.broker.administration.newest_backup())?;
         }
-        let Broker { partitions, logs, scrub_figures, tiering, .. } = &*self.exposition.broker;
-        scrub::encode(&mut encoder, scrub_figures, tiering.get().is_some())?;
+        let Broker { partitions, logs, durability, .. } = &*self.exposition.broker;
+        scrub::encode(&mut encoder, &durability.scrub_figures, durability.tiering().is_some())?;
         validation::encode(&mut encoder, &self.exposition.broker.validation.figures, self.detail)?;
         if let Some(links) = self.exposition.broker.links.get() {
             links::encode(&mut encoder, links)?;

@@ -8,9 +8,9 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use weir_client::Client;
 use weir_client::host::{CONSOLE_CLIENT_ID, Caller, HTTP_CLIENT_ID, Peer, Proof, Resumed, Sessions, SignInError};
-use weir_coordinator::clock::now_ms;
 use weir_private::sign_in::{Answer, Grant, SignIn};
 use weir_private::{Outcome, Question};
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
@@ -18,14 +18,14 @@ use super::entrance::WebEntrance;
 use super::visitor::{Validity, Visitor};
 use crate::config::key;
 use crate::config::web::LISTENER;
+use crate::console::sign_in::cookie::{Cookie, Lifetimes};
+use crate::console::sign_in::key::{Owner, current, obtain};
+use crate::console::sign_in::links::issuer_of;
+use crate::console::sign_in::provider::Provider;
 use crate::peers::Purpose;
 use crate::security::Principal;
 use crate::security::audit::{Event, Kind};
 use crate::security::sasl::{Identity, Refusal, Scheme};
-use crate::sign_in::cookie::{Cookie, Lifetimes};
-use crate::sign_in::key::{Owner, current, obtain};
-use crate::sign_in::links::issuer_of;
-use crate::sign_in::provider::Provider;
 
 /// Time for the answer of the broker that has made a link.
 const REDEEM_TIMEOUT: Duration = Duration::from_secs(10);

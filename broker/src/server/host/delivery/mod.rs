@@ -19,7 +19,7 @@ use weir_client::host::{
 };
 use weir_client::http::Proxies;
 use weir_controller::image::StepBack;
-use weir_coordinator::clock::now_ms;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, TopicId};
 
 use super::ServiceHost;
@@ -30,9 +30,9 @@ use crate::cluster::stored_secrets::StoredSecrets;
 use crate::config::delivery::delivery_settings;
 use crate::config::{BrokerConfig, ConfigError, http_client};
 use crate::deliveries::Deliveries;
+use crate::durability::tiering::{Standing, Tiering};
 use crate::net::{ConnectionContext, User};
 use crate::peers::other_metadata_than;
-use crate::tiering::{Standing, Tiering};
 use owner::Delegate;
 
 /// The folder of a single node's tables and files. No partition's folder has such a name.
@@ -70,7 +70,7 @@ impl DeliveryNode {
             secrets: broker.secrets.clone(),
             proxies: OnceLock::new(),
             holds: broker.retention_holds.clone(),
-            tiering: broker.tiering.get().map_or_else(Weak::new, Arc::downgrade),
+            tiering: broker.durability.tiering().map_or_else(Weak::new, Arc::downgrade),
         }
     }
 }

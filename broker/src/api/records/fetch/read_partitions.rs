@@ -1,0 +1,358 @@
+//! One read of all partitions that a fetch asks for.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ahash::AHashSet;
+use tokio::time::Instant;
+use weir_controller::image::MetadataImage;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{BrokerId, Offset};
+
+use super::decide::{Findings, News, Urgency};
+use super::{FetchParams, Requester};
+use crate::api::call::Call;
+use crate::api::limiting::LimitedRead;
+use crate::durability::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
+use crate::partition::decide::{EpochEnd, FollowerFetch};
+use crate::partition::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
+use crate::partition::{Partition, PartitionError, PartitionKey, Placement, Read, ReadFailure, Reader, ReplicaSide};
+use crate::security::{Operation, Resource};
+
+/// The result of reading all partitions of a request.
+pub(super) struct FetchResults {
+    pub(super) partitions: Vec<PartitionResult>,
+    /// The facts that decide when the request is answered.
+    pub(super) findings: Findings,
+    /// Number of bytes that belong to throttled replicas.
+    pub(super) throttled_bytes: usize,
+    /// The effect of the limits of serverless mode.
+    pub(super) limited: LimitedRead,
+}
+
+/// The result for one partition.
+pub(super) enum PartitionResult {
+    /// A read, possibly without records.
+    Read(Arc<Partition>, Read),
+    /// A read from the bucket, with the offsets of the log. The records may not have come yet.
+    FromBucket(Arc<Partition>, Read, FromBucket),
+    /// Another replica is closer to the consumer.
+    Elsewhere { replica: BrokerId, high_watermark: Offset, last_stable_offset: Offset, log_start_offset: Offset },
+    /// The follower's log diverges from this one.
+    Diverging { end: EpochEnd, high_watermark: Offset, log_start_offset: Offset },
+    /// The partition cannot be read.
+    Failed(ReadFailure),
+}
+
+impl PartitionResult {
+    /// The key under which the partition's next change is notified, if it was read.
+    pub(super) fn key(&self) -> Option<PartitionKey> {
+        match self {
+            PartitionResult::Read(partition, _) | PartitionResult::FromBucket(partition, ..) => Some(partition.key()),
+            _ => None,
+        }
+    }
+
+    /// Whether the fetcher has all records, so that no read finds any before the partition is notified. For a follower
+    /// they must be committed too: a new high watermark does not wake it.
+    pub(super) fn is_at_end(&self, wanted: &FetchPartition, params: &FetchParams) -> bool {
+        let PartitionResult::Read(_, read) = self else { return false };
+        let end = match params.reader {
+            Reader::Follower if read.high_watermark < read.log_end_offset => return false,
+            Reader::Follower => read.log_end_offset,
+            reader if reader.sees_aborted() => read.last_stable_offset,
+            Reader::Consumer { .. } => read.high_watermark,
+        };
+        wanted.fetch_offset >= end && read.slice.is_none() && params.takes_records(wanted)
+    }
+
+    /// Whether later requests of a session may leave the partition out. Each fetch of a follower that is out of sync may
+    /// be the one that brings it back.
+    pub(super) fn may_rest(&self, wanted: &FetchPartition, params: &FetchParams) -> bool {
+        self.is_at_end(wanted, params)
+            && match (self, &params.requester) {
+                (PartitionResult::Read(partition, _), Requester::Follower { broker, .. }) => {
+                    partition.registration().isr.contains(broker)
+                }
+                _ => true,
+            }
+    }
+
+    /// The part of the result that a session remembers.
+    pub(super) fn session_answer(&self) -> PartitionAnswer {
+        let (high_watermark, log_start_offset) = match self {
+            PartitionResult::Read(_, read) | PartitionResult::FromBucket(_, read, _) => {
+                (read.high_watermark, read.log_start_offset)
+            }
+            PartitionResult::Elsewhere { high_watermark, log_start_offset, .. }
+            | PartitionResult::Diverging { high_watermark, log_start_offset, .. } => {
+                (*high_watermark, *log_start_offset)
+            }
+            PartitionResult::Failed(failure) => (failure.high_watermark, failure.log_start_offset),
+        };
+        PartitionAnswer {
+            error: match self {
+                PartitionResult::Failed(failure) => failure.error.code,
+                PartitionResult::FromBucket(_, _, FromBucket::Unreadable(error)) => error.code,
+                _ => ErrorCode::None,
+            },
+            records_bytes: self.records_bytes(),
+            high_watermark,
+            log_start_offset,
+            has_news: matches!(self, PartitionResult::Elsewhere { .. } | PartitionResult::Diverging { .. }),
+        }
+    }
+
+    fn records_bytes(&self) -> usize {
+        match self {
+            PartitionResult::Read(_, read) => read.slice.as_ref().map_or(0, |slice| slice.length as usize),
+            PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => batches.len(),
+            _ => 0,
+        }
+    }
+}
+
+/// Reads all partitions, and records a follower's progress.
+pub(super) fn read_first(call: &Call, plan: &FetchPlan, params: &FetchParams) -> FetchResults {
+    read_partitions(call, plan, params, true, std::iter::empty())
+}
+
+/// Reads the partitions for which the `earlier` results may no longer hold.
+pub(super) fn read_again(
+    call: &Call,
+    plan: &FetchPlan,
+    params: &FetchParams,
+    earlier: Vec<PartitionResult>,
+    notified: &AHashSet<PartitionKey>,
+) -> FetchResults {
+    let unchanged = earlier.into_iter().zip(&plan.partitions).map(|(result, wanted)| {
+        let holds = result.is_at_end(wanted, params) && result.key().is_some_and(|key| !notified.contains(&key));
+        holds.then_some(result)
+    });
+    read_partitions(call, plan, params, false, unchanged)
+}
+
+/// `unchanged` has the results that need no read, in the order of the plan.
+fn read_partitions(
+    call: &Call,
+    plan: &FetchPlan,
+    params: &FetchParams,
+    is_first: bool,
+    mut unchanged: impl Iterator<Item = Option<PartitionResult>>,
+) -> FetchResults {
+    let image = call.image();
+    let mut results = FetchResults {
+        partitions: Vec::with_capacity(plan.partitions.len()),
+        findings: Findings { urgency: params.is_called(call).then_some(Urgency::RollCall), ..Findings::default() },
+        throttled_bytes: 0,
+        limited: LimitedRead::default(),
+    };
+    let findings = &mut results.findings;
+    let waits_for_presence = params.waits_for_presence(call);
+    for wanted in &plan.partitions {
+        let left = params.max_bytes.saturating_sub(findings.bytes);
+        let max_bytes = (wanted.max_bytes.max(0) as usize).min(left) as u32;
+        let takes_records = params.takes_records(wanted);
+        let mut throttling = Throttling::None;
+        let read = || {
+            let partition = find(call, &image, wanted, params)?;
+            if waits_for_presence {
+                return Err(failed(ErrorCode::NotLeaderOrFollower));
+            }
+            throttling = Throttling::of(call, &partition, params);
+            let (max_bytes, min_one) = match throttling {
+                Throttling::HeldBack(_) | Throttling::InDebt(_) => (0, false),
+                Throttling::Limited(limit) => (max_bytes.min(limit), findings.bytes == 0),
+                _ if !takes_records => (0, false),
+                Throttling::None | Throttling::Counted => (max_bytes, findings.bytes == 0),
+            };
+            read_partition(call, partition, &image, wanted, params, (max_bytes, min_one, is_first))
+        };
+        let known = unchanged.next().flatten().filter(|_| !waits_for_presence);
+        let result = known.map_or_else(read, Ok).unwrap_or_else(PartitionResult::Failed);
+        match throttling {
+            Throttling::HeldBack(until) => {
+                findings.held_back_until = Some(findings.held_back_until.map_or(until, |earliest| earliest.min(until)));
+            }
+            Throttling::Counted => results.throttled_bytes += result.records_bytes(),
+            Throttling::Limited(_) => results.limited.has_records |= result.records_bytes() > 0,
+            Throttling::InDebt(debt) => {
+                if matches!(&result, PartitionResult::Read(_, read) if wanted.fetch_offset < read.high_watermark) {
+                    results.limited.partition_debt =
+                        Some(results.limited.partition_debt.map_or(debt, |it| it.min(debt)));
+                    findings.urgency = Some(Urgency::OverLimit);
+                }
+            }
+            Throttling::None => {}
+        }
+        match &result {
+            PartitionResult::Read(_, read) if params.is_follower() => {
+                let session = plan.incremental.as_ref().or(plan.started.as_ref());
+                let session_answer = result.session_answer();
+                if session.is_some_and(|session| session.lock().is_news(wanted, session_answer)) {
+                    findings.news = News::Ready;
+                } else if takes_records && read.high_watermark < read.log_end_offset {
+                    findings.news = findings.news.max(News::Expected);
+                }
+            }
+            PartitionResult::Read(..) => {}
+            PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => {
+                if !batches.is_empty() {
+                    findings.urgency = Some(Urgency::MoreRecords);
+                }
+            }
+            // An error waits too: a client would ask again at once.
+            PartitionResult::FromBucket(..) => findings.awaits_bucket = true,
+            PartitionResult::Elsewhere { .. } | PartitionResult::Diverging { .. } | PartitionResult::Failed(_) => {
+                findings.urgency = Some(Urgency::NotRead);
+            }
+        }
+        if matches!(&result, PartitionResult::Read(_, read) if read.has_more) {
+            findings.urgency = Some(Urgency::MoreRecords);
+        }
+        findings.bytes += result.records_bytes();
+        results.partitions.push(result);
+    }
+    results
+}
+
+/// The effect of a throttle on one partition of a fetch (KIP-73), or of a limit of serverless mode.
+#[derive(Clone, Copy)]
+enum Throttling {
+    /// Neither applies.
+    None,
+    /// Records are sent and counted: the follower is in sync, or the rate is not exceeded.
+    Counted,
+    /// No records are sent before this time.
+    HeldBack(Instant),
+    /// A consumer gets this many bytes at most.
+    Limited(u32),
+    /// A consumer gets no records: the partition is beyond its limit for this long.
+    InDebt(Duration),
+}
+
+impl Throttling {
+    fn of(call: &Call, partition: &Partition, params: &FetchParams) -> Self {
+        let Requester::Follower { broker, .. } = &params.requester else {
+            let Some(tenancy) = call.tenancy_in(partition) else { return Self::None };
+            let max_bytes = tenancy.max_partition_bytes(partition.metered(), Instant::now().into_std());
+            return max_bytes.map_or_else(Self::InDebt, Self::Limited);
+        };
+        if !partition.is_throttled(ReplicaSide::Leader) {
+            return Self::None;
+        }
+        if partition.registration().isr.contains(broker) {
+            return Self::Counted;
+        }
+        let local = call.node.partitions.local();
+        let now_ms = local.now_ms();
+        match local.throttles().of(ReplicaSide::Leader).exceeded_until(now_ms) {
+            Some(until_ms) => {
+                Self::HeldBack(Instant::now() + Duration::from_millis(until_ms.saturating_sub(now_ms).max(0) as u64))
+            }
+            None => Self::Counted,
+        }
+    }
+}
+
+fn find(
+    call: &Call,
+    image: &MetadataImage,
+    wanted: &FetchPartition,
+    params: &FetchParams,
+) -> Result<Arc<Partition>, ReadFailure> {
+    let placement = if params.by_id {
+        call.node.partitions.find_by_id(image, wanted.topic_id, wanted.partition)
+    } else {
+        call.node.partitions.find(image, &wanted.topic, wanted.partition)
+    };
+    let topic = match &placement {
+        Placement::Local(partition) => &*partition.topic().name,
+        Placement::Elsewhere(_) | Placement::Unknown if params.by_id => match image.topic(wanted.topic_id) {
+            Some(topic) => &topic.name,
+            None => {
+                // A follower's right does not depend on the topic, so it learns of no id without that right.
+                let denied = params.is_follower().then(|| authorise(call, "", params).err()).flatten();
+                return Err(failed(denied.unwrap_or(ErrorCode::UnknownTopicId)));
+            }
+        },
+        Placement::Elsewhere(_) | Placement::Unknown => &*wanted.topic,
+    };
+    authorise(call, topic, params).map_err(failed)?;
+    match placement {
+        Placement::Local(partition) => Ok(partition),
+        Placement::Elsewhere(_) => Err(failed(ErrorCode::NotLeaderOrFollower)),
+        Placement::Unknown => Err(failed(ErrorCode::UnknownTopicOrPartition)),
+    }
+}
+
+fn authorise(call: &Call, topic: &str, params: &FetchParams) -> Result<(), ErrorCode> {
+    if params.is_follower() {
+        // Kafka answers followers with the error of the topic, too.
+        call.authorise(Operation::ClusterAction, Resource::Cluster).map_err(|_| ErrorCode::TopicAuthorizationFailed)
+    } else {
+        call.authorise(Operation::Read, Resource::Topic(topic))
+    }
+}
+
+fn read_partition(
+    call: &Call,
+    partition: Arc<Partition>,
+    image: &MetadataImage,
+    wanted: &FetchPartition,
+    params: &FetchParams,
+    (max_bytes, min_one, is_first): (u32, bool, bool),
+) -> Result<PartitionResult, ReadFailure> {
+    let log = WholeLog::new(&partition, call.node.durability.tiering());
+    match &params.requester {
+        Requester::Follower { broker, broker_epoch, sent_after } if is_first => {
+            let fetch = FollowerFetch {
+                broker: *broker,
+                broker_epoch: *broker_epoch,
+                current_leader_epoch: wanted.current_leader_epoch,
+                fetch_offset: wanted.fetch_offset,
+                last_fetched_epoch: wanted.last_fetched_epoch,
+                log_start_offset: wanted.log_start_offset,
+                takes_records: params.takes_records(wanted),
+                sent_after: *sent_after,
+            };
+            if let Some(end) = partition.on_follower_fetch(&fetch, image)? {
+                let here = log.offsets()?;
+                return Ok(PartitionResult::Diverging {
+                    end,
+                    high_watermark: here.high_watermark,
+                    log_start_offset: here.start,
+                });
+            }
+        }
+        Requester::Consumer { rack } if is_first && !rack.is_empty() => {
+            if let Some(replica) = partition.preferred_replica(rack, wanted.fetch_offset, image) {
+                partition.check_leadership(wanted.current_leader_epoch)?;
+                let here = log.offsets()?;
+                return Ok(PartitionResult::Elsewhere {
+                    replica,
+                    high_watermark: here.high_watermark,
+                    last_stable_offset: here.last_stable,
+                    log_start_offset: here.start,
+                });
+            }
+        }
+        Requester::Follower { .. } | Requester::Consumer { .. } => {}
+    }
+    let request = ReadRequest::new(wanted.fetch_offset, wanted.current_leader_epoch, params.reader, max_bytes);
+    match log.read(ReadRequest { min_one, ..request })? {
+        WholeRead::Disk(read)
+            if params.is_follower()
+                && read.slice.is_some()
+                && partition.is_cut_below(wanted.fetch_offset, wanted.last_fetched_epoch) =>
+        {
+            Err(failed(ErrorCode::NotLeaderOrFollower))
+        }
+        WholeRead::Disk(read) => Ok(PartitionResult::Read(partition, read)),
+        WholeRead::Bucket(read, found) => Ok(PartitionResult::FromBucket(partition, read, found)),
+    }
+}
+
+fn failed(code: ErrorCode) -> ReadFailure {
+    PartitionError::from(code).into()
+}
