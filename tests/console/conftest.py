@@ -1,7 +1,3 @@
-"""The settings of pytest."""
+"""The fixtures `laptop`, `secured`, `new_cluster` and `module_cluster` are in harness.fixtures."""
 
-pytest_plugins = ["clusters"]
-
-
-def pytest_configure(config):
-    config.addinivalue_line("markers", "complaint(number): answers one of the complaints in test_complaints.py")
+pytest_plugins = ["harness.fixtures"]

@@ -7,10 +7,10 @@ import chromium
 import pytest
 import scenes
 import shop
-from harness import PATIENCE_S, ROOT, eventually, unique
+from harness import CACHE, PATIENCE_S, eventually, unique
 from playwright.sync_api import expect
 
-AXE = ROOT / "tests/.cache/console-node/node_modules/axe-core/axe.min.js"
+AXE = CACHE / "console-node/node_modules/axe-core/axe.min.js"
 SERIOUS_FINDINGS = """async (options) => {
   for (const animation of document.getAnimations()) animation.cancel();
   const { violations } = await axe.run({ resultTypes: ["violations"], preload: false, ...options });

@@ -6,13 +6,11 @@ import socket
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
-from http.client import HTTPConnection
 from urllib.parse import urlsplit
 
 import pytest
-from harness import BINARY, PATIENCE_S, User, eventually, unique
-from provider import Provider
+from harness import BINARY, PATIENCE_S, User, eventually, scrape, unique
+from harness.provider import Provider
 
 BROWSER = {"Accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"}
 REFRESH = {"Weir-Refresh": "1"}
@@ -168,12 +166,7 @@ def test_a_restore_revives_no_session(new_cluster):
     cluster = new_cluster(secured=True, settings={"bucket.url": "./bucket", "bucket.upload.interval.ms": 1000})
     node, visitor = cluster.nodes[1], signed_in(cluster)
 
-    def has_backup():
-        with closing(HTTPConnection(node.settings["http.listener"], timeout=PATIENCE_S)) as connection:
-            connection.request("GET", "/metrics")
-            return b"\nweir_backup_timestamp_seconds" in connection.getresponse().read()
-
-    eventually(has_backup)
+    eventually(lambda: "\nweir_backup_timestamp_seconds" in scrape(node))
     assert who(visitor)
     node.stop()
     shutil.rmtree(node.folder / "data")

@@ -5,7 +5,8 @@ import hmac
 import re
 from urllib.parse import parse_qsl, quote
 
-from rig import consume, secret_file, until
+from harness import secret_file
+from rig import consume, until
 
 KEY_ID, SECRET_KEY, REGION = "AKIDTEST", "hunter2/key", "eu-west-1"
 

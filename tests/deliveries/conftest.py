@@ -1,15 +1,15 @@
-"""The servers of the tests. The fixtures `laptop`, `secured`, `new_cluster` and `module_cluster` are in ../console/clusters.py."""
+"""The servers of the tests. The fixtures `laptop`, `secured`, `new_cluster` and `module_cluster` are in harness.fixtures."""
 
 import os
 from contextlib import ExitStack
 from functools import partial
 
 import pytest
-from harness import SETTINGS, eventually
+from harness import CACHE, SETTINGS, eventually
 from mocks import Endpoint
-from programs import CACHE, S3
+from programs import S3
 
-pytest_plugins = ["clusters"]
+pytest_plugins = ["harness.fixtures"]
 
 # Many records bear an old time, and retention would overtake their delivery.
 SETTINGS["log.retention.ms"] = -1

@@ -10,9 +10,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from harness import ROOT, claim_ports, eventually, unique
-
-CACHE = Path(os.environ.get("WEIR_TESTS_CACHE", ROOT / "tests/.cache"))
+from harness import CACHE, claim_ports, eventually, unique
 
 
 class Program:
@@ -29,7 +27,7 @@ class Program:
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
             self.process = subprocess.Popen(command, cwd=self.folder, env=os.environ | self.variables, start_new_session=True, **streams)
         try:
-            eventually(self._has_started, patience_s=300)
+            eventually(self._has_started)
         except BaseException:
             self.__exit__()
             raise

@@ -7,7 +7,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from urllib.request import Request, urlopen
 
-from programs import CACHE, Program
+from harness import CACHE
+from programs import Program
 
 JARS = f"{CACHE}/iceberg/lib/*"
 S3_FILES = {"io-impl": "org.apache.iceberg.aws.s3.S3FileIO"}

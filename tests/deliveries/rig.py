@@ -1,14 +1,11 @@
-"""Readers of descriptions, metrics, tables and topics, and the registry."""
+"""Readers of descriptions, tables and topics."""
 
 import json
-import re
 from contextlib import closing
 from functools import cache
-from urllib.request import urlopen
 
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
-from harness import PATIENCE_S, eventually, unique
-from programs import CACHE
+from harness import CACHE, PATIENCE_S, eventually, unique
 
 
 def described(cluster, name, holds=lambda _: True):
@@ -39,16 +36,6 @@ def wait_for_obstacle(cluster, name, words):
 def nodes_of(cluster, name):
     """Returns the nodes that have a partition of the delivery, with None if one has no node."""
     return {partition["node"] for partition in described(cluster, name)["partitions"]}
-
-
-def scrape(node):
-    with urlopen(f"http://{node.settings['http.listener']}/metrics", timeout=PATIENCE_S) as answer:
-        return answer.read().decode()
-
-
-def metric(node, name, label=""):
-    """Returns the sum of the samples whose labels contain `label`."""
-    return sum(map(float, re.findall(rf"^weir_{name}\b\S*{label}\S* (\S+)$", scrape(node), re.MULTILINE)))
 
 
 def duckdb(s3=None):
@@ -132,25 +119,3 @@ def consume(cluster, topic, count):
 
         eventually(has_all)
         return found
-
-
-def register(cluster, subject, schema, kind="AVRO"):
-    """Registers a schema, and returns the five bytes with which its records begin."""
-    body = json.dumps({"schema": schema if isinstance(schema, str) else json.dumps(schema), "schemaType": kind})
-
-    def attempt():
-        headers = {"Content-Type": "application/json", "Accept": "application/json"}
-        answer = cluster.visitor().request("POST", f"/subjects/{subject}/versions", body, headers)
-        assert answer.status < 500, answer
-        return answer
-
-    answer = eventually(attempt)
-    assert answer.status == 200, answer
-    return b"\0" + json.loads(answer.body)["id"].to_bytes(4, "big")
-
-
-def secret_file(cluster, text):
-    """Returns the path of a new file with this text."""
-    file = cluster.folder / unique("secret")
-    file.write_text(text)
-    return file

@@ -10,7 +10,7 @@ from uuid import UUID
 import fastavro
 import pytest
 import rig
-from harness import eventually
+from harness import eventually, register
 
 MOMENT = datetime(1969, 7, 20, 20, 17, 40, 123000, UTC)
 
@@ -29,7 +29,7 @@ class Feed:
         self.cluster.produce(self.topic, records)
 
     def register(self, schema, kind="AVRO"):
-        return rig.register(self.cluster, f"{self.topic}-value", schema, kind)
+        return register(self.cluster, f"{self.topic}-value", schema, kind)
 
     def avro(self, types, value):
         fields = [{"name": name, "type": kind} for name, kind in types.items()]

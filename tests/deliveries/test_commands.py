@@ -4,8 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
-from harness import PATIENCE_S, eventually, unique
-from rig import secret_file
+from harness import PATIENCE_S, eventually, secret_file, unique
 
 WAIT = f"--wait={PATIENCE_S:.0f}s"
 

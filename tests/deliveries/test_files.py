@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
-from harness import BINARY, PATIENCE_S, eventually
-from rig import consume, described, duckdb, register, wait_for_obstacle
+from harness import BINARY, PATIENCE_S, eventually, register
+from rig import consume, described, duckdb, wait_for_obstacle
 
 TIME_MS = 1_700_000_000_000
 READERS = {
@@ -326,8 +326,8 @@ def test_a_frozen_node_that_wakes_after_its_successor_repeats_nothing(new_cluste
     cluster.nodes[3].process.send_signal(signal.SIGSTOP)
     for files in both:
         left = set(files.staged())
-        eventually(lambda files=files, left=left: left.isdisjoint(files.staged()) and files.published(), 3 * PATIENCE_S)
-        eventually(lambda files=files: numbers(db, files.published()) == sent, 3 * PATIENCE_S)
+        eventually(lambda files=files, left=left: left.isdisjoint(files.staged()) and files.published())
+        eventually(lambda files=files: numbers(db, files.published()) == sent)
     held.clear()
     release.set()
     cluster.nodes[3].process.send_signal(signal.SIGCONT)

@@ -20,9 +20,9 @@ from calls import (
     letters,
     settled,
 )
-from harness import PATIENCE_S, eventually
-from programs import CACHE, Program
-from rig import register, secret_file, shows
+from harness import CACHE, PATIENCE_S, eventually, register, secret_file
+from programs import Program
+from rig import shows
 
 OK = (200, "")
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}, {"name": "card", "type": "string"}]}

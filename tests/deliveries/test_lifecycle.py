@@ -8,8 +8,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import PATIENCE_S, eventually, unique
-from rig import metric, nodes_of, rows, until
+from harness import PATIENCE_S, eventually, metric, unique
+from rig import nodes_of, rows, until
 
 
 def create(cluster, name, endpoint, *options):

@@ -5,11 +5,11 @@ import json
 from urllib.parse import parse_qs
 
 import pytest
-from harness import eventually
+from harness import eventually, secret_file
 from lake import Lake, refusal
 from pyiceberg.exceptions import CommitFailedException
 from pyiceberg.types import StringType
-from rig import secret_file, shows
+from rig import shows
 
 NAME = "sales.orders"
 

@@ -107,7 +107,7 @@ def count(cluster, lake, s3, spark):
             node.process.wait(300)
             node.variables = {}
             node.start()
-        eventually(lambda: sum(rewritten > 0 for [[rewritten, *_]] in compactions) >= 2, patience_s=300)
+        eventually(lambda: sum(rewritten > 0 for [[rewritten, *_]] in compactions) >= 2)
     assert "refused 400" not in lake.log()
     return next(numbers)
 
@@ -116,7 +116,7 @@ def count(cluster, lake, s3, spark):
 @pytest.mark.parametrize("engine", ["spark", "trino"])
 def test_each_record_is_there_once(request, count, engine, table):
     sql = request.getfixturevalue(engine)
-    eventually(lambda: sql(f"SELECT count(DISTINCT id) FROM {table}") == [[count]], patience_s=180)
+    eventually(lambda: sql(f"SELECT count(DISTINCT id) FROM {table}") == [[count]])
     assert sql(f"SELECT count(*), sum(total), sum(cardinality(lines)) FROM {table}") == [[count, 1.5 * count, 2 * count]]
     assert sql(f"SELECT buyer.name, buyer.field0, buyer.field1, _key FROM {table} WHERE id = 61") == [["é", None, True, "k7"]]
     assert sql(f"SELECT id FROM {table} WHERE _timestamp < TIMESTAMP '1971-01-01 00:00:00'") == [[7]]
@@ -135,6 +135,6 @@ def test_rows_that_spark_has_deleted_do_not_come_back_with_a_merge(cluster, lake
     spark(f"DELETE FROM {table} WHERE id = 0")
     numbers = itertools.count(2)
     with meanwhile(lambda: cluster.produce(topic, [json.dumps({"id": next(numbers)})]), 0.5):
-        eventually(lambda: spark(f"SELECT 1 FROM {table}.snapshots WHERE summary['deleted-data-files'] > 1"), patience_s=180)
+        eventually(lambda: spark(f"SELECT 1 FROM {table}.snapshots WHERE summary['deleted-data-files'] > 1"))
     expected = [[n] for n in range(1, next(numbers))]
     eventually(lambda: spark(f"SELECT id FROM {table} ORDER BY id") == expected)

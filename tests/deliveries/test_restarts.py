@@ -6,8 +6,8 @@ import signal
 import struct
 from pathlib import Path
 
-from harness import PATIENCE_S, eventually
-from rig import nodes_of, rows, secret_file, shows, until, wait_for_obstacle
+from harness import PATIENCE_S, eventually, secret_file
+from rig import nodes_of, rows, shows, until, wait_for_obstacle
 
 
 def create(cluster, name, *options):

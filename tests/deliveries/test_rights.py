@@ -9,8 +9,8 @@ from contextlib import closing
 import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
-from harness import PATIENCE_S, eventually, unique
-from rig import nodes_of, register, scrape, secret_file, wait_for_obstacle
+from harness import PATIENCE_S, eventually, register, scrape, secret_file, unique
+from rig import nodes_of, wait_for_obstacle
 
 STATE = "__weir_deliveries"
 ON_ALL_NAMES = "--operation all --topic * --group * --transactional-id *"

@@ -17,10 +17,10 @@ from calls import (
     letters,
     settled,
 )
-from harness import eventually, unique
+from harness import CACHE, eventually, register, secret_file, unique
 from mocks import Call
-from programs import CACHE, Program
-from rig import register, secret_file, shows
+from programs import Program
+from rig import shows
 
 
 class Model:

@@ -13,8 +13,8 @@ from pathlib import Path
 import fastavro
 import pytest
 from confluent_kafka import TopicPartition
-from harness import PATIENCE_S, eventually, unique
-from rig import consume, described, register, rows, secret_file
+from harness import PATIENCE_S, eventually, register, secret_file, unique
+from rig import consume, described, rows
 
 ITEM = {"type": "record", "name": "Item", "fields": [{"name": "sku", "type": "string"}, {"name": "card", "type": "string"}]}
 FIELDS = {"e_mail": "string", "phone": "long", "items": {"type": "array", "items": ITEM}}

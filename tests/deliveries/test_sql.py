@@ -12,8 +12,7 @@ from decimal import Decimal
 import fastavro
 import pytest
 import rig
-from harness import PATIENCE_S, eventually, unique
-from programs import CACHE
+from harness import CACHE, PATIENCE_S, eventually, register, unique
 
 # The program itself: its launcher does not pass signals on.
 DUCKDB = CACHE / "deliveries/duckdb_cli/duckdb"
@@ -102,7 +101,7 @@ def test_old_files_are_read_under_added_widened_and_nested_columns(cluster, shel
         inner = record("Inner", **more, n=number)
         schema = record("Outer", **more, n=number, s=inner, l={"type": "array", "items": "Inner"}, m={"type": "map", "values": "Inner"})
         fastavro.schemaless_writer(body := io.BytesIO(), schema, value | {"s": value, "l": [value], "m": {"k": value}})
-        return rig.register(cluster, unique("subject"), schema) + body.getvalue()
+        return register(cluster, unique("subject"), schema) + body.getvalue()
 
     name = deliver([encoded("int", {}, {"n": 1})])
     shell.wait_for(name, 1)
@@ -133,7 +132,7 @@ def test_each_type_keeps_its_value(cluster, shell, deliver):
     kinds, values, texts = zip(*cases)
     schema = {"type": "record", "name": "All", "fields": [{"name": f"c{n}", "type": kind} for n, kind in enumerate(kinds)]}
     fastavro.schemaless_writer(body := io.BytesIO(), schema, {f"c{n}": value for n, value in enumerate(values)})
-    name = deliver([rig.register(cluster, unique("subject"), schema) + body.getvalue()])
+    name = deliver([register(cluster, unique("subject"), schema) + body.getvalue()])
     shell.wait_for(name, 1)
     assert shell.rows(f"set TimeZone = 'Asia/Tokyo'; select columns('^c')::varchar from {name}") == [texts]
 
@@ -191,7 +190,7 @@ def test_a_prompt_outlives_errors_and_merges_and_takes_new_rows(cluster, shell, 
     try:
         refresh = read_until(r"`(\.read .*)`")
         assert count_after("from nowhere;") == 1
-        eventually(has_merged, 3 * PATIENCE_S)
+        eventually(has_merged)
         assert count_after("") == 1
         eventually(lambda: count_after(refresh) == len(sent))
     finally:

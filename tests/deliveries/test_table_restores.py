@@ -4,8 +4,7 @@ import shutil
 import time
 
 from feeds import Feed
-from harness import eventually
-from rig import metric
+from harness import eventually, metric
 
 
 def back_up(node, bucket, copy):

@@ -9,7 +9,7 @@ from uuid import uuid4
 import pytest
 import rig
 from feeds import Feed, local
-from harness import eventually
+from harness import eventually, register
 
 DAY_MS = 86_400_000
 NOW_MS = int(time.time() * 1000)
@@ -33,7 +33,7 @@ def test_old_and_new_records_are_found_by_their_time(laptop, s3, period, is_in_s
 
 def test_an_empty_table_has_the_columns_of_the_topics_schema(laptop):
     feed = Feed(laptop)
-    rig.register(laptop, f"{feed.topic}-value", {"type": "record", "name": "Order", "fields": [{"name": "total", "type": "long"}]})
+    register(laptop, f"{feed.topic}-value", {"type": "record", "name": "Order", "fields": [{"name": "total", "type": "long"}]})
     feed.create()
     eventually(lambda: "total" in feed.table().schema().column_names)
     assert feed.query("SELECT count(total) FROM t") == [(0,)]

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-pytest_plugins = ["clusters"]
+pytest_plugins = ["harness.fixtures"]
 pytest.register_assert_rewrite("rig")
 
 # A node gets the keys that its test gives, and looks for no others.

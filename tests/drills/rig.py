@@ -10,7 +10,7 @@
         cluster.kill()
         assert site.start("--restore").read("orders") == written
 
-A cluster has all that ../console/harness.py offers: `weir`, `json`, `producer`, `consumer`, and `nodes[1].settings`.
+A cluster has all that `harness.Cluster` offers: `weir`, `json`, `producer`, `consumer`, and `nodes[1].settings`.
 DRILLS_KEEP=1 keeps the folders with the nodes' logs, and prints where they are.
 """
 

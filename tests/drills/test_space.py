@@ -1,12 +1,11 @@
 """The bucket stays as small as its data, and no rewrite changes what a consumer gets."""
 
-import http.client
 import re
 from contextlib import closing, suppress
 
 import pytest
 from confluent_kafka import TopicPartition
-from harness import PATIENCE_S, eventually
+from harness import PATIENCE_S, eventually, scrape
 from rig import TIERED, values
 
 OFTEN = {"bucket.upload.interval.ms": 200, "bucket.sweep.interval.ms": 1000}
@@ -15,9 +14,7 @@ NO_REWRITES = {"bucket.rewrite.max.bytes.per.second": 0}
 
 
 def metric(cluster, name):
-    with closing(http.client.HTTPConnection(cluster.nodes[1].settings["http.listener"], timeout=PATIENCE_S)) as connection:
-        connection.request("GET", "/metrics")
-        found = re.search(rf"^weir_bucket_{re.escape(name)} (\S+)$", connection.getresponse().read().decode(), re.MULTILINE)
+    found = re.search(rf"^weir_bucket_{re.escape(name)} (\S+)$", scrape(cluster.nodes[1]), re.MULTILINE)
     return found and float(found[1])
 
 

@@ -205,7 +205,7 @@ def test_restored_records_outlive_their_backup_a_second_restore_and_the_cluster(
     cluster.write("witness", [b"witness-record"])
     cluster.until_uploaded("witness")
     delete(cluster, "witness")
-    eventually(lambda: not site.bucket.holds(b"witness-record"), 2 * PATIENCE_S)
+    eventually(lambda: not site.bucket.holds(b"witness-record"))
     cluster.stop()
     cluster.start()
     assert {topic: cluster.read(topic) for topic in written} == written

@@ -1,9 +1,9 @@
-"""The fixtures `laptop` and `new_cluster` are in ../console/clusters.py."""
+"""The fixtures `laptop` and `new_cluster` are in harness.fixtures."""
 
 import pytest
 from terminal import Terminal
 
-pytest_plugins = ["clusters"]
+pytest_plugins = ["harness.fixtures"]
 
 
 @pytest.fixture

@@ -5,11 +5,8 @@ import os
 import select
 import signal
 import subprocess
-from pathlib import Path
 
-from harness import PATIENCE_S, ROOT
-
-CACHE = Path(os.environ.get("WEIR_TESTS_CACHE", ROOT / "tests/.cache"))
+from harness import PATIENCE_S
 
 
 class Terminal:

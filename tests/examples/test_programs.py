@@ -4,8 +4,7 @@ import json
 import sys
 
 import pytest
-from harness import ROOT, eventually
-from terminal import CACHE
+from harness import CACHE, ROOT, eventually
 
 EXAMPLES = ROOT / "docs/examples"
 # A short run is cheaper without the optimising compiler.

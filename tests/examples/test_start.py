@@ -9,8 +9,7 @@ from contextlib import ExitStack
 from functools import partial
 
 import pytest
-from harness import BINARY, ROOT, SETTINGS, claim_ports, eventually
-from terminal import CACHE
+from harness import BINARY, CACHE, ROOT, SETTINGS, claim_ports, eventually
 
 # These commands change nothing, so they are repeated until the cluster has caught up.
 READS = re.compile(r"weir (health|sql|\w+ describe|consume \S+ --from earliest --exit-at-end)")

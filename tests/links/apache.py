@@ -7,8 +7,7 @@ import tempfile
 import uuid
 from contextlib import contextmanager
 
-from harness import PATIENCE_S, Cluster, Node, eventually
-from programs import CACHE
+from harness import CACHE, PATIENCE_S, Cluster, Node, eventually
 
 JAVA = ["java", "-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
 

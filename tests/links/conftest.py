@@ -1,4 +1,4 @@
-"""The clusters of the tests. `laptop`, `secured`, `new_cluster` and `module_cluster` are in ../console/clusters.py."""
+"""The clusters of the tests. `laptop`, `secured`, `new_cluster` and `module_cluster` are in harness.fixtures."""
 
 import os
 from contextlib import ExitStack
@@ -8,7 +8,7 @@ import pytest
 from apache import Kafka, OldKafka, running
 from harness import SETTINGS, Cluster, eventually
 
-pytest_plugins = ["clusters"]
+pytest_plugins = ["harness.fixtures"]
 pytest.register_assert_rewrite("link", "wire")
 
 SETTINGS["log.cleaner.backoff.ms"] = 300

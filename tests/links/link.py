@@ -12,8 +12,7 @@ from confluent_kafka import (
     TopicPartition,
 )
 from confluent_kafka.admin import AdminClient
-from harness import PATIENCE_S, eventually, unique
-from rig import secret_file
+from harness import PATIENCE_S, eventually, secret_file, unique
 
 # Records that one flush sends become one batch.
 ONE_BATCH = {"linger.ms": 60_000}

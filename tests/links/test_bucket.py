@@ -8,7 +8,7 @@ import time
 import pytest
 import wire
 from confluent_kafka import KafkaError
-from harness import PATIENCE_S, eventually, unique
+from harness import PATIENCE_S, eventually, metric, unique
 from link import (
     Link,
     commit,
@@ -24,7 +24,6 @@ from link import (
     write,
     write_error,
 )
-from rig import metric
 
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": 1, "segment.bytes": 1 << 20}
 # No backup is made unless a test asks for it.

@@ -7,7 +7,7 @@ import time
 import pytest
 import wire
 from confluent_kafka import KafkaError
-from harness import PATIENCE_S, eventually, unique
+from harness import PATIENCE_S, eventually, metric, register, unique
 from link import (
     ONE_BATCH,
     Link,
@@ -22,7 +22,6 @@ from link import (
     write,
     write_error,
 )
-from rig import metric, register
 
 
 def compact(cluster, topic, remaining):

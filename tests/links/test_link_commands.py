@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from harness import eventually, unique
+from harness import eventually, metric, scrape, unique
 from link import (
     Link,
     commit,
@@ -14,7 +14,6 @@ from link import (
     wait_for_offset,
     write,
 )
-from rig import metric, scrape
 
 
 def state_of(cluster):

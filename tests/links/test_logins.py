@@ -7,7 +7,8 @@ import subprocess
 
 import pytest
 from apache import JAVA, Kafka, running
-from harness import PATIENCE_S, User, eventually, unique
+from harness import PATIENCE_S, User, eventually, scrape, secret_file, unique
+from harness.provider import Provider
 from link import (
     Link,
     commit,
@@ -22,8 +23,6 @@ from link import (
     wait_for_offset,
     write,
 )
-from provider import Provider
-from rig import scrape, secret_file
 
 MECHANISMS = {"sasl.enabled.mechanisms": "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN,AWS_MSK_IAM,OAUTHBEARER"}
 

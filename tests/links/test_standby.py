@@ -2,7 +2,7 @@
 
 import wire
 from confluent_kafka import KafkaError
-from harness import PATIENCE_S, eventually, unique
+from harness import PATIENCE_S, eventually, metric, register, unique
 from link import (
     Link,
     commit,
@@ -13,7 +13,6 @@ from link import (
     write,
     write_error,
 )
-from rig import metric, register
 
 
 def test_a_standby_turns_round_again_and_again_and_fetches_only_what_is_new(new_cluster):

@@ -5,7 +5,7 @@ import os
 import pytest
 import wire
 from confluent_kafka.admin import AdminClient, NewTopic
-from harness import PATIENCE_S, eventually, unique
+from harness import PATIENCE_S, eventually, metric, unique
 from link import (
     Link,
     commit,
@@ -19,7 +19,6 @@ from link import (
     write,
     write_error,
 )
-from rig import metric
 
 
 def assert_stopped(link, topic, *words):

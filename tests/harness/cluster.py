@@ -1,27 +1,20 @@
-"""Real nodes, and a visitor of their console that needs no browser."""
+"""Real nodes, with the commands and Kafka clients that reach them."""
 
-import base64
 import http.client
-import itertools
 import json
 import os
 import re
-import socket
-import ssl
 import subprocess
-import time
 from dataclasses import dataclass
 from pathlib import Path
-from urllib.parse import quote, urlencode, urlsplit
 
-from bs4 import BeautifulSoup
 from confluent_kafka import Consumer, Producer
 
-ROOT = Path(__file__).resolve().parents[2]
-BINARY = Path(os.environ.get("WEIR_BINARY", ROOT / "target/debug/weir")).absolute()
-PATIENCE_S = float(os.environ.get("CONSOLE_PATIENCE_S", "60"))
-# Above the ports of the other suites, and below those that the kernel hands out.
-PORT_BLOCKS = range(29_000, 32_700, 32)
+from .names import numbers, unique
+from .paths import BINARY
+from .ports import claim_ports
+from .visitor import Visitor
+from .waiting import PATIENCE_S, eventually
 
 SETTINGS = {
     # A busy machine must cause no election.
@@ -34,57 +27,6 @@ SETTINGS = {
     "transaction.state.log.num.partitions": 3,
 }
 
-_numbers = itertools.count(1000)
-
-
-def unique(stem="name"):
-    """Returns a name that is no part of any other."""
-    return f"{stem}-{next(_numbers)}x"
-
-
-def segment(name):
-    """Returns a name as it stands in a path of the console."""
-    if name in ("", ".", ".."):
-        return name.replace(".", "~2E") or "~"
-    return quote(name, safe="").replace("~", "%7E").replace("%", "~")
-
-
-def eventually(attempt, patience_s=PATIENCE_S):
-    """Repeats `attempt` until it returns a true value, and returns that. A failed assertion or lookup means not yet."""
-    deadline, pause_s = time.monotonic() + patience_s, 0.03
-    while True:
-        try:
-            result = attempt()
-            assert result, f"still {result!r} after {patience_s} s"
-            return result
-        except (AssertionError, LookupError, ConnectionError, http.client.IncompleteRead):
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(pause_s)
-        pause_s = min(pause_s * 1.5, 0.5)
-
-
-def words(element):
-    """Returns the text of an element, with single spaces between its parts."""
-    return " ".join(element.get_text(" ").split())
-
-
-def claim_ports():
-    """Returns a socket, and a block of ports that no other cluster takes while that socket is open."""
-    for first in PORT_BLOCKS:
-        ports = range(first + 1, first + PORT_BLOCKS.step)
-        try:
-            claim = socket.create_server(("127.0.0.1", first))
-        except OSError:
-            continue
-        try:
-            for port in ports:
-                socket.create_server(("127.0.0.1", port)).close()
-            return claim, list(ports)
-        except OSError:
-            claim.close()
-    raise OSError("there is no free block of ports")
-
 
 @dataclass(frozen=True)
 class User:
@@ -96,10 +38,15 @@ class Node:
     """One process. `settings` replace those of its file. They and its `variables` may be changed between starts."""
 
     def __init__(self, cluster, node_id, address, url, settings):
-        self.cluster, self.id, self.address, self.url, self.settings = cluster, node_id, address, url, settings
+        self.cluster = cluster
+        self.id = node_id
+        self.address = address
+        self.url = url
+        self.settings = settings
         self.folder = cluster.folder / "nodes" / f"node-{node_id}"
         self.folder.mkdir(parents=True, exist_ok=True)
-        self.process, self.variables = None, {}
+        self.process = None
+        self.variables = {}
 
     def launch(self, *flags):
         command = [self.cluster.binary, "serve", *flags]
@@ -144,7 +91,8 @@ class Cluster:
     """Nodes 1 to `nodes`; several lie in the zones zone-a, zone-b and zone-c. The default user is the administrator."""
 
     def __init__(self, folder, nodes=1, secured=False, settings=None):
-        self.folder, self.binary = Path(folder), BINARY
+        self.folder = Path(folder)
+        self.binary = BINARY
         self.admin = self.ca = self.next_steps = None
         self._claim, self._ports = claim_ports()
         self._environment = {**os.environ, "WEIR_CONTEXTS_FILE": str(self.folder / "contexts.toml")}
@@ -169,7 +117,9 @@ class Cluster:
     def _plain_nodes(self, count):
         voters = {node_id: self._free_address() for node_id in range(1, 4 if count >= 3 else 2)}
         for node_id in range(1, count + 1):
-            address, web, voter = self._free_address(), self._free_address(), voters.get(node_id)
+            address = self._free_address()
+            web = self._free_address()
+            voter = voters.get(node_id)
             settings = {"node.id": node_id, "listeners": f"PLAINTEXT://{address}", "web.listener": web, "log.dirs": "data"}
             if count > 1:
                 settings["listeners"] += f",CONTROLLER://{voter}" if voter else ""
@@ -225,16 +175,15 @@ class Cluster:
         done = subprocess.run(
             command, input=data, cwd=self.folder, env=self._environment, capture_output=True, timeout=2 * PATIENCE_S, check=False
         )
-        done.stdout, done.stderr = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
+        done.stdout = done.stdout.decode(errors="replace")
+        done.stderr = done.stderr.decode(errors="replace")
         assert done.returncode == 0 or not check, f"{command}: {done.stdout}{done.stderr}"
         return done.stdout if check else done
 
     def weir(self, *arguments, input="", user=None, check=True):
         """Runs a command, and returns its output. With `check=False` it may fail, and the CompletedProcess is returned."""
         if user:
-            password = self.folder / unique("password")
-            password.write_text(user.password)
-            arguments += ("--user", user.name, "--password-file", password)
+            arguments += ("--user", user.name, "--password-file", secret_file(self, user.password))
         return self._run([self.binary, *map(str, arguments)], input, check)
 
     def json(self, *arguments, **options):
@@ -269,7 +218,8 @@ class Cluster:
 
     def produce(self, topic, records, settings=None, user=None):
         """Writes records. Each is a value, or a dict with any of key, value, headers, partition and timestamp."""
-        producer, errors = self.producer({"enable.idempotence": False, "max.in.flight": 1, **(settings or {})}, user), []
+        producer = self.producer({"enable.idempotence": False, "max.in.flight": 1, **(settings or {})}, user)
+        errors = []
         for record in records:
             fields = record if isinstance(record, dict) else {"value": record}
             producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **fields)
@@ -293,7 +243,8 @@ class Cluster:
         if len(running) == 1:
             return
         # Nodes apply changes in order, so a harmless last one stands for all.
-        key, mark = "producer.id.expiration.ms", str(86_400_000 + next(_numbers))
+        key = "producer.id.expiration.ms"
+        mark = str(86_400_000 + next(numbers))
         self.weir("config", "set", "brokers", f"{key}={mark}")
         for node in running:
             eventually(lambda node=node: mark in self.weir("config", "get", "broker", node.id, key, "-o", "json"))
@@ -312,131 +263,8 @@ class Cluster:
         return Visitor(self, self.nodes[node], None)
 
 
-class Visitor:
-    """Keeps cookies, and follows redirects within its node.
-
-    A path is below /console unless it begins with a slash. Fields are a dict or keywords; a list repeats its field.
-    """
-
-    def __init__(self, cluster, node, user):
-        self.cluster, self.node, self.cookies, self.headers = cluster, node, {}, {"Accept": "text/html"}
-        self.tls = cluster.ca and ssl.create_default_context(cafile=cluster.ca)
-        if user:
-            self.headers["Authorization"] = "Basic " + base64.b64encode(f"{user.name}:{user.password}".encode()).decode()
-
-    def open(self, method, path, body=None, headers=None):
-        """Returns the response with its body unread, as a stream needs it."""
-        host = urlsplit(self.node.url).netloc
-        if self.tls:
-            connection = http.client.HTTPSConnection(host, timeout=PATIENCE_S, context=self.tls)
-        else:
-            connection = http.client.HTTPConnection(host, timeout=PATIENCE_S)
-        sent = {"Connection": "close", **self.headers}
-        if self.cookies:
-            sent["Cookie"] = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
-        if body is not None:
-            sent["Content-Type"] = "application/x-www-form-urlencoded"
-        connection.request(method, self.absolute(path), body, sent | (headers or {}))
-        response = connection.getresponse()
-        for cookie in response.headers.get_all("Set-Cookie", []):
-            name, _, value = cookie.split(";")[0].partition("=")
-            self.cookies[name] = value
-            if not value or "Max-Age=0" in cookie:
-                del self.cookies[name]
-        return response
-
-    @staticmethod
-    def absolute(path):
-        if path.startswith("/"):
-            return path
-        return f"/console{path}" if path[:1] in ("", "?") else f"/console/{path}"
-
-    def request(self, method, path, body=None, headers=None, follow=True):
-        with self.open(method, path, body, headers) as response:
-            page = Page(self.cluster, self.absolute(path), response)
-        if follow and page.location and page.location.startswith("/"):
-            return self.request("GET", page.location.partition("#")[0])
-        return page
-
-    def get(self, path="", fields=None, /, *, headers=None, follow=True, **more):
-        if query := urlencode({**(fields or {}), **more}, doseq=True):
-            path += ("&" if "?" in path else "?") + query
-        return self.request("GET", path, None, headers, follow)
-
-    def wait_for(self, path):
-        """Returns the page as soon as it comes with status 200."""
-
-        def attempt():
-            page = self.get(path)
-            assert page.status == 200, page
-            return page
-
-        return eventually(attempt)
-
-    def post(self, path, fields=None, /, *, headers=None, follow=True, **more):
-        return self.request("POST", path, urlencode({**(fields or {}), **more}, doseq=True), headers, follow)
-
-    # A form that is sent without `do` shows its plan, and changes nothing.
-    preview = post
-
-    def act(self, path, fields=None, /, *, sure=False, **more):
-        """Presses the button of a form; `sure` ticks the box that confirms a loss."""
-        return self.post(path, {**(fields or {}), "do": "", **({"sure": "on"} if sure else {})}, **more)
-
-    def sign_in(self, user, **options):
-        return self.post("sign-in", user=user.name, password=user.password, **options)
-
-
-class Page:
-    """A response. `text` has the words of its main part, and `"word" in page` looks there."""
-
-    def __init__(self, cluster, path, response):
-        self.cluster, self.path, self.status, self.headers = cluster, path, response.status, response.headers
-        self.location, self.body = self.headers["Location"], response.read()
-        self.html = self.body.decode(errors="replace")
-        is_html = self.headers.get_content_type() == "text/html"
-        self.soup = BeautifulSoup(self.html if is_html else "", "html.parser")
-        self.text = words(self.soup.main or self.soup) if is_html else self.html
-
-    def __contains__(self, text):
-        return text in self.text
-
-    def __repr__(self):
-        return f"<{self.status} {self.path}: {self.text[:1500]}>"
-
-    def select(self, selector):
-        return self.soup.select(selector)
-
-    def texts(self, selector):
-        return [words(element) for element in self.select(selector)]
-
-    def rows(self, listing):
-        """Returns the rows of the table with this id, each as its texts by the titles of the columns."""
-        assert self.select(f"#{listing}"), f"no #{listing} in {self}"
-        titles = self.texts(f"#{listing} thead th")
-        return [dict(zip(titles, map(words, row.find_all("td", recursive=False)))) for row in self.select(f"#{listing} tbody tr")]
-
-    def link(self, label):
-        """Returns the address of the first link with these words."""
-        found = [link["href"] for link in self.select("main a[href]") if words(link) == label]
-        assert found, f"no link {label!r} in {self}"
-        return found[0]
-
-    @property
-    def facts(self):
-        """The labelled values and the large figures, by their labels."""
-        return {words(label): words(label.find_next_sibling("dd")) for label in self.select("dt")}
-
-    @property
-    def gaps(self):
-        """The warnings about missing parts."""
-        return self.texts("#gaps p")
-
-    @property
-    def commands(self):
-        return [code.get_text() for code in self.select(".command code")]
-
-    def run_command(self, index=-1, **options):
-        """Runs a command that the page shows, as the administrator."""
-        assert self.commands, f"no command in {self}"
-        return self.cluster.shell(self.commands[index], **options)
+def secret_file(cluster, text):
+    """Returns the path of a new file with this text."""
+    file = cluster.folder / unique("secret")
+    file.write_text(text)
+    return file

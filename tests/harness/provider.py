@@ -18,7 +18,9 @@ def encoded(data):
 class Provider(ThreadingHTTPServer):
     def __init__(self, folder):
         super().__init__(("127.0.0.1", 0), TokenEndpoint)
-        self.url, self.key, self.codes = f"http://127.0.0.1:{self.server_port}", secrets.token_bytes(32), {}
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.key = secrets.token_bytes(32)
+        self.codes = {}
         keys = folder / "keys.json"
         keys.write_text(json.dumps({"keys": [{"kty": "oct", "k": encoded(self.key)}]}))
         self.settings = {
@@ -41,7 +43,8 @@ class Provider(ThreadingHTTPServer):
     def authorize(self, address, **claims):
         """Stands for a user who signs in at `address`. Returns the path to which the browser is sent back."""
         assert address.startswith(f"{self.url}/authorize?audience=kafka&client_id=console&scope=openid&")
-        asked, code = dict(parse_qsl(urlsplit(address).query)), secrets.token_hex()
+        asked = dict(parse_qsl(urlsplit(address).query))
+        code = secrets.token_hex()
         assert (asked["response_type"], asked["code_challenge_method"]) == ("code", "S256")
         self.codes[code, asked["code_challenge"], asked["redirect_uri"]] = self.token(**claims)
         return f"{urlsplit(asked['redirect_uri']).path}?{urlencode({'code': code, 'state': asked['state']})}"

@@ -5,7 +5,8 @@ import tempfile
 from contextlib import ExitStack, contextmanager
 
 import pytest
-from harness import Cluster
+
+from .cluster import Cluster
 
 
 @contextmanager
