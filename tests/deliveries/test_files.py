@@ -215,6 +215,7 @@ def die_at(step, files, records):
     node.variables.clear()
 
 
+@pytest.mark.debug_build
 @pytest.mark.parametrize("store", ["folder", "s3"])
 def test_a_kill_at_any_step_loses_and_repeats_nothing(new_cluster, s3, db, store):
     cluster = new_cluster(settings=s3.settings() if store == "s3" else {})

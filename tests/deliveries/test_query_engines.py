@@ -112,6 +112,7 @@ def count(cluster, lake, s3, spark):
     return next(numbers)
 
 
+@pytest.mark.debug_build
 @pytest.mark.parametrize("table", ["kafka.weir.orders", "lake.sales.orders"])
 @pytest.mark.parametrize("engine", ["spark", "trino"])
 def test_each_record_is_there_once(request, count, engine, table):

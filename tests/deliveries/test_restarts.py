@@ -6,6 +6,7 @@ import signal
 import struct
 from pathlib import Path
 
+import pytest
 from harness import PATIENCE_S, eventually, secret_file
 from rig import nodes_of, rows, shows, until, wait_for_obstacle
 
@@ -70,6 +71,7 @@ def test_after_a_cut_a_table_and_files_lose_and_repeat_nothing_in_any_partition(
     assert sorted(json.loads(line)["value"]["id"] for line in lines) == wanted
 
 
+@pytest.mark.debug_build
 def test_a_new_start_respects_a_commit_that_a_kill_has_kept_from_the_checkpoint(new_cluster, tmp_path):
     cluster = new_cluster(settings={"delivery.directories": tmp_path})
     topic, node = cluster.topic(), cluster.nodes[1]

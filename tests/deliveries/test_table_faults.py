@@ -33,6 +33,7 @@ def doom(node, step):
     node.variables.clear()
 
 
+@pytest.mark.debug_build
 def test_one_of_three_nodes_is_killed_at_each_step_of_a_flush(trio, s3):
     feed, victim = Feed(trio, partitions=6, s3=s3), trio.nodes[3]
     feed.create()
@@ -55,6 +56,7 @@ def test_one_of_three_nodes_is_killed_at_each_step_of_a_flush(trio, s3):
     feed.verify()
 
 
+@pytest.mark.debug_build
 def test_a_node_is_killed_at_the_creation_and_at_each_step_of_the_upkeep(new_cluster):
     cluster = new_cluster(settings={"delivery.memory.bytes": 16 << 20})
     feed, node = Feed(cluster, partitions=1), cluster.nodes[1]
