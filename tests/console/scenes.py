@@ -4,7 +4,7 @@ import json
 from contextlib import closing, contextmanager
 from urllib.parse import quote
 
-from confluent_kafka import KafkaException, TopicPartition
+from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from harness import PATIENCE_S, Cluster, eventually
 from routes import all_called
@@ -26,16 +26,7 @@ def register(cluster, subject, schema, kind="AVRO"):
 
 def commit(cluster, group, topic, offsets):
     """Makes a group without members, with an offset for each partition."""
-    consumer = cluster.consumer(group)
-
-    def attempt():
-        try:
-            return consumer.commit(offsets=[TopicPartition(topic, *it) for it in enumerate(offsets)], asynchronous=False)
-        except KafkaException as error:
-            raise AssertionError(error) from error
-
-    eventually(attempt)
-    consumer.close()
+    cluster.commit(group, [TopicPartition(topic, *it) for it in enumerate(offsets)])
 
 
 def committed(cluster, group, topic):

@@ -47,8 +47,8 @@ def test_each_problem_comes_with_its_next_step(cluster):
         taken = [cluster.topic() for _ in range(7)]
         for topic in taken:
             source.weir("topic", "create", topic)
-        eventually(lambda: len(visitor.get(f"links/{name}").rows("problems")) == 2)
+        eventually(lambda: all(f"weir topic delete {it}" in visitor.get(f"links/{name}") for it in taken))
         page = visitor.get(f"links/{name}")
-        assert page.texts(".remark") == ["troubled"] and all(f"weir topic delete {it}" in page for it in taken)
+        assert page.texts(".remark") == ["troubled"] and len(page.rows("problems")) == 2
     page = eventually(lambda: "does not answer" in (page := visitor.get(f"links/{name}")) and page)
     assert page.texts(".remark") == ["unreachable"] and page.facts["Its last answer"].endswith("ago")

@@ -80,7 +80,7 @@ def test_letters_of_spring_and_connect_go_back_only_to_the_topic_that_is_named(l
     letters = [{"key": "k", "value": str(offset), "headers": {"trace": "t", **headers(topic, offset)}} for offset in range(3)]
     strays = [{"value": "other", "headers": headers(other, 0)}, {"value": "lost", "headers": headers(topic, -1)}, "plain"]
     laptop.produce(dead, letters + strays)
-    path = visitor.get(f"topics/{dead}").link("Dead letters")
+    path = eventually(lambda: visitor.get(f"topics/{dead}").link("Dead letters"))
     page = eventually(lambda: len((page := visitor.get(path)).rows("letters")) == 5 and page)
     assert {row["Cause"] for row in page.rows("letters")} == {"<b>no stock</b>"} and f"{topic}-1 at 2" in page
     assert "redrove 1 dead letter" in visitor.get(page.link(f"Redrive to {topic}"), max=1).run_command()

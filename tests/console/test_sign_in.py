@@ -210,6 +210,8 @@ def test_single_sign_on_needs_no_further_server_and_no_sticky_node(federated, pr
         visitor = federated.stranger()
         visitor.headers["Host"] = "balancer.test"
         callback = visit_provider(visitor, provider, sub=name)
+        # The first sign-in may have made the secret that the nodes share.
+        federated.settle()
         returned = at(2, visitor)
         assert returned.get(callback, follow=False).location == "/console/topics?q=a"
         assert who(returned) == name and len(returned.cookies) == 1

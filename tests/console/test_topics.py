@@ -17,7 +17,7 @@ def setting(visitor, topic, key):
 
 def create(cluster, topics):
     admin = AdminClient(cluster.config())
-    for outcome in admin.create_topics(topics).values():
+    for outcome in admin.create_topics(topics, operation_timeout=PATIENCE_S, request_timeout=PATIENCE_S).values():
         outcome.result()
     cluster.settle()
 

@@ -27,7 +27,7 @@ class Feed:
         self.count = numbers.stop
 
     def table(self):
-        running = [node.id for node in self.cluster.nodes.values() if node.process.poll() is None]
+        running = [node.id for node in self.cluster.nodes.values() if node.runs]
         return rig.table(self.cluster, self.name, self.s3, running[0])
 
     def total(self, what="records"):

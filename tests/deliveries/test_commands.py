@@ -25,7 +25,7 @@ def test_a_table_a_query_and_a_hook_work_in_a_row(laptop, endpoint):
     assert laptop.json("sql", f"select country, sum(total) as sum from {table} group by 1") == [{"country": "se", "sum": 45}]
     assert "se" in laptop.shell(created.split("`")[1])
 
-    hook = laptop.weir("delivery", "create", topic, "--http", endpoint.url, "--filter", '{"value": {"total": [{"numeric": [">", 100]}]}}')
+    hook = laptop.weir("delivery", "create", topic, "--http", endpoint.url, "--filter", '{"value": {"total": [{"numeric": [">", 100]}]}}', WAIT)
     assert f"created delivery {topic}-http\n" in hook and f"the name {topic} is taken" in hook and "new records" in hook
     laptop.produce(topic, ['{"total": 101}'])
     eventually(lambda: endpoint.calls)
@@ -34,7 +34,7 @@ def test_a_table_a_query_and_a_hook_work_in_a_row(laptop, endpoint):
 
 def test_each_command_says_what_it_has_changed(laptop):
     name = laptop.topic()
-    assert f"files/{name}" in laptop.weir("delivery", "create", name, "--files")
+    assert f"files/{name}" in laptop.weir("delivery", "create", name, "--files", WAIT)
     assert laptop.json("delivery", "create", name, "--files") == {"name": name, "changed": False}
     assert laptop.weir("delivery", "pause", name) == f"paused delivery {name}\n"
     assert laptop.weir("delivery", "pause", name) == f"delivery {name} is paused already\n"

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
-from harness import eventually
+from harness import PATIENCE_S, eventually
 from query_engines import JavaCatalog, Trino, spark_session
 from test_table_faults import FLUSH_STEPS
 
@@ -80,7 +80,7 @@ def count(cluster, lake, s3, spark):
     def write():
         for n in itertools.islice(numbers, 6):
             producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **order(n))
-        assert producer.flush(120) == 0 and not any(errors)
+        assert producer.flush(PATIENCE_S) == 0 and not any(errors)
 
     def compact():
         from py4j.protocol import Py4JJavaError
@@ -104,7 +104,7 @@ def count(cluster, lake, s3, spark):
             node.kill()
             node.variables = {"WEIR_KILL_AT": f"table-{step}"}
             node.launch()
-            node.process.wait(300)
+            node.process.wait(PATIENCE_S)
             node.variables = {}
             node.start()
         eventually(lambda: sum(rewritten > 0 for [[rewritten, *_]] in compactions) >= 2)

@@ -13,6 +13,7 @@ from rig import nodes_of, rows, shows, until, wait_for_obstacle
 
 def create(cluster, name, *options):
     eventually(lambda: cluster.json("delivery", "create", name, "--wait", "0s", *options))
+    cluster.settle()
 
 
 def write(cluster, topic, *numbers):

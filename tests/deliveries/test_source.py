@@ -189,6 +189,7 @@ def test_an_absent_registry_or_leader_is_waited_for_and_a_log_that_was_cut_stops
 
         cluster.weir("partition", "move", f"{topic}-0={node}")
         eventually(has_moved)
+        cluster.settle()
 
     register(cluster, unique(), AVRO)
     hook(cluster, framed, decoding, "--schema-format=json")

@@ -62,10 +62,17 @@ def _restorable(scene, records):
         return
     trial = scene.new_cluster({"bucket.url": scene.site.new_bucket(copy_of=scene.bucket)}, "single")
     trial.start(*scene.restore_flags)
+
+    def all_are_served():
+        # The first read of the standby may have stalled.
+        missing = records - load.read(trial).keys() - load.read(scene.standby).keys()
+        assert not missing, summary(missing)
+        return True
+
     try:
-        eventually(lambda: records <= load.read(trial).keys())
-    except AssertionError:
-        raise Broken(f"rule 1: no cluster and no restore serves {summary(records - load.read(trial).keys())}") from None
+        eventually(all_are_served)
+    except AssertionError as error:
+        raise Broken(f"rule 1: no cluster and no restore serves {error}") from None
     trial.kill()
 
 

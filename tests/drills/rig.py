@@ -42,6 +42,8 @@ FAST = {
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": 1000, "retention.ms": -1}
 COMPACTED = {"cleanup.policy": "compact"}
 IDEMPOTENT = {"enable.idempotence": True}
+# A consumer that gets nothing for this long counts as stalled.
+STALL_S = 3
 
 
 class Refused(Exception):
@@ -96,6 +98,10 @@ class Bucket:
         """Returns whether an object of the folder contains the bytes."""
         return files_hold(self.objects(folder), text)
 
+    def holding(self, text, folder="data"):
+        """Returns the objects of the folder that contain the bytes, the oldest first."""
+        return [path for path in self.objects(folder) if files_hold([path], text)]
+
     def until_backups(self, count=2):
         """Waits for so many further backups. The second has all that was acknowledged before the call."""
         before, seen = set(self.objects("backups/heads")), set()
@@ -131,10 +137,6 @@ class Node(harness.Node):
     @property
     def data(self):
         return self.folder / "data"
-
-    @property
-    def runs(self):
-        return self.process is not None and self.process.poll() is None
 
     def launch(self, *flags):
         """Starts the process, and does not wait."""
@@ -203,10 +205,6 @@ class Cluster(harness.Cluster):
         for node in super()._secured_nodes(count):
             yield Node(self, node.id, node.address, node.url, node.settings)
 
-    @property
-    def brokers(self):
-        return [node for node in self.nodes.values() if node.settings.get("process.roles") != "controller"]
-
     def dedicate_controllers(self):
         """Makes nodes 1 to 3 controllers only. Call it before the first start of a cluster with more nodes."""
         for node in list(self.nodes.values())[:3]:
@@ -223,6 +221,9 @@ class Cluster(harness.Cluster):
 
     def start(self, *flags):
         """Starts the nodes that do not run, and waits until all serve. If one ends, kills all and raises Refused."""
+        if "--restore" in flags and len(self.brokers) > 1:
+            # Without their number, a restore waits only a few seconds for a late broker.
+            flags += ("--restore-brokers", len(self.brokers))
         for node in self.nodes.values():
             if not node.runs:
                 node.launch(*flags)
@@ -236,11 +237,6 @@ class Cluster(harness.Cluster):
             for node in self.brokers:
                 eventually(lambda node=node: self._sees_all(node))
         return self
-
-    def _sees_all(self, node):
-        assert not self.admin or self._knows(node, self.admin)
-        client = self.producer({"bootstrap.servers": node.address})
-        return len(client.list_topics(timeout=PATIENCE_S).brokers) >= len(self.brokers)
 
     @staticmethod
     def _is_ready(node):
@@ -279,28 +275,35 @@ class Cluster(harness.Cluster):
         """Creates a topic with exactly this name."""
         options = [f"--config={key}={value}" for key, value in (settings or {}).items()]
         self.weir("topic", "create", topic, "--partitions", partitions, *options, *flags)
+        self.settle()
         return topic
 
     def write(self, topic, values, partition=0, settings=None, **fields):
-        """Writes the values with acks=all, and returns them as a list. `fields` may be key, headers and timestamp."""
+        """Writes the values as one batch if they fit, and returns them as a list. `fields` may be key, headers and timestamp."""
         values, errors = list(values), []
-        producer = self.producer({"topic.metadata.refresh.interval.ms": 1000, **(settings or {})})
+        producer = self.producer({"topic.metadata.refresh.interval.ms": 1000, "linger.ms": 60_000, **(settings or {})})
+        # Records that are queued before the leader is known may be split.
+        producer.list_topics(topic, PATIENCE_S)
         for value in values:
             producer.produce(topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error), **fields)
         assert producer.flush(PATIENCE_S) == 0 and not any(errors), next(filter(None, errors), "no answer")
         return values
 
-    def scan(self, topic, partition=0, start=OFFSET_BEGINNING, isolation="read_committed", patience_s=PATIENCE_S, settings=None):
-        """Returns the messages from `start` on, and whether the end was reached. Gives up after `patience_s` without one."""
+    def scan(self, topic, partition=0, start=OFFSET_BEGINNING, isolation="read_committed", stalls_after=None, settings=None):
+        """Returns the messages from `start` on, and whether the end was reached.
+
+        With `stalls_after`, it waits for that many messages, and then only STALL_S for a further one or for the end.
+        """
         settings = {"enable.partition.eof": True, "isolation.level": isolation, "fetch.wait.max.ms": 50, **(settings or {})}
-        found, deadline = [], time.monotonic() + patience_s
+        found = []
         with closing(self.consumer("unused", settings)) as consumer:
             consumer.assign([TopicPartition(topic, partition, start)])
-            while time.monotonic() < deadline:
+            last_news = time.monotonic()
+            while time.monotonic() < last_news + (STALL_S if len(found) == stalls_after else PATIENCE_S):
                 for message in consumer.consume(1000, 0.05):
                     if not message.error():
                         found.append(message)
-                        deadline = time.monotonic() + patience_s
+                        last_news = time.monotonic()
                     elif message.error().code() == KafkaError._PARTITION_EOF:
                         return found, True
         return found, False
@@ -319,6 +322,12 @@ class Cluster(harness.Cluster):
         """Returns the partitions as `weir topic describe -o json` prints them."""
         described = self.json("topic", "describe", topic)
         return (described[0] if isinstance(described, list) else described)["partitions"]
+
+    def until_metadata_are_replicated(self):
+        """Waits until each of the three controllers has stored the changes so far. A commit needs only two of them."""
+        voters = list(self.nodes.values())[:3]
+        size = max(len(node.segments("__cluster_metadata")) for node in voters)
+        eventually(lambda: all(len(node.segments("__cluster_metadata")) >= size for node in voters))
 
     def until_uploaded(self, topic, off_disk=False):
         """Waits until the bucket has every record of a tiered topic, and with `off_disk` until the leaders have none."""

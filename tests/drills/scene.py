@@ -75,6 +75,7 @@ class Scene:
         """Runs a command that must succeed, and returns its output."""
         status, text = self.attempt(cluster, *arguments)
         assert status == 0, f"weir {' '.join(map(str, arguments))} ends with status {status}: {text}"
+        cluster.settle()
         return text
 
     def attempt(self, cluster, *arguments):

@@ -4,7 +4,7 @@ import shutil
 import time
 
 import pytest
-from harness import eventually
+from harness import PATIENCE_S, eventually
 from rig import COMPACTED, TIERED, Refused, values
 
 RETENTION = "bucket.backup.retention.ms"
@@ -24,7 +24,7 @@ def test_create_returns_with_all_records_in_the_bucket_and_a_restore_goes_back_t
     early = [former.write(topic, values("early", 50), key=b"key") for topic in ("ledger", "table")]
     first = former.json("backup", "create")
     assert first["topics_without_copy"] == ["plain"]
-    assert "no copy of these topics: plain" in former.until_health(True)
+    former.until_health(True, "no copy of these topics: plain")
     late = former.write("ledger", values("late", 50))
     second = former.json("backup", "create")
     former.weir("topic", "delete", "ledger", "--yes")
@@ -108,7 +108,7 @@ def test_after_a_restore_retention_deletes_nothing_until_the_operator_resumes_it
     former.stop()
 
     restored = site.start("--restore")
-    assert "Deletions are on hold" in restored.until_health(True)
+    restored.until_health(True, "Deletions are on hold")
     for topic in topics:
         restored.weir("topic", "alter", topic, "--set", "retention.ms=1000")
     site.bucket.until_backups(6)
@@ -127,8 +127,8 @@ def test_a_read_only_restore_serves_on_several_nodes_and_changes_no_object(site)
     former.kill()
     before = files(site.bucket)
 
-    drill = site.start("--restore", "--read-only", "--restore-brokers", 3, nodes=3)
-    assert "read-only restore" in drill.until_health(True)
+    drill = site.start("--restore", "--read-only", nodes=3)
+    drill.until_health(True, "read-only restore")
     ledger[0] += drill.write("ledger", [b"only here"])
     assert [drill.read("ledger", index) for index in range(3)] == ledger
     assert drill.read("table") == table
@@ -137,7 +137,7 @@ def test_a_read_only_restore_serves_on_several_nodes_and_changes_no_object(site)
         assert status != 0 and "read-only" in said
     drill.nodes[3].stop()
     drill.nodes[3].launch()
-    assert drill.nodes[3].process.wait(60) != 0 and "--read-only" in drill.nodes[3].said()
+    assert drill.nodes[3].process.wait(PATIENCE_S) != 0 and "--read-only" in drill.nodes[3].said()
     drill.start("--read-only")
     assert [drill.read("ledger", index) for index in range(3)] == ledger
     drill.stop()
@@ -159,7 +159,7 @@ def test_objects_stay_while_a_backup_needs_them_and_copies_of_a_deleted_topic_go
 
     cluster.weir("config", "set", "brokers", f"{RETENTION}=0")
     eventually(lambda: not site.bucket.holds(b"record of gone", "**"))
-    assert len(cluster.json("backup", "list")["backups"]) <= 4
+    eventually(lambda: len(cluster.json("backup", "list")["backups"]) <= 4)
     cluster.stop()
     assert site.start("--restore").read("idle") == [b"record of idle."]
 
@@ -199,7 +199,7 @@ def test_the_backups_of_a_former_generation_keep_the_objects_of_a_topic_that_it_
     restored.weir("cluster", "resume-deletions")
     site.bucket.until_backups(25)
     restored.weir("topic", "restore", "ledger", "--at", with_it)
-    assert restored.read("ledger", patience_s=10) == written
+    assert restored.read("ledger") == written
 
 
 def test_after_a_restore_an_earlier_trim_can_be_undone_and_no_topic_is_tiered_while_it_is_filled(site):

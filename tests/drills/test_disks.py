@@ -8,10 +8,12 @@ import time
 import uuid
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
-from harness import eventually
+from harness import PATIENCE_S, eventually
 from rig import values
 
 NO_BUCKET = {"bucket.url": None}
+# Writes wait until a replica without a folder has fallen out of sync.
+SHORT_LAG = {"replica.lag.time.max.ms": 10_000}
 
 
 class Webhook(HTTPServer):
@@ -120,33 +122,35 @@ def test_the_only_replica_rejects_writes_once_its_folder_is_known_to_be_gone(sit
     cluster.until_health(False, "orders-0", "is gone")
     errors, producer = [], cluster.producer({"enable.idempotence": False, "retries": 0})
     producer.produce("orders", b"after", partition=0, on_delivery=lambda error, _: errors.append(error))
-    assert producer.flush(30) == 0 and errors[0]
+    assert producer.flush(PATIENCE_S) == 0 and errors[0]
     assert cluster.read("orders") == written, "the open files still serve a rescue"
     cluster.write("orders", values("other", 1), partition=1)
 
 
 def test_a_write_notices_within_a_second_that_the_folder_is_gone(site):
-    cluster = site.start(nodes=3, settings=NO_BUCKET)
+    cluster = site.start(nodes=3, settings=NO_BUCKET | SHORT_LAG)
     written = cluster.write(cluster.create("orders", None, "--replication-factor", 3), values("before", 10))
     leader = cluster.partitions("orders")[0]["leader"]
     shutil.rmtree(cluster.nodes[leader].data / "orders-0")
     time.sleep(1)
     written += cluster.write("orders", [b"after"])
+    cluster.settle()
     assert cluster.partitions("orders")[0]["leader"] != leader
     assert cluster.read("orders") == written
 
 
 def test_a_leader_whose_folder_is_gone_hands_over_and_copies_the_partition_after_a_restart(site):
-    cluster = site.start(nodes=3, settings=NO_BUCKET)
+    cluster = site.start(nodes=3, settings=NO_BUCKET | SHORT_LAG)
     cluster.create("orders", None, "--replication-factor", 3)
     written = cluster.write("orders", values("before", 10))
     node = cluster.nodes[cluster.partitions("orders")[0]["leader"]]
     shutil.rmtree(node.data / "orders-0")
     cluster.until_health(False, "orders-0", "is gone")
     written += cluster.write("orders", values("after", 10))
+    cluster.settle()
     assert cluster.partitions("orders")[0]["leader"] != node.id
     node.stop()
     node.start()
     cluster.until_health(True)
     assert cluster.read("orders") == written
-    assert any(b"after-9" in log.read_bytes() for log in node.data.glob("orders-0/*.log"))
+    eventually(lambda: b"after-9" in node.segments("orders"))

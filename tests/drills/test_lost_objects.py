@@ -3,7 +3,7 @@
 import json
 import time
 
-from harness import eventually
+from harness import PATIENCE_S, eventually
 from rig import COMPACTED, IDEMPOTENT, TIERED, copy_folder, values
 
 
@@ -18,7 +18,7 @@ def upload(cluster, topic, *tags, off_disk=True):
 
 
 def holding(bucket, text, folder="data"):
-    found = [path for path in bucket.objects(folder) if text in path.read_bytes()]
+    found = bucket.holding(text, folder)
     assert found, f"no object holds {text}"
     return found
 
@@ -125,6 +125,7 @@ def test_a_gap_after_the_metadata_went_back_keeps_the_log_start_and_is_repaired(
     cluster = site.cluster(nodes=4).dedicate_controllers().start()
     cluster.create("ledger", TIERED)
     written = upload(cluster, "ledger", "early")
+    cluster.until_metadata_are_replicated()
     cluster.nodes[1].stop()
     written += upload(cluster, "ledger", "late")
     site.bucket.until_backups()
@@ -139,7 +140,7 @@ def test_a_gap_after_the_metadata_went_back_keeps_the_log_start_and_is_repaired(
     cluster.start()
     cluster.until_health(False, "offsets 10 to 19 of ledger-0")
     assert cluster.partitions("ledger")[0]["start_offset"] == 0
-    found, ended = cluster.scan("ledger", patience_s=3)
+    found, ended = cluster.scan("ledger", stalls_after=10)
     assert [message.value() for message in found] == written[:10] and not ended
 
     cluster.weir("backup", "reclaim", "--yes")
@@ -159,7 +160,7 @@ def test_a_gap_that_nothing_fills_stays_until_it_is_skipped_however_long_it_is(s
 
     cluster.start()
     cluster.until_health(False, f"offsets 10 to {end - 1} of ledger-0")
-    found, ended = cluster.scan("ledger", patience_s=2)
+    found, ended = cluster.scan("ledger", stalls_after=10)
     assert [message.value() for message in found] == written and not ended
 
     assert ranges(cluster.json("topic", "skip-lost", "ledger", "--yes")["skipped"]) == [("ledger", 10, end - 1)]
@@ -193,13 +194,13 @@ def test_objects_that_arrive_after_a_restore_are_used_and_show_no_transaction_th
     good = upload(former, "orders", "good", off_disk=False)
     tail = former.write("waiting", values("tail", 10))
     producer = former.producer({"transactional.id": "half"})
-    producer.init_transactions(60)
+    producer.init_transactions(PATIENCE_S)
     producer.begin_transaction()
     producer.produce("orders", b"half-1", partition=0)
-    producer.flush(60)
+    producer.flush(PATIENCE_S)
     at = former.json("backup", "create")["time"]
     producer.produce("orders", b"half-2", partition=0)
-    producer.commit_transaction(60)
+    producer.commit_transaction(PATIENCE_S)
     eventually(lambda: site.bucket.holds(b"half-2"))
     former.stop()
     late = lose(site.bucket, b"half-1")
@@ -251,7 +252,9 @@ def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
     for replicas in ((follower,), (follower % 3 + 1, follower)):
         cluster.weir("partition", "move", f"orders-0={','.join(map(str, replicas))}")
         eventually(lambda replicas=replicas: sorted(cluster.partitions("orders")[0]["isr"]) == sorted(replicas))
+        cluster.settle()
     eventually(lambda: cluster.attempt("partition", "elect", "orders-0") and cluster.partitions("orders")[0]["leader"] != follower)
+    cluster.settle()
     site.bucket.until_backups()
     lose(site.bucket, b"first-0")
 
@@ -301,13 +304,13 @@ def test_a_rebuilt_manifest_has_no_abort_that_a_restore_has_written(site):
     cluster = site.start()
     cluster.create("orders", TIERED)
     producer = cluster.producer({"transactional.id": "open"})
-    producer.init_transactions(60)
+    producer.init_transactions(PATIENCE_S)
     producer.begin_transaction()
     producer.produce("orders", b"paid-1", partition=0)
-    producer.flush(60)
+    producer.flush(PATIENCE_S)
     at = cluster.json("backup", "create")["time"]
     producer.produce("orders", b"paid-2", partition=0)
-    producer.commit_transaction(60)
+    producer.commit_transaction(PATIENCE_S)
     eventually(lambda: site.bucket.holds(b"paid-2"))
     written = [b"paid-1", b"paid-2", *upload(cluster, "orders", "later")]
     cluster.create("witness", TIERED)
@@ -394,22 +397,22 @@ def test_a_skipped_copy_aborts_only_the_transactions_that_ended_in_it(site):
     def begin(name, value):
         producers[name].begin_transaction()
         producers[name].produce("orders", value, partition=0)
-        assert producers[name].flush(60) == 0
+        assert producers[name].flush(PATIENCE_S) == 0
 
     def until_end(offset):
         eventually(lambda: former.partitions("orders")[0]["end_offset"] == offset)
         former.weir("backup", "create")
 
     for name, producer in producers.items():
-        producer.init_transactions(60)
+        producer.init_transactions(PATIENCE_S)
         begin(name, name.encode())
     until_end(4)
     former.write("orders", [b"lost".ljust(5_000)])
-    producers["third"].abort_transaction(60)
+    producers["third"].abort_transaction(PATIENCE_S)
     until_end(6)
     begin("third", b"fourth")
     for producer in producers.values():
-        producer.commit_transaction(60)
+        producer.commit_transaction(PATIENCE_S)
     until_end(10)
     former.kill()
     lose(site.bucket, b"lost ", "backups/copies")

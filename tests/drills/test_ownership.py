@@ -1,6 +1,7 @@
 """The bucket is asked before it is changed: clones, snapshots, takeovers, and buckets that are not shared."""
 
 import shutil
+from contextlib import suppress
 
 import pytest
 from harness import eventually
@@ -37,7 +38,7 @@ def test_a_clone_leaves_the_bucket_to_the_original(site):
     site.bucket.until_backups(12)
     clone.stop()
     assert not site.bucket.holds(b"of the clone", "**")
-    assert live.health().ok
+    live.until_health(True)
     live.stop()
     assert live.start().read("ledger") == written
 
@@ -125,7 +126,8 @@ def test_a_lost_marker_is_written_again(site):
     eventually(marker.exists)
     written += cluster.write("ledger", [b"later"])
     cluster.until_uploaded("ledger", off_disk=True)
-    assert cluster.read("ledger") == written and cluster.health().ok
+    assert cluster.read("ledger") == written
+    cluster.until_health(True)
 
 
 def test_a_recovered_quorum_holds_deletions_also_without_a_bucket(site):
@@ -158,7 +160,13 @@ def test_an_empty_bucket_gets_no_backup_of_a_cluster_that_has_some_until_it_is_r
 
 
 def table_files(folder):
-    return {path: path.stat().st_mtime_ns for path in folder.rglob("*") if path.is_file()}
+    """Returns the time of each file, without those that vanish meanwhile."""
+    times = {}
+    for path in folder.rglob("*"):
+        with suppress(FileNotFoundError):
+            if path.is_file():
+                times[path] = path.stat().st_mtime_ns
+    return times
 
 
 @pytest.mark.parametrize("has_bucket", [True, False])
@@ -200,6 +208,7 @@ def test_a_broker_that_is_ahead_of_a_recovered_quorum_says_so_and_keeps_its_reco
     cluster = site.cluster(nodes=4, settings={"bucket.url": None}).dedicate_controllers().start()
     written = cluster.write(cluster.create("ledger"), values("record", 10))
     survivor, broker = cluster.nodes[1], cluster.nodes[4]
+    cluster.until_metadata_are_replicated()
     survivor.stop()
     for number in range(20):
         cluster.create(f"later-{number}")

@@ -129,7 +129,7 @@ def test_a_damaged_part_is_not_copied_and_its_object_stays(site):
     cluster.create("audit", TIERED)
     in_rounds(site, cluster, 6, lambda number: [("audit", 0, entries(6)[number])])
     cluster.until_uploaded("audit", off_disk=True)
-    [damaged] = [file for file in site.bucket.objects("data") if b"entry-3" in file.read_bytes()]
+    [damaged] = site.bucket.holding(b"entry-3")
     whole = damaged.read_bytes()
     damaged.write_bytes(whole.replace(b"entry-3", b"entry-9"))
     others = set(site.bucket.objects("data")) - {damaged}
@@ -137,7 +137,7 @@ def test_a_damaged_part_is_not_copied_and_its_object_stays(site):
     cluster.configure({"bucket.rewrite.max.bytes.per.second": None})
     restart(cluster)
     eventually(lambda: len(others & set(site.bucket.objects("data"))) <= 1)
-    assert [file for file in site.bucket.objects("data") if b"entry-9" in file.read_bytes()] == [damaged]
+    assert site.bucket.holding(b"entry-9") == [damaged]
     damaged.write_bytes(whole)
     assert cluster.read("audit") == entries(6)
 

@@ -26,7 +26,9 @@ def bucket(module_site):
 
 
 def restore(cluster, *arguments, **options):
-    return cluster.json("topic", "restore", *arguments, **options)
+    report = cluster.json("topic", "restore", *arguments, **options)
+    cluster.settle()
+    return report
 
 
 def refusal(cluster, *arguments, **options):
@@ -46,8 +48,7 @@ def trim(cluster, topic, before):
 
 
 def commit(cluster, group, topic, offset):
-    with closing(cluster.consumer(group)) as consumer:
-        consumer.commit(offsets=[TopicPartition(topic, 0, offset, "mark")], asynchronous=False)
+    cluster.commit(group, [TopicPartition(topic, 0, offset, "mark")])
 
 
 def committed(cluster, group, topic):
@@ -115,7 +116,7 @@ def test_a_trim_is_undone_in_place_and_later_records_stay(cluster, bucket):
     written = values("order", 30)
     for start in (0, 10, 20):
         for topic in topics:
-            cluster.write(topic, written[start : start + 10], settings={"linger.ms": 100})
+            cluster.write(topic, written[start : start + 10])
     for topic in topics:
         trim(cluster, topic, 3)
     bucket.until_backups()
@@ -147,6 +148,7 @@ def test_a_retention_that_would_delete_the_records_again_is_named(cluster, bucke
     bucket.until_backups()
     cluster.weir("topic", "alter", topic, "--set", "retention.ms=1h")
     eventually(lambda: cluster.partitions(topic)[0]["start_offset"] == 20)
+    cluster.settle()
 
     assert "raise retention.ms" in refusal(cluster, topic)
     assert "-c retention.ms" in refusal(cluster, topic, "--as", f"{topic}-copy", "-c", "retention.ms=1h")
@@ -187,7 +189,7 @@ def test_a_time_chooses_the_backup_and_refusals_name_the_next_step(cluster, buck
 
 
 def test_restored_records_outlive_their_backup_a_second_restore_and_the_cluster(site):
-    cluster = site.start(settings={"bucket.backup.retention.ms": 6000, "bucket.sweep.interval.ms": 1000})
+    cluster = site.start(settings={"bucket.sweep.interval.ms": 1000})
     written = {}
     for topic, kind in (("orders", TIERED), ("state", COMPACTED), ("trimmed", TIERED), ("witness", TIERED)):
         cluster.create(topic, kind)
@@ -201,6 +203,7 @@ def test_restored_records_outlive_their_backup_a_second_restore_and_the_cluster(
         for topic in written:
             assert restore(cluster, topic)["change"] != "none"
 
+    cluster.weir("config", "set", "brokers", "bucket.backup.retention.ms=6000")
     # Once a later object has gone, the sweep has judged those of the restored topics without their backups.
     cluster.write("witness", [b"witness-record"])
     cluster.until_uploaded("witness")

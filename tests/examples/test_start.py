@@ -14,7 +14,7 @@ from harness import BINARY, CACHE, ROOT, SETTINGS, claim_ports, eventually
 # These commands change nothing, so they are repeated until the cluster has caught up.
 READS = re.compile(r"weir (health|sql|\w+ describe|consume \S+ --from earliest --exit-at-end)")
 # A busy machine must cause no election, and no replica may fall out of sync.
-TIMEOUTS = {key: SETTINGS[key] for key in ("broker.session.timeout.ms", "controller.quorum.fetch.timeout.ms")} | {"replica.lag.time.max.ms": 30_000}
+TIMEOUTS = {key: SETTINGS[key] for key in ("broker.session.timeout.ms", "controller.quorum.fetch.timeout.ms", "replica.lag.time.max.ms")}
 
 
 @pytest.fixture

@@ -5,10 +5,11 @@ import json
 import os
 import re
 import subprocess
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, KafkaException, Producer
 
 from .names import numbers, unique
 from .paths import BINARY
@@ -17,9 +18,10 @@ from .visitor import Visitor
 from .waiting import PATIENCE_S, eventually
 
 SETTINGS = {
-    # A busy machine must cause no election.
+    # A busy machine must cause no election, and no replica may fall out of sync.
     "broker.session.timeout.ms": 15_000,
     "controller.quorum.fetch.timeout.ms": 4_000,
+    "replica.lag.time.max.ms": 30_000,
     "console.history.interval.ms": 500,
     "group.initial.rebalance.delay.ms": 0,
     **{f"group.{kind}.{bound}heartbeat.interval.ms": 500 for kind in ("consumer", "share") for bound in ("", "min.")},
@@ -47,6 +49,10 @@ class Node:
         self.folder.mkdir(parents=True, exist_ok=True)
         self.process = None
         self.variables = {}
+
+    @property
+    def runs(self):
+        return self.process is not None and self.process.poll() is None
 
     def launch(self, *flags):
         command = [self.cluster.binary, "serve", *flags]
@@ -108,6 +114,10 @@ class Cluster:
         if not secured:
             self._environment |= {"WEIR_BOOTSTRAP": self.bootstrap, "WEIR_REGISTRY": self.url}
 
+    @property
+    def brokers(self):
+        return [node for node in self.nodes.values() if node.settings.get("process.roles") != "controller"]
+
     def free_port(self):
         return self._ports.pop()
 
@@ -160,7 +170,7 @@ class Cluster:
     def _sees_all(self, node):
         assert not self.admin or self._knows(node, self.admin)
         client = self.producer({"bootstrap.servers": node.address})
-        return len(client.list_topics(timeout=PATIENCE_S).brokers) >= len(self.nodes)
+        return len(client.list_topics(timeout=PATIENCE_S).brokers) >= len(self.brokers)
 
     def _knows(self, node, user):
         return Visitor(self, node, user).get("/schemas/types").status != 401
@@ -225,6 +235,18 @@ class Cluster:
             producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **fields)
         assert producer.flush(PATIENCE_S) == 0 and not any(errors), next(filter(None, errors), "no answer")
 
+    def commit(self, group, offsets):
+        """Commits a list of TopicPartition for a group without members, as soon as its coordinator is ready."""
+
+        def attempt():
+            try:
+                return consumer.commit(offsets=offsets, asynchronous=False)
+            except KafkaException as error:
+                raise AssertionError(error) from error
+
+        with closing(self.consumer(group)) as consumer:
+            eventually(attempt)
+
     def user(self, *acls, name=None):
         """Creates a user. Each ACL is the options of `weir acl allow`, such as "--topic orders --operation read"."""
         name = name or unique("user")
@@ -238,8 +260,8 @@ class Cluster:
         self.settle()
 
     def settle(self):
-        """Waits until every running node has applied the changes of the metadata so far."""
-        running = [node for node in self.nodes.values() if node.process.poll() is None]
+        """Waits until every running broker has applied the changes of the metadata so far."""
+        running = [node for node in self.brokers if node.runs]
         if len(running) == 1:
             return
         # Nodes apply changes in order, so a harmless last one stands for all.

@@ -73,7 +73,7 @@ class Kafka(Cluster):
     def format(self, node, file):
         admin = ["--add-scram", f"SCRAM-SHA-512=[name=admin,password={self.admin.password}]"] if self.admin else []
         tool = self.java(node.folder, "kafka.tools.StorageTool", "format", "-t", self.id, "-c", file, *admin)
-        assert tool.wait(2 * PATIENCE_S) == 0, node.log()
+        assert tool.wait(PATIENCE_S) == 0, node.log()
 
     def _knows(self, node, user):
         return True

@@ -25,7 +25,10 @@ class Link:
         self.source, self.here, self.patterns, self.name = source, here, patterns, unique("link")
 
     def create(self, *options, login=None):
+        """Creates the link, and waits for its first look at the source, for which the command waits only briefly."""
         self.command("create", *self.options(login), *options)
+        self.here.settle()
+        self.until(lambda it: it["last_contact_ms"] is not None)
         return self
 
     def options(self, login=None):
@@ -155,6 +158,12 @@ def transaction(cluster, topic, values, name=None):
     producer.begin_transaction()
     send(producer, topic, values)
     return producer
+
+
+def wait_for_markers(cluster, topic, partitions=1):
+    """Waits until no transaction is open. A coordinator writes the markers after its answer to the producer."""
+    for partition in range(partitions):
+        eventually(lambda partition=partition: (log := wire.log(cluster, topic, partition)).stable == log.end)
 
 
 def read(cluster, topic, partition=0):

@@ -70,9 +70,11 @@ def restore(cluster):
         node.kill()
         shutil.rmtree(node.folder / "data")
     for node in nodes:
-        node.launch("--restore")
+        # Without their number, a restore waits only a few seconds for a late broker.
+        node.launch("--restore", "--restore-brokers", str(len(nodes)))
     for node in nodes:
         eventually(node.is_ready)
+    cluster.settle()
 
 
 def test_a_tiered_topic_is_copied_from_one_bucket_to_the_other(with_bucket, here):
@@ -284,6 +286,7 @@ def test_a_resync_of_a_compacted_copy_brings_earlier_values_back_and_reaches_its
     put((b"a", b"dropped"))
     link = Link(source, here, cleaned, whole).create()
     link.has_copied(whole)
+    eventually(lambda: wire.offset(here, cleaned) == 3)
 
     def is_compacted():
         send(source.producer(), cleaned, [{"key": b"c", "value": b"filler", "partition": 0}])

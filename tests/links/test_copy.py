@@ -19,6 +19,7 @@ from link import (
     topic_names,
     transaction,
     trim,
+    wait_for_markers,
     write,
     write_error,
 )
@@ -79,6 +80,7 @@ def test_readers_see_transactions_as_at_the_source(source, here):
     topic = source.topic()
     transaction(source, topic, [b"committed"]).commit_transaction(PATIENCE_S)
     transaction(source, topic, [b"aborted"]).abort_transaction(PATIENCE_S)
+    wait_for_markers(source, topic)
     writer = transaction(source, topic, [b"open"])
     after = write(source, topic, 1)
     link = Link(source, here, topic).create()
@@ -204,7 +206,7 @@ def test_the_throttle_limits_the_rate_until_it_is_lifted(weir, here):
     eventually(lambda: wire.offset(here, topic) >= 30)
     copied = wire.offset(here, topic) * 10_000
     assert copied <= rate * (time.monotonic() - began + 1)
-    assert link.until()["lag"] > 0
+    link.until(lambda it: it["lag"] > 0)
     link.command("alter", "--throttle", "none")
     link.until(lag=0)
     assert wire.offset(here, topic) == 3000
@@ -277,7 +279,7 @@ def test_a_transaction_whose_marker_was_compacted_before_it_was_copied_is_named(
     link.problem(topic, "delete.retention.ms")
     link.resync()
     link.problem(topic, "marker of the transaction at offset 0", f"weir topic delete {topic}")
-    assert "marker" in link.refusal("promote", "--timeout", "30s")
+    assert "marker" in link.refusal("promote", "--timeout", f"{PATIENCE_S:.0f}s")
 
 
 def test_a_copy_that_was_compacted_here_goes_on_after_a_kill(weir, new_cluster):

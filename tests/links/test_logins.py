@@ -144,7 +144,7 @@ def test_acls_and_quotas_follow_and_only_copied_ones_are_removed(locked_source, 
     link.command("alter", "--without", "none")
     link.left_behind(name, "ClusterAction")
     link.until(lambda _: rights(safe, name) == own | {("allow", "write", "shop.", True, "127.0.0.1")})
-    assert quotas(safe, name) == {"request_percentage": 50, "producer_byte_rate": 1000, "consumer_byte_rate": 2000}
+    eventually(lambda: quotas(safe, name) == {"request_percentage": 50, "producer_byte_rate": 1000, "consumer_byte_rate": 2000})
 
     source.weir("acl", "delete", name, "--yes")
     source.weir("acl", "deny", name, "--group", "billing", "--operation", "read")

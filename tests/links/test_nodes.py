@@ -12,7 +12,17 @@ from contextlib import contextmanager
 import pytest
 import wire
 from harness import PATIENCE_S, eventually, unique
-from link import Link, commit, filled, read, send, transaction, wait_for_offset, write
+from link import (
+    Link,
+    commit,
+    filled,
+    read,
+    send,
+    transaction,
+    wait_for_markers,
+    wait_for_offset,
+    write,
+)
 
 PARTITIONS = 3
 # A killed node is missed soon.
@@ -31,11 +41,11 @@ def load(source, topic):
             producer.begin_transaction()
             for partition in range(PARTITIONS):
                 producer.produce(topic, b"%d" % number, partition=partition)
-            assert producer.flush(2 * PATIENCE_S) == 0
+            assert producer.flush(PATIENCE_S) == 0
             if number % 4 == 3:
-                producer.abort_transaction(2 * PATIENCE_S)
+                producer.abort_transaction(PATIENCE_S)
             else:
-                producer.commit_transaction(2 * PATIENCE_S)
+                producer.commit_transaction(PATIENCE_S)
                 values.append(b"%d" % number)
 
     with ThreadPoolExecutor() as pool:
@@ -45,6 +55,7 @@ def load(source, topic):
         finally:
             done.set()
             writer.result()
+    wait_for_markers(source, topic, PARTITIONS)
 
 
 def wait_for_progress(link, topic):
@@ -75,7 +86,7 @@ def assert_replicas_equal(link, topic):
 
 
 def test_the_copy_survives_its_driver_and_its_leaders_and_every_replica_is_equal(weir, new_cluster):
-    here, topic, group = new_cluster(nodes=3, settings=HASTY), weir.topic(partitions=PARTITIONS), unique("group")
+    here, topic, group = new_cluster(nodes=3), weir.topic(partitions=PARTITIONS), unique("group")
     link = Link(weir, here, topic).create()
     assert {it["leader"] for it in eventually(lambda: partitions(here, topic))} == {1, 2, 3}
     with load(weir, topic) as values:

@@ -18,6 +18,7 @@ from link import (
     send,
     topic_names,
     transaction,
+    wait_for_markers,
     wait_for_offset,
     write,
     write_error,
@@ -76,6 +77,7 @@ def test_a_promotion_waits_until_nothing_lags(weir, here):
     topic = weir.topic()
     send(weir.producer({"batch.size": 5000}), topic, [os.urandom(1000) for _ in range(2000)])
     link = Link(weir, here, topic).create("--throttle", "10KiB")
+    link.until(lambda it: it["lag"] > 0)
     assert "offsets are left" in link.refusal("promote", "--quiet-for", "0s", "--timeout", "1s")
     assert link.states() == {topic: "copying"}
     with ThreadPoolExecutor() as pool:
@@ -120,6 +122,7 @@ def test_a_paused_link_is_promoted_only_by_force(weir, here):
 def test_open_transactions_are_aborted(source, here):
     topic, name = source.topic(), unique("writer")
     transaction(source, topic, [b"committed"]).commit_transaction(PATIENCE_S)
+    wait_for_markers(source, topic)
     writers = [transaction(source, topic, [b"open"], name), transaction(source, topic, [b"open too"])]
     after = write(source, topic, 1)
     link = Link(source, here, topic).create()
@@ -151,7 +154,7 @@ def test_a_forced_promotion_says_what_a_lost_source_had_beyond_the_copy(new_sour
     assert "last answered" in promotion["remarks"][0]["reason"]
     assert committed(here, group, topic)[0] <= marker.base
     assert write_error(here, topic) is None and b"open" not in read(here, topic)
-    assert here.weir("health", check=False).returncode == 0
+    eventually(lambda: here.weir("health", check=False).returncode == 0)
     del writer
 
 

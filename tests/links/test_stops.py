@@ -25,7 +25,7 @@ def assert_stopped(link, topic, *words):
     """The description, `weir health`, the metrics and a promotion all tell that the topic is stopped."""
     link.problem(topic, *words)
     assert link.states()[topic] == "stopped"
-    assert words[0] in link.refusal("promote", "--timeout", "30s")
+    assert words[0] in link.refusal("promote", "--timeout", f"{PATIENCE_S:.0f}s")
     eventually(lambda: f"link {link.name} has a stopped partition" in health(link.here)[1])
     assert health(link.here)[0] != 0
     assert metric(link.here.nodes[1], "link_stopped_partitions", link.name) == 1
@@ -36,7 +36,7 @@ def test_the_copy_goes_on_when_the_source_is_back(new_source, here):
     topic, node = filled(source), here.nodes[1]
     link = Link(source, here, topic).create()
     link.has_copied(topic)
-    assert health(here)[0] == 0
+    eventually(lambda: health(here)[0] == 0)
     source.nodes[1].kill()
     link.problem("the source", "does not answer", "by itself")
     assert len(link.until(state="unreachable")["problems"]) == 1
@@ -184,6 +184,8 @@ def test_a_topic_that_was_created_again_is_not_appended_to_the_copy(source, here
     if paused:
         link.command("pause")
     source.weir("topic", "delete", topic, "--yes")
+    # Apache Kafka answers before its broker has dropped the topic.
+    eventually(lambda: topic not in topic_names(source))
     eventually(lambda: source.weir("topic", "create", topic, "--partitions", 1))
     values = write(source, topic) + write(source, topic)
     commit(source, group, topic, 2)

@@ -4,7 +4,7 @@ import socket
 import struct
 from dataclasses import dataclass, field
 
-from harness import PATIENCE_S
+from harness import PATIENCE_S, eventually
 
 # The key and the version of each API.
 FETCH, LIST_OFFSETS, INIT_PRODUCER_ID, END_TXN = (1, 4), (2, 1), (22, 0), (26, 2)
@@ -42,8 +42,13 @@ def ask(node, api, body):
 
 
 def new_producer_id(node):
-    """Uses up a producer id, and returns it; -1 while the node has none."""
-    return struct.unpack_from(">q", ask(node, INIT_PRODUCER_ID, struct.pack(">hi", -1, 60_000)), 10)[0]
+    """Uses up a producer id as soon as the node has one, and returns it."""
+
+    def attempt():
+        fields = struct.unpack_from(">q", ask(node, INIT_PRODUCER_ID, struct.pack(">hi", -1, 60_000)), 10)
+        return fields[0] >= 0 and fields
+
+    return eventually(attempt)[0]
 
 
 def commit_transaction(node, name, batch):
@@ -56,7 +61,7 @@ def ask_leader(cluster, api, head, topic, partition, fields):
     """Sends a request about one partition to each running node, and returns what follows the leader's error code."""
     name = struct.pack(">ih", 1, len(topic)) + topic.encode()
     codes = []
-    for node in [node for node in cluster.nodes.values() if node.process.poll() is None]:
+    for node in [node for node in cluster.nodes.values() if node.runs]:
         answer = ask(node, api, head + name + struct.pack(">ii", 1, partition) + fields)
         rest = answer[answer.index(name) + len(name) + 8 :]
         if rest[:2] == b"\0\0":

@@ -91,9 +91,8 @@ def restore_to_a_time(scene, mistake):
         mistakes.leave_running(scene, scene.live, *scene.restore_flags, "--restore-at", too_early)
         mistakes.wipe(scene.live)
     _come_back(scene, None, flags=("--restore-at", right))
-    served = oracles.served(scene, scene.live)
+    served = eventually(lambda: of_topics(wanted, load.TIERED_TOPICS) <= (found := oracles.served(scene, scene.live)) and found)
     assert not served & unwanted, f"a restore to {right} serves later records: {summary(served & unwanted)}"
-    assert of_topics(wanted, load.TIERED_TOPICS) <= served
 
 
 def read_only_restore(scene, mistake):

@@ -12,7 +12,7 @@ def topic_restore(scene, mistake):
     topic = scene.random.choice(["archive", "accounts"])
     scene.write_safely()
     records = of_topics(scene.ledger.readable, [topic])
-    places = load.read(scene.live, [topic])
+    places = eventually(lambda: records <= (found := load.read(scene.live, [topic])).keys() and found)
     if topic == "archive" and mistake != "wrong_order" and scene.random.random() < 0.5:
         scene.command(scene.live, "topic", "trim", topic, "--before", "latest", "--yes")
     else:
@@ -28,7 +28,7 @@ def topic_restore(scene, mistake):
         copy = f"{topic}-as-it-was"
         scene.command(scene.live, "topic", "restore", topic, "--as", copy)
         eventually(lambda: places == load.read(scene.live, [copy]))
-        assert newer <= oracles.served(scene, scene.live, [topic])
+        eventually(lambda: newer <= oracles.served(scene, scene.live, [topic]))
         scene.command(scene.live, "topic", "delete", copy, "--yes")
     else:
         scene.command(scene.live, "topic", "restore", topic)
