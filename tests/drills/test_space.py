@@ -1,12 +1,11 @@
 """The bucket stays as small as its data, and no rewrite changes what a consumer gets."""
 
-import http.client
 import re
 from contextlib import closing, suppress
 
 import pytest
 from confluent_kafka import TopicPartition
-from harness import PATIENCE_S, eventually
+from harness import PATIENCE_S, eventually, scrape
 from rig import TIERED, values
 
 OFTEN = {"bucket.upload.interval.ms": 200, "bucket.sweep.interval.ms": 1000}
@@ -15,9 +14,7 @@ NO_REWRITES = {"bucket.rewrite.max.bytes.per.second": 0}
 
 
 def metric(cluster, name):
-    with closing(http.client.HTTPConnection(cluster.nodes[1].settings["http.listener"], timeout=PATIENCE_S)) as connection:
-        connection.request("GET", "/metrics")
-        found = re.search(rf"^weir_bucket_{re.escape(name)} (\S+)$", connection.getresponse().read().decode(), re.MULTILINE)
+    found = re.search(rf"^weir_bucket_{re.escape(name)} (\S+)$", scrape(cluster.nodes[1]), re.MULTILINE)
     return found and float(found[1])
 
 
@@ -132,7 +129,7 @@ def test_a_damaged_part_is_not_copied_and_its_object_stays(site):
     cluster.create("audit", TIERED)
     in_rounds(site, cluster, 6, lambda number: [("audit", 0, entries(6)[number])])
     cluster.until_uploaded("audit", off_disk=True)
-    [damaged] = [file for file in site.bucket.objects("data") if b"entry-3" in file.read_bytes()]
+    [damaged] = site.bucket.holding(b"entry-3")
     whole = damaged.read_bytes()
     damaged.write_bytes(whole.replace(b"entry-3", b"entry-9"))
     others = set(site.bucket.objects("data")) - {damaged}
@@ -140,7 +137,7 @@ def test_a_damaged_part_is_not_copied_and_its_object_stays(site):
     cluster.configure({"bucket.rewrite.max.bytes.per.second": None})
     restart(cluster)
     eventually(lambda: len(others & set(site.bucket.objects("data"))) <= 1)
-    assert [file for file in site.bucket.objects("data") if b"entry-9" in file.read_bytes()] == [damaged]
+    assert site.bucket.holding(b"entry-9") == [damaged]
     damaged.write_bytes(whole)
     assert cluster.read("audit") == entries(6)
 

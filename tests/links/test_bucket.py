@@ -8,7 +8,7 @@ import time
 import pytest
 import wire
 from confluent_kafka import KafkaError
-from harness import PATIENCE_S, eventually, unique
+from harness import PATIENCE_S, eventually, metric, unique
 from link import (
     Link,
     commit,
@@ -24,7 +24,6 @@ from link import (
     write,
     write_error,
 )
-from rig import metric
 
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": 1, "segment.bytes": 1 << 20}
 # No backup is made unless a test asks for it.
@@ -71,9 +70,11 @@ def restore(cluster):
         node.kill()
         shutil.rmtree(node.folder / "data")
     for node in nodes:
-        node.launch("--restore")
+        # Without their number, a restore waits only a few seconds for a late broker.
+        node.launch("--restore", "--restore-brokers", str(len(nodes)))
     for node in nodes:
         eventually(node.is_ready)
+    cluster.settle()
 
 
 def test_a_tiered_topic_is_copied_from_one_bucket_to_the_other(with_bucket, here):
@@ -285,6 +286,7 @@ def test_a_resync_of_a_compacted_copy_brings_earlier_values_back_and_reaches_its
     put((b"a", b"dropped"))
     link = Link(source, here, cleaned, whole).create()
     link.has_copied(whole)
+    eventually(lambda: wire.offset(here, cleaned) == 3)
 
     def is_compacted():
         send(source.producer(), cleaned, [{"key": b"c", "value": b"filler", "partition": 0}])

@@ -7,7 +7,8 @@ import subprocess
 
 import pytest
 from apache import JAVA, Kafka, running
-from harness import PATIENCE_S, User, eventually, unique
+from harness import PATIENCE_S, User, eventually, scrape, secret_file, unique
+from harness.provider import Provider
 from link import (
     Link,
     commit,
@@ -22,8 +23,6 @@ from link import (
     wait_for_offset,
     write,
 )
-from provider import Provider
-from rig import scrape, secret_file
 
 MECHANISMS = {"sasl.enabled.mechanisms": "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN,AWS_MSK_IAM,OAUTHBEARER"}
 
@@ -145,7 +144,7 @@ def test_acls_and_quotas_follow_and_only_copied_ones_are_removed(locked_source, 
     link.command("alter", "--without", "none")
     link.left_behind(name, "ClusterAction")
     link.until(lambda _: rights(safe, name) == own | {("allow", "write", "shop.", True, "127.0.0.1")})
-    assert quotas(safe, name) == {"request_percentage": 50, "producer_byte_rate": 1000, "consumer_byte_rate": 2000}
+    eventually(lambda: quotas(safe, name) == {"request_percentage": 50, "producer_byte_rate": 1000, "consumer_byte_rate": 2000})
 
     source.weir("acl", "delete", name, "--yes")
     source.weir("acl", "deny", name, "--group", "billing", "--operation", "read")
