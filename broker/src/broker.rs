@@ -13,10 +13,10 @@ use tokio::sync::{SetOnce, oneshot};
 use tokio::time::Instant;
 use weir_controller::decide::{ControllerRequest, ControllerResponse, CreateTopicsRequest, NewTopic};
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::Controller;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
 use weir_protocol::own_topics::USAGE_TOPIC;
+use weir_quorum::Controller;
 use weir_storage::manager::LogManager;
 
 use weir_coordinator::group::GroupCoordinator;

@@ -6,5 +6,4 @@ mod decide;
 mod image;
 mod liveness;
 mod moves;
-mod quorum;
 mod record;

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the product's crates. Each depends only on those before it.
-const CRATES: [&str; 15] = [
+const CRATES: [&str; 16] = [
     "protocol",
     "protocol/json",
     "protocol/private",
@@ -16,6 +16,7 @@ const CRATES: [&str; 15] = [
     "storage",
     "storage/bucket",
     "controller",
+    "controller/quorum",
     "broker/coordinator",
     "broker",
     "services/schema",
@@ -155,9 +156,13 @@ fn circles(imports: &Imports) -> Vec<String> {
     on_circle.map(|(room, other, file)| format!("{room} -> {other} in {}", file.display())).collect()
 }
 
+fn manifest(name: &str) -> String {
+    fs::read_to_string(repository().join(name).join("Cargo.toml")).unwrap()
+}
+
 /// The product's crates that a crate depends on.
 fn dependencies(name: &str) -> Vec<String> {
-    let manifest = fs::read_to_string(repository().join(name).join("Cargo.toml")).unwrap();
+    let manifest = manifest(name);
     let used = manifest.lines().filter_map(|line| line.strip_prefix("weir-")?.split(['.', ' ']).next());
     used.map(str::to_owned).collect()
 }
@@ -237,6 +242,7 @@ fn services_are_only_clients_and_schemas_need_only_json() {
     assert_eq!(dependencies("services/table"), ["protocol", "json", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
     assert_eq!(dependencies("services/admin"), ["protocol", "json", "client", "controller", "private", "schema"]);
+    assert_eq!(dependencies("controller"), ["protocol"]);
     assert_eq!(dependencies("protocol/private"), ["protocol"]);
     assert_eq!(dependencies("services/schema"), ["json"]);
     assert_eq!(dependencies("protocol/json"), [""; 0]);
@@ -290,14 +296,9 @@ fn readers_reach_a_log_only_over_disk_and_bucket_together() {
 }
 
 #[test]
-fn only_the_quorum_names_openraft() {
-    let files = CRATES.iter().flat_map(|name| sources(&repository().join(name).join("src")));
-    let outside = files.filter(|file| !file.starts_with(repository().join("controller/src/quorum")));
-    let is_naming = |source: &str| source.contains("use openraft");
-    assert_eq!(
-        outside.filter(|file| is_naming(&fs::read_to_string(file).unwrap())).collect::<Vec<_>>(),
-        [""; 0].map(PathBuf::from)
-    );
+fn only_the_quorum_depends_on_openraft() {
+    let with_openraft: Vec<_> = CRATES.into_iter().filter(|name| manifest(name).contains("openraft")).collect();
+    assert_eq!(with_openraft, ["controller/quorum"]);
 }
 
 #[test]

@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use uuid::Uuid;
-use weir_controller::quorum::{
-    CLUSTER_METADATA_TOPIC, QuorumDescription, QuorumRequest, QuorumResponse, ReplicaState as Member, SubmitError,
-};
 use weir_coordinator::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use weir_protocol::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse};
+use weir_quorum::{
+    CLUSTER_METADATA_TOPIC, QuorumDescription, QuorumRequest, QuorumResponse, ReplicaState as Member, SubmitError,
+};
 
 use super::call::Call;
 use super::wire::{text, topic_name};

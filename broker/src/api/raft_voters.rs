@@ -5,12 +5,12 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use weir_controller::quorum::{ControllerEndpoint, QuorumRequest, QuorumResponse, RaftNodeId, VoterChangeError};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse, StrBytes,
 };
+use weir_quorum::{ControllerEndpoint, QuorumRequest, QuorumResponse, RaftNodeId, VoterChangeError};
 
 use super::call::Call;
 use super::wire::{owned, text};

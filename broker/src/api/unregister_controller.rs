@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use weir_controller::decide::removed_voters;
-use weir_controller::quorum::{QuorumRequest, QuorumResponse};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::{UnregisterControllerRequest, UnregisterControllerResponse};
+use weir_quorum::{QuorumRequest, QuorumResponse};
 
 use super::call::Call;
 use super::wire::text;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use weir_bucket::{Bucket, BucketError, Listed};
 use weir_controller::decide::ControllerResponse;
-use weir_controller::quorum::SubmitError;
 use weir_controller::record::BucketStateRecord;
+use weir_quorum::SubmitError;
 
 /// The least time without a new backup after which a cluster counts as stopped.
 const MIN_SILENCE: Duration = Duration::from_secs(5);

@@ -10,11 +10,11 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use weir_controller::decide::{ControllerRequest, ControllerResponse};
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
-use weir_controller::quorum::Controller;
 use weir_controller::record::ConfigResourceType;
 use weir_controller::zones::Zones;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
+use weir_quorum::Controller;
 
 use crate::cluster::client_address::ClientAddresses;
 use crate::cluster::reconfigure::Reconfigurer;

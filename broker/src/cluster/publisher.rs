@@ -8,11 +8,11 @@ use std::sync::mpsc::Sender;
 use std::time::Instant;
 
 use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, PartitionRegistration, TopicChange};
-use weir_controller::quorum::MetadataPublisher;
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::DeletedTopic;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::StrBytes;
+use weir_quorum::MetadataPublisher;
 
 use crate::cluster::departures::Departures;
 use crate::cluster::reconfigure::Reconfigurer;

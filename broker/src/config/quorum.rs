@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use weir_controller::quorum::{ConfiguredVoters, ControllerEndpoint, QuorumTiming};
 use weir_protocol::ids::BrokerId;
+use weir_quorum::{ConfiguredVoters, ControllerEndpoint, QuorumTiming};
 
 use super::definition::{ConfigError, list};
 use super::listener::{ListenerConfig, security_protocol};

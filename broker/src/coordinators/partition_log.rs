@@ -10,11 +10,11 @@ use bytes::{Bytes, BytesMut};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::Controller;
 use weir_coordinator::clock::now_ms;
 use weir_coordinator::{CoordinatorLog, InternalTopic, LoadError, ReplicatedCallback, Reply};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
+use weir_quorum::Controller;
 use weir_storage::log::{Admission, FileSlice, Log, ReadUpperBound};
 
 use super::Coordinator;

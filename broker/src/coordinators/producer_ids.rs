@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use weir_controller::decide::{AllocateProducerIdsRequest, ControllerResponse, FIRST_ID_AFTER_LINK};
-use weir_controller::quorum::Controller;
 use weir_coordinator::transaction::ProducerIdSource;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, ProducerId};
+use weir_quorum::Controller;
 
 use crate::peers::controller_client::ControllerClient;
 

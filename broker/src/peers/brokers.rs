@@ -14,11 +14,11 @@ use ahash::AHashMap;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use weir_client::{Address, ClientConfig, ClientError, Login, SerialConnection, TlsConfig};
-use weir_controller::quorum::Controller;
 use weir_private::numbers::PrivateApi;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 use weir_protocol::messages::Request;
+use weir_quorum::Controller;
 
 use super::pool::Pool;
 use super::{ImageSource, other_metadata_than};

@@ -12,15 +12,15 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout_at};
 use weir_controller::autoscale::Status;
 use weir_controller::decide::{ControllerRequest, ControllerResponse};
-use weir_controller::forward::{
-    ForwardDecodeError, ForwardedOutcome, ForwardedQuorumRequest, ForwardedRequest, QuorumOutcome,
-};
-use weir_controller::quorum::{Controller, QuorumRequest, QuorumResponse, SubmitError};
 use weir_coordinator::clock::now_ms;
 use weir_private::numbers::PrivateApi;
 use weir_private::troubles::Trouble;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
+use weir_quorum::forward::{
+    ForwardDecodeError, ForwardedOutcome, ForwardedQuorumRequest, ForwardedRequest, QuorumOutcome,
+};
+use weir_quorum::{Controller, QuorumRequest, QuorumResponse, SubmitError};
 
 use crate::peers::load_exchange::LoadExchange;
 use crate::peers::quorum::{Lane, PeerLinks};

@@ -15,8 +15,8 @@ pub(crate) mod quorum;
 use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::Controller;
 use weir_protocol::ids::Offset;
+use weir_quorum::Controller;
 
 pub(crate) use brokers::{PeerListener, Peers, Purpose, until_replaced};
 pub(crate) use ending::usable_until;

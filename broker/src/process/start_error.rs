@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use weir_controller::quorum::StartError as ControllerError;
+use weir_quorum::StartError as ControllerError;
 use weir_storage::identity::IdentityError;
 use weir_storage::manager::OpenError;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use weir_controller::quorum::StartAbort;
+use weir_quorum::StartAbort;
 
 /// Cancels a start from another thread. Clones cancel the same start.
 #[derive(Clone, Default)]

@@ -32,8 +32,8 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use weir_controller::image::{MetadataDelta, MetadataImage};
-use weir_controller::quorum::MetadataPublisher;
 use weir_protocol::ids::Offset;
+use weir_quorum::MetadataPublisher;
 use weir_storage::log::Log;
 use weir_storage::manager::LogManager;
 

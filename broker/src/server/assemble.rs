@@ -7,8 +7,8 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedReceiver;
-use weir_controller::quorum::Controller;
 use weir_coordinator::transaction::Decided;
+use weir_quorum::Controller;
 use weir_storage::manager::LogManager;
 
 use super::controller::RunningController;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use weir_controller::decide::{FeatureUpdate, FeatureUpdateType, check_brokers, is_held};
 use weir_controller::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY};
-use weir_controller::quorum::Controller;
+use weir_quorum::Controller;
 
 use crate::config::{BrokerConfig, key};
 use crate::process::StartInterrupt;

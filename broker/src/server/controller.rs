@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use uuid::Uuid;
 use weir_controller::decide::Defaults;
-use weir_controller::forward::MAX_FORWARDED_BYTES;
-use weir_controller::quorum::{
+use weir_private::troubles::{Facts, Severity, Trouble};
+use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
+use weir_quorum::forward::MAX_FORWARDED_BYTES;
+use weir_quorum::{
     ConfiguredVoters, Controller, ControllerConfig, ControllerEndpoint, MAX_PEER_RPC_BYTES, MemberRecord, PeerConfig,
     StartError as ControllerError,
 };
-use weir_private::troubles::{Facts, Severity, Trouble};
-use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 use weir_storage::manager::{LogManager, MetadataLogRecord};
 
 use super::listeners::net_listeners;

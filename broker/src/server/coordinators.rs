@@ -6,7 +6,6 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedReceiver;
 use weir_controller::image::{ConfigResource, MetadataImage};
-use weir_controller::quorum::Controller;
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::clock::SystemClock;
 use weir_coordinator::group::{
@@ -17,6 +16,7 @@ use weir_coordinator::transaction::shard::TransactionConfig;
 use weir_coordinator::transaction::{Decided, TransactionCoordinator};
 use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
 use weir_protocol::ids::BrokerId;
+use weir_quorum::Controller;
 
 use crate::config::consumer_intervals::{ASSIGNMENT, HEARTBEAT, SESSION, heartbeat_within_session};
 use crate::config::group_settings::{GroupSettings, of_group};

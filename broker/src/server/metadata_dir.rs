@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use weir_controller::quorum::CLUSTER_METADATA_FOLDER;
+use weir_quorum::CLUSTER_METADATA_FOLDER;
 use weir_storage::identity::{self, LastStop, Owner};
 use weir_storage::manager::{LogManager, LogManagerConfig};
 

@@ -13,8 +13,8 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use weir_client::{Address, Client, ClientConfig, ClientError, Dialler, Dialling, Socket};
-use weir_controller::quorum::Controller;
 use weir_controller::record::BrokerEndpoint;
+use weir_quorum::Controller;
 
 use crate::api::Apis;
 use crate::net::{InProcessClient, InProcessNetwork, User};

@@ -1,11 +1,11 @@
 //! `weir recover-quorum`: makes a node that does not run the only voter of its metadata quorum (see
-//! `weir_controller::quorum`).
+//! `weir_quorum`).
 
 use std::collections::BTreeSet;
 
 use weir_controller::image::StepBack;
-use weir_controller::quorum::{Controller, SoleVoterError};
 use weir_protocol::ids::BrokerId;
+use weir_quorum::{Controller, SoleVoterError};
 use weir_storage::manager::{LogManager, LogManagerConfig};
 
 use super::disks::log_manager_config;

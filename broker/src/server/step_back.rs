@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use weir_client::one_thread_runtime;
 use weir_controller::decide::HoldDeletionsRequest;
 use weir_controller::image::StepBack;
-use weir_controller::quorum::{Controller, SubmitError};
+use weir_quorum::{Controller, SubmitError};
 use weir_storage::identity::is_copy;
 
 use crate::cluster::deletion_hold;

@@ -13,9 +13,9 @@ use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use tokio::task::JoinSet;
 use weir_bucket::Bucket;
 use weir_controller::image::{MetadataDelta, MetadataImage};
-use weir_controller::quorum::MetadataPublisher;
 use weir_coordinator::transaction::Decided;
 use weir_coordinator::{InternalTopic, TRANSACTION_STATE};
+use weir_quorum::MetadataPublisher;
 
 use super::own_clients::OwnClients;
 use super::recovery::spawn_files_thread;

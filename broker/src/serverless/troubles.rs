@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use weir_controller::autoscale::{Fleet, Instance};
 use weir_controller::image::{MetadataDelta, MetadataImage};
-use weir_controller::quorum::MetadataPublisher;
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::BrokerId;
+use weir_quorum::MetadataPublisher;
 
 use crate::process::troubles::Troubles;
 

@@ -85,10 +85,10 @@ use weir_controller::decide::{
     ApiError, ControllerResponse, MAX_POINTER_MOVES, MovePointersRequest, PointerChange, PointerMove,
 };
 use weir_controller::image::{BucketImage, MetadataDelta, MetadataImage};
-use weir_controller::quorum::MetadataPublisher;
 use weir_controller::record::{BucketPointer, PointerStart};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_quorum::MetadataPublisher;
 
 use crate::cluster::administration::Administration;
 use crate::config::bucket::BucketSettings;

@@ -129,8 +129,9 @@ pub use note_session_secret::{NoteSessionSecretRequest, session_secret};
 pub use note_vote::{NoteVoteRequest, NoteVoteResponse, REMOVED_VOTERS, removed_voters};
 pub use preferred_leaders::returnable_leaderships;
 pub use register_broker::{LogState, RegisterBrokerRequest, RegisterBrokerResponse};
-pub(crate) use report_logs::missing_reports;
-pub use report_logs::{LogReport, MAX_REPORTED_EPOCHS, Report, ReportLogsRequest, ReportLogsResponse, awaits_reports};
+pub use report_logs::{
+    LogReport, MAX_REPORTED_EPOCHS, Report, ReportLogsRequest, ReportLogsResponse, awaits_reports, missing_reports,
+};
 pub use restore::{RESTORE_EPOCH_MARGIN, RestoreRequest, RestoreResponse};
 pub use restore_topic::{EarlierStart, RestoreTopicRequest, UndoTrimRequest, UndoTrimResponse};
 pub use scram_credentials::{

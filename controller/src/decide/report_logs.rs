@@ -90,7 +90,7 @@ impl LogReport {
 pub type Report = (BrokerId, BrokerEpoch, LogReport);
 
 /// The brokers whose reports a partition still waits for.
-pub(crate) fn missing_reports(
+pub fn missing_reports(
     image: &MetadataImage,
     (topic, partition): (TopicId, PartitionIndex),
     reports: &[Report],

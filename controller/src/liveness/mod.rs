@@ -36,6 +36,5 @@
 mod probe;
 mod sessions;
 
-pub(crate) use probe::Probe;
-pub use probe::{DEATH_WINDOW, DialOutcome};
+pub use probe::{DEATH_WINDOW, DialOutcome, Probe};
 pub use sessions::{Actions, Dial, Fencing, FencingReason, Liveness};

@@ -36,25 +36,35 @@ pub enum DialOutcome {
 
 /// State of the check whether one broker process is dead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Probe {
+pub enum Probe {
     /// No check is under way.
     Quiet,
-    /// The next dial is due at `at`; `refused` is the time of the refusal before it.
-    Due { at: Instant, refused: Option<Instant> },
-    /// Dial `number` is under way.
-    UnderWay { number: u64, refused: Option<Instant> },
+    /// The next dial waits for its time.
+    Due {
+        /// Time at which the dial is due.
+        at: Instant,
+        /// Time of the refusal before it.
+        refused: Option<Instant>,
+    },
+    /// A dial is under way.
+    UnderWay {
+        /// Number of the dial.
+        number: u64,
+        /// Time of the refusal before it.
+        refused: Option<Instant>,
+    },
     /// The process is dead.
     Dead,
 }
 
 impl Probe {
     /// Starts a check: the first dial is due at `now`.
-    pub(crate) fn begin(now: Instant) -> Self {
+    pub fn begin(now: Instant) -> Self {
         Self::Due { at: now, refused: None }
     }
 
     /// Starts dial `number` if one is due. Returns whether it did.
-    pub(crate) fn take_due(&mut self, now: Instant, number: u64) -> bool {
+    pub fn take_due(&mut self, now: Instant, number: u64) -> bool {
         match *self {
             Self::Due { at, refused } if at <= now => {
                 *self = Self::UnderWay { number, refused };
@@ -65,7 +75,7 @@ impl Probe {
     }
 
     /// Takes the outcome of dial `number`; ignores it unless that dial is still awaited.
-    pub(crate) fn on_dialled(&mut self, now: Instant, number: u64, outcome: &DialOutcome) {
+    pub fn on_dialled(&mut self, now: Instant, number: u64, outcome: &DialOutcome) {
         let Self::UnderWay { number: awaited, refused } = *self else { return };
         if awaited != number {
             return;
@@ -88,7 +98,7 @@ impl Probe {
     }
 
     /// Time of the next dial or fencing; `None` if none is due.
-    pub(crate) fn deadline(&self, now: Instant) -> Option<Instant> {
+    pub fn deadline(&self, now: Instant) -> Option<Instant> {
         match self {
             Self::Quiet | Self::UnderWay { .. } => None,
             Self::Due { at, .. } => Some(*at),

@@ -57,7 +57,7 @@ pub fn decode_change(bytes: &[u8]) -> Result<Vec<MetadataRecord>, DecodeError> {
 }
 
 /// Calls `look` with the framed bytes of each record of a change.
-pub(crate) fn for_each_framed(
+pub fn for_each_framed(
     bytes: &[u8],
     mut look: impl FnMut(&[u8]) -> Result<(), DecodeError>,
 ) -> Result<(), DecodeError> {

@@ -16,7 +16,8 @@ pub struct FeatureLevelRecord {
 }
 
 impl FeatureLevelRecord {
-    pub(crate) const RECORD_TYPE: u16 = <Self as RecordBody>::TYPE;
+    /// The type of this record in its frame.
+    pub const RECORD_TYPE: u16 = <Self as RecordBody>::TYPE;
 }
 
 impl RecordBody for FeatureLevelRecord {

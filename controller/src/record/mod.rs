@@ -34,8 +34,7 @@ pub use broker::{
     UnfenceBrokerRecord, UnregisterBrokerRecord,
 };
 pub use bucket::{BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd, PointerStart, RestoreStage};
-pub(crate) use change::for_each_framed;
-pub use change::{MAX_CHANGE_BYTES, MAX_CHANGE_RECORDS, decode_change, encode_change};
+pub use change::{MAX_CHANGE_BYTES, MAX_CHANGE_RECORDS, decode_change, encode_change, for_each_framed};
 pub use client_quota::ClientQuotaRecord;
 pub use cluster::ClusterIdRecord;
 pub use config::{ConfigRecord, ConfigResourceType};
@@ -212,7 +211,7 @@ impl MetadataRecord {
     }
 
     /// The type of the record at the start of `bytes`, if this build knows its version. The body is not read.
-    pub(crate) fn known_type(bytes: &[u8]) -> Result<u16, DecodeError> {
+    pub fn known_type(bytes: &[u8]) -> Result<u16, DecodeError> {
         read_head(&mut Reader::flexible(bytes)).map(|(record_type, _)| record_type)
     }
 
@@ -335,7 +334,7 @@ pub enum DecodeError {
 
 impl DecodeError {
     /// Whether the error comes from a record or frame of another build rather than from damage.
-    pub(crate) fn is_of_newer_build(&self) -> bool {
+    pub fn is_of_newer_build(&self) -> bool {
         matches!(self, Self::UnknownFrameVersion { .. } | Self::UnknownType { .. } | Self::UnknownVersion { .. })
     }
 }

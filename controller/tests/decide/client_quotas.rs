@@ -4,7 +4,6 @@ use weir_controller::decide::{
     AlterClientQuotasRequest, ApiError, ControllerRequest, ControllerResponse, CreatePartitionsRequest,
     CreateTopicsRequest, DeleteTopicsRequest, MeteredRequest, NewPartitions, NewTopic, QuotaAlteration, TopicRef,
 };
-use weir_controller::forward::ForwardedRequest;
 use weir_controller::image::{MetadataDelta, MetadataImage, SECURITY_VERSION_FEATURE};
 use weir_controller::record::FeatureLevelRecord;
 use weir_protocol::error_code::ErrorCode;
@@ -93,15 +92,6 @@ fn a_repeated_entity_or_key_changes_nothing() {
 fn no_quota_is_stored_before_every_node_can_read_it() {
     let (records, outcomes) = alter(&mut Cluster::of(&[1]), vec![alteration(ALICE, &[(PRODUCE, Some(1.0))])]);
     assert_eq!((records, outcomes[0].clone().unwrap_err().code), (0, ErrorCode::UnsupportedVersion));
-}
-
-#[test]
-fn every_value_is_forwarded_as_it_is() {
-    let changes = [f64::NAN, f64::INFINITY, 0.1 + 0.2].map(|value| (TIME, Some(value)));
-    let request = AlterClientQuotasRequest { alterations: vec![alteration(ALICE, &changes)], validate_only: false };
-    let forwarded =
-        ForwardedRequest { cluster_id: "cluster".into(), request: request.into(), clock_ms: None, load: None };
-    assert_eq!(ForwardedRequest::decode(&forwarded.encode()).unwrap(), forwarded);
 }
 
 /// Decides a change with an allowance of 5. Returns each topic's error code, and the number of mutations.

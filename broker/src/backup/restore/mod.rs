@@ -25,11 +25,11 @@ use weir_bucket::BucketError;
 use weir_client::one_thread_runtime;
 use weir_controller::decide::{ControllerResponse, RestoreRequest};
 use weir_controller::image::{MetadataImage, StepBack};
-use weir_controller::quorum::{Controller, SubmitError};
 use weir_controller::record::RestoreStage;
 use weir_coordinator::clock::now_ms;
 use weir_coordinator::is_internal;
 use weir_protocol::error_code::ErrorCode;
+use weir_quorum::{Controller, SubmitError};
 
 use super::{generation, time};
 use crate::cluster::deletion_hold;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use weir_bucket::BucketConfig;
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::Controller;
+use weir_quorum::Controller;
 
 use super::source::Source;
 use super::{RestoreError, runtime};

@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use weir_bucket::{Bucket, BucketError};
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::CLUSTER_METADATA_FOLDER;
 use weir_controller::record::BucketStateRecord;
 use weir_coordinator::clock::now_ms;
+use weir_quorum::CLUSTER_METADATA_FOLDER;
 use weir_storage::identity::{Owner, inspect};
 use weir_storage::manager::has_partitions;
 

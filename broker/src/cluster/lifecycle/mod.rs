@@ -41,8 +41,8 @@ use uuid::Uuid;
 use weir_client::one_thread_runtime;
 use weir_controller::decide::{ControllerResponse, RegisterBrokerRequest};
 use weir_controller::image::{MetadataDelta, MetadataImage};
-use weir_controller::quorum::{Controller, MetadataPublisher};
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
+use weir_quorum::{Controller, MetadataPublisher};
 use weir_storage::identity::LastStop;
 use weir_storage::manager::LogManager;
 

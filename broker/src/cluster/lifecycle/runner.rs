@@ -14,9 +14,9 @@ use weir_controller::decide::{
     ApiError, BrokerHeartbeatRequest, BrokerState, ControllerRequest, ControllerResponse, LogState,
     RegisterBrokerRequest,
 };
-use weir_controller::quorum::Controller;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, Offset};
+use weir_quorum::Controller;
 use weir_storage::manager::LogManager;
 
 use super::Shared;

@@ -28,11 +28,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::Controller;
 use weir_coordinator::transaction::TransactionCoordinator;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 use weir_protocol::messages::Request;
+use weir_quorum::Controller;
 use weir_storage::manager::LogManager;
 
 use super::{Coordinators, ProducerIds};

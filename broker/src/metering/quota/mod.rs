@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use weir_controller::image::{MetadataDelta, MetadataImage};
-use weir_controller::quorum::{Controller, MetadataPublisher};
 use weir_controller::quota::{Account, Accounts, QuotaWindow, throttle_time_ms};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::quota::QuotaKey;
+use weir_quorum::{Controller, MetadataPublisher};
 
 use crate::config::{Key, Settings, key};
 use crate::metering::limits::Limits;

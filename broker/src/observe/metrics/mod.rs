@@ -32,9 +32,9 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, text};
 use prometheus_client::registry::Registry;
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::Controller;
 use weir_controller::zones::Zones;
 use weir_coordinator::clock::now_ms;
+use weir_quorum::Controller;
 use weir_storage::manager::FORECAST_HORIZON;
 
 use crate::broker::Broker;

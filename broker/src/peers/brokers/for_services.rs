@@ -7,12 +7,12 @@ use std::io;
 use std::sync::Arc;
 
 use weir_client::{Address, ClientError, SerialConnection, Socket};
-use weir_controller::quorum::Controller;
 use weir_controller::record::BrokerEndpoint;
 use weir_private::Message;
 use weir_private::act_for::ActFor;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
+use weir_quorum::Controller;
 
 use super::{Peers, Purpose};
 use crate::net::InProcessClient;

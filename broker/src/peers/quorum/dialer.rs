@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 use weir_controller::liveness::DialOutcome;
-use weir_controller::quorum::{BrokerDialer, LivenessConfig, PeerFuture};
+use weir_quorum::{BrokerDialer, LivenessConfig, PeerFuture};
 
 use crate::config::{Settings, key};
 

@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_client::{Address, ClientConfig, ClientError, Connection};
-use weir_controller::quorum::PeerError;
 use weir_protocol::backoff::Backoff;
+use weir_quorum::PeerError;
 
 /// The first pause after a failed dial.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);

@@ -12,11 +12,11 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 use weir_client::{Address, ClientConfig, Login, PrivateCallError, TlsConfig};
-use weir_controller::forward::MAX_FORWARDED_BYTES;
-use weir_controller::quorum::{ControllerEndpoint, MAX_PEER_RPC_BYTES, PeerError};
 use weir_private::numbers::{PrivateApi, TROUBLES_TAG};
 use weir_private::troubles::Trouble;
 use weir_protocol::messages::DescribeClusterRequest;
+use weir_quorum::forward::MAX_FORWARDED_BYTES;
+use weir_quorum::{ControllerEndpoint, MAX_PEER_RPC_BYTES, PeerError};
 
 use super::link::{LONGEST_PAUSE, Link};
 

@@ -16,15 +16,13 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 use weir_controller::autoscale::Claims;
 use weir_controller::decide::ControllerRequest;
-use weir_controller::forward::{
-    ForwardRefusal, ForwardedOutcome, ForwardedQuorumRequest, ForwardedRequest, QuorumOutcome,
-};
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::{Controller, PeerRpcKind, PeerService};
 use weir_coordinator::clock::now_ms;
 use weir_private::framing::{self, PrivateRequest};
 use weir_private::numbers::PrivateApi;
 use weir_protocol::ids::{BrokerId, Offset};
+use weir_quorum::forward::{ForwardRefusal, ForwardedOutcome, ForwardedQuorumRequest, ForwardedRequest, QuorumOutcome};
+use weir_quorum::{Controller, PeerRpcKind, PeerService};
 
 use super::session_calls::{SessionCalls, TakeCall};
 use crate::net::{Connection, ConnectionContext, Dispatch, Frame, Handler, Response};

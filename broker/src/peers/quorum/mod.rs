@@ -10,7 +10,7 @@
 //! | `session` | the other end: a member that fetches calls and answers them |
 //! | `dialer` | dials to brokers, by which the active controller finds out which of them are alive |
 //!
-//! Nothing here decides: `weir_controller::quorum` defines and handles the calls. Nothing here runs on the threads that
+//! Nothing here decides: `weir_quorum` defines and handles the calls. Nothing here runs on the threads that
 //! serve data: links run on the controller's runtime, and controller listeners have a network thread of their own.
 
 mod dialer;

@@ -9,8 +9,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use weir_controller::quorum::{Controller, ControllerEndpoint, PeerError, PeerService, RaftNodeId};
 use weir_private::numbers::PrivateApi;
+use weir_quorum::{Controller, ControllerEndpoint, PeerError, PeerService, RaftNodeId};
 
 use super::links::{Lane, PeerLinks};
 use super::session_calls::{TAKE_PATIENCE, TakeCall, TakenCall};

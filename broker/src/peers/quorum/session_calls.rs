@@ -19,8 +19,8 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
-use weir_controller::quorum::{PeerError, PeerRpcKind, RaftNodeId};
 use weir_protocol::ids::BrokerId;
+use weir_quorum::{PeerError, PeerRpcKind, RaftNodeId};
 
 /// Time for which a request for a call stays open. Its answer also shows the member that this node still lives.
 pub(super) const TAKE_PATIENCE: Duration = Duration::from_secs(5);

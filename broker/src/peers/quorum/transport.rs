@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_controller::liveness::DialOutcome;
-use weir_controller::quorum::{PeerAddress, PeerError, PeerFuture, PeerRpcKind, PeerTransport};
 use weir_private::numbers::PrivateApi;
+use weir_quorum::{PeerAddress, PeerError, PeerFuture, PeerRpcKind, PeerTransport};
 
 use super::dialer::dial;
 use super::links::{Lane, PeerLinks};

@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
-use weir_controller::quorum::ConfiguredVoters;
 use weir_coordinator::CONSUMER_OFFSETS;
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::acl::{self, AUTHORISERS, AddressRange, STANDARD_AUTHORISER, WILDCARD_PRINCIPAL};
+use weir_quorum::ConfiguredVoters;
 
 use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};

@@ -35,9 +35,9 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use weir_client::TlsConfig;
 use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, ResourceConfigs};
-use weir_controller::quorum::{Controller, MetadataPublisher};
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::clock::now_ms;
+use weir_quorum::{Controller, MetadataPublisher};
 
 use crate::config::effective::Layers;
 use crate::config::in_metadata::layers;

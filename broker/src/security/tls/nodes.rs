@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock, Weak};
 
 use weir_client::Address;
-use weir_controller::quorum::{ConfiguredVoters, Controller};
+use weir_quorum::{ConfiguredVoters, Controller};
 
 use crate::config::BrokerConfig;
 use crate::config::host_name;

@@ -5,9 +5,9 @@ mod ring_keys;
 
 use std::sync::Arc;
 
-use weir_controller::quorum::Controller;
 use weir_private::troubles::sentences::{IN_THE_CLEAR, UNDER_FORMER_KEY, WITHOUT_MASTER_KEY};
 use weir_private::troubles::{Facts, Kind, Severity, Trouble};
+use weir_quorum::Controller;
 use weir_storage::identity::{self, Owner};
 use weir_storage::inspect::PlainBytes;
 

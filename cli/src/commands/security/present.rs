@@ -8,7 +8,7 @@ use weir_broker::config::effective::Source;
 use weir_broker::config::{BrokerConfig, ListenerConfig, key, serverless};
 use weir_broker::net::SecurityProtocol;
 use weir_client::{Admin, ConfigResource};
-use weir_controller::quorum::ConfiguredVoters;
+use weir_quorum::ConfiguredVoters;
 
 use super::SetupError;
 use super::design::address;

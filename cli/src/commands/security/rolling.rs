@@ -16,8 +16,8 @@ use weir_broker::config::definition::list;
 use weir_broker::config::key;
 use weir_broker::net::SecurityProtocol;
 use weir_client::Address;
-use weir_controller::quorum::ConfiguredVoters;
 use weir_protocol::acl::{self, ANONYMOUS};
+use weir_quorum::ConfiguredVoters;
 
 use super::design::{BROKERS, CLIENTS, CONTROLLERS, Ports, Shared, find, joined, set_listeners};
 use super::node_file::NodeFile;

@@ -10,7 +10,7 @@ use weir_broker::cluster::features::FEATURES;
 use weir_broker::config::BrokerConfig;
 use weir_broker::server::Formatted;
 use weir_controller::image::METADATA_VERSION_FEATURE;
-use weir_controller::quorum::ConfiguredVoters;
+use weir_quorum::ConfiguredVoters;
 use weir_storage::identity::{Owner, inspect};
 
 use super::super::{ToolError, features, metadata_version};

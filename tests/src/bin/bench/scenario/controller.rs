@@ -18,9 +18,9 @@ use weir_controller::decide::{
     AnyConfig, ControllerRequest, ControllerResponse, CreateTopicsRequest, Defaults, FenceBrokerRequest, LogState,
     NewTopic, RegisterBrokerRequest,
 };
-use weir_controller::quorum::{Controller, ControllerConfig};
 use weir_controller::record::BrokerFeature;
 use weir_protocol::ids::BrokerId;
+use weir_quorum::{Controller, ControllerConfig};
 use weir_tests::usage;
 
 use super::Bench;

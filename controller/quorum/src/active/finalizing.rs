@@ -1,0 +1,181 @@
+//! Finalizes the automatic features once every node supports them.
+//!
+//! Owns the schedule. `decide::pending_features` chooses the features, and an UpdateFeatures request checks them as it
+//! checks an operator's. A round runs at the start of a term, after each change of the brokers or of the features, and
+//! after a new ACL for a range of addresses. A broker that lacks a feature needs no timer, because it registers again
+//! when it is upgraded. A controller does not register, so the survey is repeated while a controller holds a feature
+//! back. The survey runs beside the loop, which waits for no other node.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+use weir_controller::decide::{
+    ControllerFeatures, ControllerResponse, FeatureUpdate, HELD_FEATURES, UpdateFeaturesRequest, check_brokers,
+    pending_features,
+};
+use weir_controller::record::MetadataRecord;
+
+use super::feature_survey::FeatureSurvey;
+use super::{ActiveController, Submission};
+use crate::raft::timing::until;
+
+/// Pause between two surveys while a controller holds a feature back.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Schedule of the rounds.
+#[derive(Default)]
+pub(crate) struct Finalizing {
+    /// `None` without peers.
+    survey: Option<FeatureSurvey>,
+    due: Option<Instant>,
+    /// The survey in progress. No round begins before it ends.
+    asking: Option<JoinHandle<Vec<ControllerFeatures>>>,
+    /// The obstacle that was last logged for each feature.
+    obstacles: BTreeMap<Arc<str>, String>,
+}
+
+/// The next piece of work.
+pub(crate) enum Step {
+    /// Look for features that the brokers support.
+    Look,
+    /// Decide on them, with the answers of the other controllers.
+    Decide(Vec<ControllerFeatures>),
+}
+
+impl Finalizing {
+    pub(super) fn with_peers(survey: FeatureSurvey) -> Self {
+        Self { survey: Some(survey), ..Self::default() }
+    }
+
+    pub(super) fn schedule_round(&mut self, due: Instant) {
+        self.due = Some(self.due.map_or(due, |earlier| earlier.min(due)));
+    }
+
+    /// Schedules a round if `records` may have removed an obstacle.
+    pub(super) fn on_committed(&mut self, now: Instant, records: &[MetadataRecord]) {
+        let matters = |record: &MetadataRecord| match record {
+            MetadataRecord::RegisterBroker(_)
+            | MetadataRecord::UnregisterBroker(_)
+            | MetadataRecord::FeatureLevel(_) => true,
+            MetadataRecord::Config(config) => *config.name == *HELD_FEATURES,
+            MetadataRecord::AccessControlEntry(entry) => entry.acl.range().is_some(),
+            _ => false,
+        };
+        if records.iter().any(matters) {
+            self.schedule_round(now);
+        }
+    }
+
+    pub(super) fn on_inactive(&mut self) {
+        self.due = None;
+        self.obstacles.clear();
+        if let Some(asking) = self.asking.take() {
+            asking.abort();
+        }
+    }
+
+    /// Waits for the next step; forever if none is scheduled. Dropping the future loses nothing.
+    pub(super) async fn next_step(&mut self) -> Step {
+        if let Some(asking) = &mut self.asking {
+            // Without answers every other voter counts as silent.
+            let answers = asking.await.unwrap_or_default();
+            self.asking = None;
+            return Step::Decide(answers);
+        }
+        until(self.due).await;
+        self.due = None;
+        Step::Look
+    }
+
+    /// Notes why a feature cannot be finalized. Returns whether the reason differs from the last one.
+    fn note_obstacle(&mut self, feature: &Arc<str>, reason: &str) -> bool {
+        self.obstacles.insert(Arc::clone(feature), reason.to_owned()).is_none_or(|last| last != reason)
+    }
+
+    fn report_obstacle(&mut self, FeatureUpdate { name, level, .. }: &FeatureUpdate, reason: &str) {
+        if self.note_obstacle(name, reason) {
+            tracing::info!("{name} {level} is not finalized yet: {reason}");
+        }
+    }
+}
+
+/// Takes one step of a round.
+pub(super) async fn finalize_features(active: &mut ActiveController, step: Step) {
+    let image = active.publication.image();
+    let mut updates = pending_features(&image, &active.context.defaults);
+    updates.retain(|update| {
+        check_brokers(&image, update).inspect_err(|reason| active.finalizing.report_obstacle(update, reason)).is_ok()
+    });
+    if updates.is_empty() {
+        return;
+    }
+    let controllers = match (step, &active.finalizing.survey) {
+        (Step::Look, Some(survey)) => {
+            active.finalizing.asking = Some(tokio::spawn(survey.clone().run_quietly().boxed()));
+            return;
+        }
+        (Step::Look, None) => Vec::new(),
+        (Step::Decide(controllers), _) => controllers,
+    };
+    // One request each, so that no feature waits for another.
+    for update in updates {
+        if !finalize(active, update, controllers.clone()).await {
+            active.finalizing.schedule_round(Instant::now() + RETRY_INTERVAL);
+        }
+    }
+}
+
+/// Returns whether the feature is at its level now.
+async fn finalize(active: &mut ActiveController, update: FeatureUpdate, controllers: Vec<ControllerFeatures>) -> bool {
+    let updates = vec![update.clone()];
+    let request = UpdateFeaturesRequest { updates, validate_only: false, controllers, is_automatic: true };
+    let (answer, answered) = oneshot::channel();
+    active.serve(VecDeque::from([Submission { request: request.into(), answer }])).await;
+    let FeatureUpdate { name, level, .. } = &update;
+    match answered.await {
+        Ok(Ok(ControllerResponse::UpdateFeatures(Ok(())))) => {
+            active.finalizing.obstacles.remove(name);
+            tracing::info!("{name} {level} is finalized: every node supports it, and one that does not cannot start");
+            return true;
+        }
+        Ok(Ok(ControllerResponse::UpdateFeatures(Err(refusal)))) => {
+            active.finalizing.report_obstacle(&update, &refusal.message.unwrap_or_default());
+        }
+        // This node cannot commit now, which is logged where it is noticed.
+        outcome => tracing::debug!(?outcome, "{name} {level} could not be finalized"),
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use weir_protocol::ids::{BrokerEpoch, BrokerId};
+
+    use super::*;
+    use weir_controller::record::{ClusterIdRecord, UnregisterBrokerRecord};
+
+    #[test]
+    fn a_round_follows_only_records_that_may_remove_an_obstacle() {
+        let now = Instant::now();
+        let mut finalizing = Finalizing::default();
+        finalizing.on_committed(now, &[ClusterIdRecord { cluster_id: "a".into() }.into()]);
+        assert_eq!(finalizing.due, None);
+        let gone = UnregisterBrokerRecord { broker: BrokerId(1), broker_epoch: BrokerEpoch(1) };
+        finalizing.on_committed(now, &[gone.into()]);
+        finalizing.schedule_round(now + RETRY_INTERVAL);
+        assert_eq!(finalizing.due, Some(now));
+        finalizing.on_inactive();
+        assert_eq!(finalizing.due, None);
+    }
+
+    #[test]
+    fn an_obstacle_is_logged_once() {
+        let mut finalizing = Finalizing::default();
+        let is_news = ["Broker 2", "Broker 2", "Broker 3"].map(|reason| finalizing.note_obstacle(&"a".into(), reason));
+        assert_eq!(is_news, [true, false, true]);
+    }
+}
