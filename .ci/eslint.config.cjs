@@ -5,7 +5,7 @@ module.exports = [
   require("@eslint/js").configs.recommended,
   { languageOptions: { sourceType: "commonjs", globals } },
   {
-    files: ["services/src/console/assets/*.js", "docs/examples/javascript/*.js"],
+    files: ["services/console/src/assets/*.js", "docs/examples/javascript/*.js"],
     languageOptions: { sourceType: "module" },
     // tsc knows the names of the browser and of Node, and finds the undefined ones.
     rules: { "no-undef": "off" },

@@ -13,7 +13,7 @@
 //! | `delivery_schemas` | the schemas of records, for deliveries |
 //! | `rest` | records over HTTP |
 //! | `catalog` | Iceberg's REST catalog, for reading |
-//! | `console` | the pages for people |
+//! | `console` | the trait that the crate `weir-console` implements |
 //! | `services` | puts them together |
 //!
 //! # Invariants
@@ -26,25 +26,21 @@
 //!   saw it end.
 //! - The registry writes only to a `_schemas` that it has created, or that an operator has handed over.
 //! - A lock that is acquired over HTTP belongs to no session, so any node accepts its receipt (`rest/queue`).
-//! - Each page and action of the console is a row with a right in `console/routes.rs`. The brokers authorise its
-//!   requests again.
-//! - Only the console reads a cookie, and no service holds the key that signs it. No node keeps a session: the key is
-//!   derived from `secrets.key.file`, a secret in the metadata and the user's credentials.
-//! - The live view polls with its position in the address, so it needs no sticky session and ends with the user's
-//!   rights.
+//! - Only the console reads a cookie.
 
 mod catalog;
 mod console;
 mod decoding;
 mod delivery_schemas;
-mod pool;
-mod registry;
-mod rest;
+pub mod pool;
+pub mod registry;
+pub mod rest;
 mod services;
 pub mod threads;
 mod validation;
-mod web;
+pub mod web;
 
 use weir_client::host;
 
+pub use console::{Console, NewConsole};
 pub use services::Services;

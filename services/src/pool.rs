@@ -39,15 +39,18 @@ pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The work of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     /// Requests that wait for no records.
     Brief,
     /// The same for a page of the console, which rather says that a broker is missing than waits for it.
     Page,
+    /// Requests that wait for records.
     Read,
     /// A client has the share sessions of only one queue, so the limits here bound those too.
     Receive {
+        /// The share group.
         group: String,
+        /// The topic that it reads.
         topic: String,
     },
 }
@@ -82,7 +85,8 @@ impl Pooled {
     }
 }
 
-pub(crate) struct Pool {
+/// The idle clients of one service, and its limits of requests in progress.
+pub struct Pool {
     readers: Arc<Semaphore>,
     brief: Arc<Semaphore>,
     idle: Mutex<Idle>,
@@ -105,12 +109,14 @@ impl Idle {
 }
 
 impl Pool {
-    pub(crate) fn new() -> Arc<Self> {
+    /// Makes a pool without clients.
+    pub fn new() -> Arc<Self> {
         let [readers, brief] = [MAX_READERS, MAX_BRIEF].map(Semaphore::new).map(Arc::new);
         Arc::new(Self { readers, brief, idle: Mutex::default() })
     }
 
-    pub(crate) async fn lease(self: &Arc<Self>, caller: &dyn Caller, purpose: Purpose) -> Result<Lease, Refusal> {
+    /// Lends a client that acts for `caller`. Fails with 503 if the node is at its limit for `purpose`.
+    pub async fn lease(self: &Arc<Self>, caller: &dyn Caller, purpose: Purpose) -> Result<Lease, Refusal> {
         let busy = |limit, what| {
             Refusal::new(
                 StatusCode::SERVICE_UNAVAILABLE,
@@ -143,14 +149,15 @@ async fn sweep(pool: Weak<Pool>) {
 }
 
 /// A client in use.
-pub(crate) struct Lease {
+pub struct Lease {
     pool: Arc<Pool>,
     pooled: Pooled,
     _place: OwnedSemaphorePermit,
 }
 
 impl Lease {
-    pub(crate) fn client(&self) -> &Client {
+    /// The Kafka client.
+    pub fn client(&self) -> &Client {
         &self.pooled.client
     }
 
@@ -165,7 +172,7 @@ impl Lease {
     }
 
     /// Keeps the client for a later request. It must have nothing in flight.
-    pub(crate) fn give_back(self) {
+    pub fn give_back(self) {
         if self.client().metadata().topics.len() > MAX_KNOWN_TOPICS {
             return;
         }

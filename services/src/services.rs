@@ -7,7 +7,7 @@ use weir_bucket::BucketConfig;
 use weir_delivery::service::Deliveries;
 
 use crate::catalog::Catalog;
-use crate::console::Console;
+use crate::console::{Console, NewConsole};
 use crate::decoding::Schemas;
 use crate::delivery_schemas::DeliverySchemas;
 use crate::host::{ConsoleSetup, DeliveryHost, DeliveryService, HTTP_CLIENT_ID, Host, WebListener};
@@ -59,9 +59,14 @@ impl Services {
     }
 
     /// Serves `listener`, and returns its URL. The caller's runtime accepts the connections.
-    pub fn listen(&mut self, listener: WebListener, console: ConsoleSetup) -> io::Result<&str> {
+    pub fn listen(
+        &mut self,
+        listener: WebListener,
+        console: ConsoleSetup,
+        new_console: NewConsole,
+    ) -> io::Result<&str> {
         let catalog = Catalog::new(self.deliveries.clone(), &console);
-        let console = Console::new(self.host.clone(), self.registry.clone(), &listener, console);
+        let console = new_console(self.host.clone(), self.registry.clone(), &listener, console);
         let paths = Paths { rest: self.rest.clone(), console, catalog, registry: self.registry.clone() };
         Ok(self.server.insert(Server::start(listener, paths, self.threads.clone())?).url())
     }
@@ -87,7 +92,7 @@ impl Drop for Services {
 /// The registry is at the root, and so gets every path that no other service has.
 struct Paths {
     rest: Arc<Rest>,
-    console: Console,
+    console: Box<dyn Console>,
     catalog: Catalog,
     registry: Arc<Registry>,
 }
@@ -97,7 +102,7 @@ impl Routes for Paths {
         let segments: Vec<String> = head.segments()?.into_iter().map(String::from).collect();
         let path: Vec<&str> = segments.iter().map(AsRef::as_ref).collect();
         if let Some(path) = self.console.claim(&path) {
-            return Ok(Box::pin(self.console.answer(guest, head, path, body)).await);
+            return Ok(self.console.answer(guest, head, path, body).await);
         }
         if let Some(redirect) = self.console.welcome(&head, &path) {
             return Ok(redirect);

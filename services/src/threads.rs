@@ -43,7 +43,7 @@ pub(crate) fn contain<T>(work: impl FnOnce() -> T) -> Option<T> {
 
 /// Runs `work` that may take long, such as the parsing of a schema, beside the threads that serve connections. Only a few
 /// run at a time. A panic is passed on to the caller.
-pub(crate) async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+pub async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     static TURNS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(workers() + 1));
     let turn = TURNS.acquire().await;
     match tokio::task::spawn_blocking(move || (work(), drop(turn)).0).await.map_err(|error| error.try_into_panic()) {

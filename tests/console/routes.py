@@ -35,7 +35,7 @@ def parse(source):
         yield Route(*found.groups())
 
 
-ROUTES = list(parse((ROOT / "services/src/console/routes.rs").read_text()))
+ROUTES = list(parse((ROOT / "services/console/src/routes.rs").read_text()))
 VIEWS = [route for route in ROUTES if route.kind == "View"]
 ACTIONS = [route for route in ROUTES if route.kind == "Action"]
 

@@ -20,7 +20,7 @@ SIZES = {
     "phone": {"viewport": chromium.PHONE, "is_mobile": True},
     "wide": {"viewport": {"width": 2200, "height": 1200}},
 }
-STYLE_SHEETS = [ROOT / f"services/src/console/assets/{name}.css" for name in ("frame", "parts", "pages")]
+STYLE_SHEETS = [ROOT / f"services/console/src/assets/{name}.css" for name in ("frame", "parts", "pages")]
 
 
 def parse_arguments():

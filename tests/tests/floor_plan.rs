@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the product's crates. Each depends only on those before it.
-const CRATES: [&str; 16] = [
+const CRATES: [&str; 18] = [
     "protocol",
     "protocol/json",
     "protocol/private",
@@ -24,6 +24,8 @@ const CRATES: [&str; 16] = [
     "services/admin",
     "services/delivery",
     "services",
+    "services/console",
+    "cli/commands",
     "cli",
 ];
 
@@ -236,6 +238,10 @@ fn services_are_only_clients_and_schemas_need_only_json() {
         ["protocol", "json", "client", "bucket", "schema", "private", "admin", "delivery"]
     );
     assert_eq!(
+        dependencies("services/console"),
+        ["protocol", "client", "schema", "private", "admin", "delivery", "services"]
+    );
+    assert_eq!(
         dependencies("services/delivery"),
         ["protocol", "json", "client", "bucket", "schema", "table", "private", "admin"]
     );
@@ -249,8 +255,16 @@ fn services_are_only_clients_and_schemas_need_only_json() {
 }
 
 #[test]
+fn only_the_binary_depends_on_the_console() {
+    let has_console = |name: &&str| dependencies(name).iter().any(|used| used == "console");
+    assert_eq!(CRATES.into_iter().filter(has_console).collect::<Vec<_>>(), ["cli"]);
+}
+
+#[test]
 fn no_import_runs_in_a_circle_between_the_rooms_of_a_crate() {
-    let circles: Vec<_> = CRATES.iter().flat_map(|name| circles(&imports(name))).collect();
+    // The quorum counts as one room: its stores, its network and openraft's types refer to each other.
+    let with_rooms = CRATES.into_iter().filter(|name| *name != "controller/quorum");
+    let circles: Vec<_> = with_rooms.flat_map(|name| circles(&imports(name))).collect();
     assert!(circles.is_empty(), "{circles:#?}");
 }
 

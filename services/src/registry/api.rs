@@ -13,16 +13,16 @@ pub(crate) const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
 /// A schema that another one uses.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct Reference {
+pub struct Reference {
     /// A full name in Avro, a path in Protobuf, a `$ref` in JSON Schema.
     #[serde(default, deserialize_with = "or_default")]
-    pub(crate) name: String,
+    pub name: String,
     /// Its subject. A name without a context means the context of the referring schema.
     #[serde(default, deserialize_with = "or_default")]
-    pub(crate) subject: String,
+    pub subject: String,
     /// Its version. In a request, -1 means the latest.
     #[serde(default, deserialize_with = "or_default")]
-    pub(crate) version: i32,
+    pub version: i32,
 }
 
 impl fmt::Display for Reference {
@@ -34,42 +34,42 @@ impl fmt::Display for Reference {
 /// The annotations of a schema.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Metadata {
+pub struct Metadata {
     /// Tags by the path of a field.
     #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) tags: BTreeMap<String, BTreeSet<String>>,
     /// Values by name.
     #[serde(deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) properties: BTreeMap<String, String>,
+    pub properties: BTreeMap<String, String>,
     /// The names of the properties that clients should not show.
     #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) sensitive: BTreeSet<String>,
+    pub sensitive: BTreeSet<String>,
 }
 
 /// The body of a registration, a look-up or a test of compatibility.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct SchemaRequest {
+pub struct SchemaRequest {
     /// The version that it shall have.
-    pub(crate) version: Option<i32>,
+    pub version: Option<i32>,
     /// The id that it shall have, in the mode IMPORT.
-    pub(crate) id: Option<i32>,
+    pub id: Option<i32>,
     /// The GUID that it shall keep, in the mode IMPORT.
     #[serde(deserialize_with = "guid")]
-    pub(crate) guid: Option<Uuid>,
+    pub guid: Option<Uuid>,
     /// Its format; `None` means Avro.
-    pub(crate) schema_type: Option<String>,
+    pub schema_type: Option<String>,
     /// The schemas that it uses.
     #[serde(deserialize_with = "or_default")]
-    pub(crate) references: Vec<Reference>,
+    pub references: Vec<Reference>,
     /// Its annotations; `None` means those of the latest version.
-    pub(crate) metadata: Option<Metadata>,
+    pub metadata: Option<Metadata>,
     /// The rules that clients run; `None` means those of the latest version.
     #[serde(deserialize_with = "tree::optional")]
-    pub(crate) rule_set: Option<Value>,
+    pub rule_set: Option<Value>,
     /// Its text.
     #[serde(deserialize_with = "or_default")]
-    pub(crate) schema: String,
+    pub schema: String,
 }
 
 /// Reads null as the default.

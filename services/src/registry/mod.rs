@@ -43,17 +43,18 @@ use weir_protocol::acl::Operation;
 use weir_schema::frame::SchemaId;
 use weir_schema::{Format, Schema};
 
-pub(crate) use self::api::{Reference, SchemaRequest};
+pub use self::api::{Metadata, Reference, SchemaRequest};
 use self::cache::Cache;
 use self::decide::Proposal;
 use self::names::DEFAULT_CONTEXT;
 use self::parser::CachingParser;
-pub(crate) use self::rights::{Rights, may_read};
-pub(crate) use self::state::{Entry, Level, Mode, name_of, named};
+pub use self::rights::Rights;
+pub(crate) use self::rights::may_read;
+pub use self::state::{Content, Entry, Extras, Level, Mode, name_of, named};
 use self::state::{Shown, State};
 use self::store::log::Log;
 use self::store::{KafkaLog, Patience, Store};
-pub(crate) use self::subjects::{Listed, Rules, Subject, Subjects};
+pub use self::subjects::{Listed, Rules, Subject, Subjects};
 use crate::host::{Caller, Host};
 use crate::web::Refusal;
 
@@ -63,7 +64,7 @@ const MAX_RECENT_BYTES: usize = 4 << 20;
 const RECENT_OVERHEAD_BYTES: usize = 256;
 
 /// The registry of one node. Every async method is called on the threads of services.
-pub(crate) struct Registry {
+pub struct Registry {
     host: Arc<dyn Host>,
     store: Arc<Store>,
     parser: Arc<CachingParser>,
@@ -85,13 +86,15 @@ struct Registration {
 
 /// A registered schema, parsed.
 #[derive(Clone)]
-pub(crate) struct Registered {
-    pub(crate) id: i32,
+pub struct Registered {
+    /// Its id.
+    pub id: i32,
     /// Its version in the subject that was asked for, if it has one there.
-    pub(crate) version: Option<i32>,
-    pub(crate) schema: Arc<Schema>,
+    pub version: Option<i32>,
+    /// The parsed schema.
+    pub schema: Arc<Schema>,
     /// Whether Weir may write records with it.
-    pub(crate) writable: Result<(), payload::HasWriteRules>,
+    pub writable: Result<(), payload::HasWriteRules>,
 }
 
 /// For other services, with the rights of their caller.
@@ -108,7 +111,7 @@ impl Registry {
     }
 
     /// A schema, with the rights and errors of `GET /schemas/ids/N?subject=`.
-    pub(crate) async fn by_id(
+    pub async fn by_id(
         self: &Arc<Self>,
         caller: &dyn Caller,
         id: SchemaId,
@@ -121,7 +124,7 @@ impl Registry {
     }
 
     /// A live version; `None` is the latest.
-    pub(crate) async fn by_version(
+    pub async fn by_version(
         self: &Arc<Self>,
         caller: &dyn Caller,
         subject: &str,

@@ -19,16 +19,16 @@ use crate::web::Refusal;
 
 /// The rights of one caller.
 #[derive(Clone, Copy)]
-pub(crate) struct Rights<'a>(pub(crate) &'a dyn Caller);
+pub struct Rights<'a>(pub &'a dyn Caller);
 
 impl Rights<'_> {
     /// Whether the caller may do this. Nothing is recorded.
-    pub(crate) fn may(self, operation: Operation, scope: &str) -> bool {
+    pub fn may(self, operation: Operation, scope: &str) -> bool {
         self.granted(operation, resource(scope)).is_some()
     }
 
     /// The same as a result, which the audit log learns of.
-    pub(crate) fn check(self, operation: Operation, scope: &str) -> Result<(), Refusal> {
+    pub fn check(self, operation: Operation, scope: &str) -> Result<(), Refusal> {
         let resource = resource(scope);
         if self.0.authorise(self.granted(operation, resource).unwrap_or(operation), resource) {
             return Ok(());

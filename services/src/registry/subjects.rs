@@ -16,32 +16,39 @@ use crate::host::Caller;
 use crate::web::Refusal;
 
 /// A subject in a list.
-pub(crate) struct Listed {
-    pub(crate) name: Arc<str>,
+pub struct Listed {
+    /// Its name, with its context.
+    pub name: Arc<str>,
     /// 0 if the subject is soft-deleted.
-    pub(crate) live_versions: usize,
+    pub live_versions: usize,
     /// `None` unless the caller may read it, like the level.
-    pub(crate) latest: Option<Arc<Entry>>,
-    pub(crate) level: Option<Level>,
+    pub latest: Option<Arc<Entry>>,
+    /// The compatibility level that applies to it.
+    pub level: Option<Level>,
 }
 
 /// One version among the others of its subject.
-pub(crate) struct Subject {
-    pub(crate) chosen: Arc<Entry>,
+pub struct Subject {
+    /// The version that the caller has requested.
+    pub chosen: Arc<Entry>,
     /// In ascending order, the soft-deleted ones too.
-    pub(crate) versions: Vec<Arc<Entry>>,
+    pub versions: Vec<Arc<Entry>>,
     /// The live versions that refer to the chosen one, as far as the caller may know of them.
-    pub(crate) referrers: Vec<Arc<Entry>>,
-    pub(crate) rules: Rules,
+    pub referrers: Vec<Arc<Entry>>,
+    /// The settings that apply to the subject.
+    pub rules: Rules,
 }
 
 /// The settings that apply to a subject, or to the whole registry.
-pub(crate) struct Rules {
-    pub(crate) level: Level,
-    pub(crate) is_level_inherited: bool,
+pub struct Rules {
+    /// The compatibility level.
+    pub level: Level,
+    /// Whether the level comes from a wider scope or the default.
+    pub is_level_inherited: bool,
     /// Whether more than a level is set on it.
-    pub(crate) has_other_keys: bool,
-    pub(crate) mode: Mode,
+    pub has_other_keys: bool,
+    /// The changes that it accepts.
+    pub mode: Mode,
 }
 
 impl Rules {
@@ -58,18 +65,19 @@ impl Rules {
 
 /// The registry as one user sees it.
 #[derive(Clone, Copy)]
-pub(crate) struct Subjects<'a> {
+pub struct Subjects<'a> {
     registry: &'a Arc<Registry>,
     rights: Rights<'a>,
 }
 
 impl<'a> Subjects<'a> {
-    pub(crate) fn new(registry: &'a Arc<Registry>, caller: &'a dyn Caller) -> Self {
+    /// Acts with the rights of `caller`.
+    pub fn new(registry: &'a Arc<Registry>, caller: &'a dyn Caller) -> Self {
         Self { registry, rights: Rights(caller) }
     }
 
     /// The subjects of all contexts, or those for the keys and values of `topic`.
-    pub(crate) async fn list(self, topic: Option<&str>) -> Result<Vec<Listed>, Refusal> {
+    pub async fn list(self, topic: Option<&str>) -> Result<Vec<Listed>, Refusal> {
         let is_wanted = |subject: &str| {
             topic.is_none_or(|topic| matches!(names::split(subject).1.strip_prefix(topic), Some("-key" | "-value")))
         };
@@ -89,7 +97,7 @@ impl<'a> Subjects<'a> {
     }
 
     /// `None` chooses the latest version.
-    pub(crate) async fn find(self, name: &str, version: Option<i32>) -> Result<Subject, Refusal> {
+    pub async fn find(self, name: &str, version: Option<i32>) -> Result<Subject, Refusal> {
         let name = names::qualify(DEFAULT_CONTEXT, name);
         let is_known = |it: &&Arc<Entry>| !it.is_deleted && self.rights.may(Operation::Describe, &it.subject);
         let question = |state: &State| {
@@ -102,30 +110,31 @@ impl<'a> Subjects<'a> {
     }
 
     /// Parses a version that [`Self::find`] has returned.
-    pub(crate) async fn parse(self, entry: &Arc<Entry>) -> Result<Arc<Schema>, Refusal> {
+    pub async fn parse(self, entry: &Arc<Entry>) -> Result<Arc<Schema>, Refusal> {
         self.registry.parser.schema(entry).await
     }
 
     /// The reasons for which the subject would refuse a schema as incompatible.
-    pub(crate) async fn objections(self, name: &str, schema: SchemaRequest) -> Result<Vec<String>, Refusal> {
+    pub async fn objections(self, name: &str, schema: SchemaRequest) -> Result<Vec<String>, Refusal> {
         let (name, proposal) = (names::qualify(DEFAULT_CONTEXT, name), Proposal::new(schema, false)?);
         let reasons = self.registry.test(self.rights, &name, proposal, Against::Level).await?;
         Ok(reasons.iter().map(|reason| in_words(reason)).collect())
     }
 
-    pub(crate) async fn register(self, name: &str, schema: SchemaRequest) -> Result<Arc<Entry>, Refusal> {
+    /// Registers a schema, and returns its version.
+    pub async fn register(self, name: &str, schema: SchemaRequest) -> Result<Arc<Entry>, Refusal> {
         self.registry.add(self.rights, &names::qualify(DEFAULT_CONTEXT, name), Proposal::new(schema, false)?).await
     }
 
     /// An empty `scope` is the whole registry.
-    pub(crate) async fn rules(self, scope: &str) -> Result<Rules, Refusal> {
+    pub async fn rules(self, scope: &str) -> Result<Rules, Refusal> {
         let scope = names::qualify(DEFAULT_CONTEXT, scope);
         self.rights.check(Operation::DescribeConfigs, &scope)?;
         self.registry.store.read(|state| Ok(Rules::of(state, &scope))).await
     }
 
     /// `None` removes the whole config of `scope`.
-    pub(crate) async fn set_level(self, scope: &str, level: Option<Level>) -> Result<(), Refusal> {
+    pub async fn set_level(self, scope: &str, level: Option<Level>) -> Result<(), Refusal> {
         let (scope, store) = (names::qualify(DEFAULT_CONTEXT, scope), &self.registry.store);
         self.rights.check(Operation::AlterConfigs, &scope)?;
         if level.is_none() {
@@ -136,7 +145,7 @@ impl<'a> Subjects<'a> {
     }
 
     /// Deletes one version, or all. A permanent delete begins with the soft one, unless that has happened.
-    pub(crate) async fn delete(self, name: &str, version: Option<i32>, is_permanent: bool) -> Result<(), Refusal> {
+    pub async fn delete(self, name: &str, version: Option<i32>, is_permanent: bool) -> Result<(), Refusal> {
         let name = names::qualify(DEFAULT_CONTEXT, name);
         let soft = self.delete_once(&name, version, false).await;
         let is_hidden = soft.as_ref().err().is_none_or(|it| it.status() == hyper::StatusCode::NOT_FOUND);

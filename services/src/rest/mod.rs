@@ -31,10 +31,10 @@ use crate::pool::Pool;
 use crate::registry::Registry;
 use crate::web::{self, Body, Memory, Refusal, Request, Response};
 use formats::JSON;
-pub(crate) use produce::write::write;
-pub(crate) use read::fetch::batch_at;
+pub use produce::write::write;
+pub use read::fetch::batch_at;
 use routes::{Action, Names};
-pub(crate) use topics::Topic;
+pub use topics::Topic;
 
 const OPENAPI: &str = include_str!("openapi.json");
 

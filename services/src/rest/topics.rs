@@ -19,14 +19,14 @@ use crate::web::{self, Refusal, Response};
 const LOOKS: usize = 3;
 
 /// A topic that exists, as a client knows it.
-pub(crate) struct Topic<'a> {
+pub struct Topic<'a> {
     pub(super) name: &'a str,
     metadata: Arc<Metadata>,
 }
 
 impl<'a> Topic<'a> {
     /// Finds a topic. Metadata that lacks the `needed` partition is read anew.
-    pub(crate) async fn find(client: &Client, name: &'a str, needed: Option<PartitionIndex>) -> Result<Self, Refusal> {
+    pub async fn find(client: &Client, name: &'a str, needed: Option<PartitionIndex>) -> Result<Self, Refusal> {
         Self::look_up(client, name, needed, false).await
     }
 
@@ -73,7 +73,8 @@ impl<'a> Topic<'a> {
         &self.metadata.topics[self.name].partitions
     }
 
-    pub(crate) fn partition(&self, index: PartitionIndex) -> Result<&PartitionMetadata, Refusal> {
+    /// The metadata of a partition, or a refusal if the topic lacks it.
+    pub fn partition(&self, index: PartitionIndex) -> Result<&PartitionMetadata, Refusal> {
         self.partitions().get(&index).ok_or_else(|| refusals::unknown_partition(index, self.partitions().len()))
     }
 

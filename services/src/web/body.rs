@@ -23,7 +23,7 @@ pub(super) const FREE_BYTES: usize = 16 << 10;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A body that has not been read.
-pub(crate) struct Body {
+pub struct Body {
     source: UnsyncBoxBody<Bytes, hyper::Error>,
     memory: Memory,
 }
@@ -41,12 +41,12 @@ impl Body {
     }
 
     /// The listener's memory, for a handler that keeps chunks or makes a large answer.
-    pub(crate) fn memory(&self) -> &Memory {
+    pub fn memory(&self) -> &Memory {
         &self.memory
     }
 
     /// Reads all of it. The bytes stay charged until their last slice is dropped.
-    pub(crate) async fn read(mut self, max_bytes: usize) -> Result<Bytes, Refusal> {
+    pub async fn read(mut self, max_bytes: usize) -> Result<Bytes, Refusal> {
         let too_large = || {
             Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, format!("The body has more than {max_bytes} bytes: send less"))
         };
@@ -87,7 +87,7 @@ fn too_slow() -> Refusal {
 
 /// The memory for the bodies of all requests and for large answers: `web.memory.bytes`.
 #[derive(Clone)]
-pub(crate) struct Memory(Arc<Semaphore>);
+pub struct Memory(Arc<Semaphore>);
 
 impl Memory {
     pub(crate) fn new(bytes: usize) -> Self {
@@ -95,19 +95,19 @@ impl Memory {
     }
 
     /// Takes `bytes` until the result is dropped. It never waits: requests that each hold a part would wait for each other.
-    pub(crate) fn charge(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refusal> {
+    pub fn charge(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refusal> {
         let charge = u32::try_from(bytes).ok().and_then(|bytes| self.0.clone().try_acquire_many_owned(bytes).ok());
         let message = "Other requests fill this node's web.memory.bytes: try again, or raise it";
         charge.ok_or_else(|| Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message))
     }
 
     /// An empty buffer that is charged as it grows.
-    pub(crate) fn buffer(&self) -> io::Result<impl Write + AsRef<[u8]> + use<>> {
+    pub fn buffer(&self) -> io::Result<impl Write + AsRef<[u8]> + use<>> {
         Ok(Charged { bytes: Vec::new(), charge: self.charge(0).map_err(|full| io::Error::other(full.message))? })
     }
 
     /// Charges `bytes` until they have been sent.
-    pub(crate) fn hold(&self, bytes: Vec<u8>) -> Result<Bytes, Refusal> {
+    pub fn hold(&self, bytes: Vec<u8>) -> Result<Bytes, Refusal> {
         Ok(Bytes::from_owner(Charged { charge: self.charge(bytes.len())?, bytes }))
     }
 }

@@ -11,8 +11,10 @@ use super::request::Head;
 use super::response::Refusal;
 use crate::host::{Caller, Entrance, Peer};
 
-pub(crate) struct Guest<'a> {
-    pub(crate) peer: Peer,
+/// The client of one connection.
+pub struct Guest<'a> {
+    /// Its end of the connection.
+    pub peer: Peer,
     entrance: &'a dyn Entrance,
     schemes: &'a [&'static str],
     place: &'a Place,
@@ -32,12 +34,12 @@ impl<'a> Guest<'a> {
     }
 
     /// Protects the connection from being displaced by clients without a login.
-    pub(crate) fn note_login(&self) {
+    pub fn note_login(&self) {
         self.place.note_login();
     }
 
     /// The sender of `head`. Its Kafka requests have `client_id`.
-    pub(crate) async fn log_in(&self, head: &Head, client_id: &'static str) -> Result<Arc<dyn Caller>, Refusal> {
+    pub async fn log_in(&self, head: &Head, client_id: &'static str) -> Result<Arc<dyn Caller>, Refusal> {
         let header = head.authorization();
         let authorization = header.map(Secret::new);
         if let Some(login) = &*self.login.lock()

@@ -22,9 +22,11 @@ mod server;
 mod tests;
 mod watched;
 
-pub(crate) use body::{Body, MAX_BODY_BYTES, Memory};
+pub(crate) use body::MAX_BODY_BYTES;
+pub use body::{Body, Memory};
 pub(crate) use connection::Routes;
-pub(crate) use guest::Guest;
-pub(crate) use request::{Head, Request};
-pub(crate) use response::{Refusal, Response, breakable_stream, empty, json, stream, whole};
+pub use guest::Guest;
+pub use request::{Head, Request};
+pub use response::{Refusal, Response, breakable_stream, empty, whole};
+pub(crate) use response::{json, stream};
 pub(crate) use server::Server;

@@ -13,13 +13,15 @@ use super::response::Refusal;
 use crate::host::Caller;
 
 /// A head with its sender.
-pub(crate) struct Request {
+pub struct Request {
     head: Head,
-    pub(crate) caller: Arc<dyn Caller>,
+    /// The user who sent the request.
+    pub caller: Arc<dyn Caller>,
 }
 
 impl Request {
-    pub(crate) fn new(head: Head, caller: Arc<dyn Caller>) -> Self {
+    /// Joins a head and its sender.
+    pub fn new(head: Head, caller: Arc<dyn Caller>) -> Self {
         Self { head, caller }
     }
 }
@@ -33,11 +35,11 @@ impl Deref for Request {
 }
 
 /// A request without its body.
-pub(crate) struct Head(pub(crate) Parts);
+pub struct Head(pub(crate) Parts);
 
 impl Head {
     /// The method. HEAD counts as GET, whose body the server then leaves out.
-    pub(crate) fn method(&self) -> &Method {
+    pub fn method(&self) -> &Method {
         if self.0.method == Method::HEAD { &Method::GET } else { &self.0.method }
     }
 
@@ -49,7 +51,7 @@ impl Head {
     }
 
     /// The query, as it was sent.
-    pub(crate) fn query(&self) -> &str {
+    pub fn query(&self) -> &str {
         self.0.uri.query().unwrap_or_default()
     }
 
@@ -59,8 +61,8 @@ impl Head {
         pairs.filter(move |(key, _)| key == name).map(|(_, value)| value)
     }
 
-    /// The first of them.
-    pub(crate) fn parameter<'a>(&'a self, name: &'a str) -> Option<Cow<'a, str>> {
+    /// The first value of a parameter of the query.
+    pub fn parameter<'a>(&'a self, name: &'a str) -> Option<Cow<'a, str>> {
         self.parameters(name).next()
     }
 
@@ -70,16 +72,17 @@ impl Head {
     }
 
     /// The first value of a header, if it is ASCII.
-    pub(crate) fn header(&self, name: impl AsHeaderName) -> Option<&str> {
+    pub fn header(&self, name: impl AsHeaderName) -> Option<&str> {
         self.0.headers.get(name)?.to_str().ok()
     }
 
-    pub(crate) fn authorization(&self) -> Option<&[u8]> {
+    /// The value of the header `Authorization`.
+    pub fn authorization(&self) -> Option<&[u8]> {
         self.0.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes)
     }
 
     /// The value of a cookie. The cookies of other programs on the same host need not be ASCII.
-    pub(crate) fn cookie(&self, name: &str) -> Option<&str> {
+    pub fn cookie(&self, name: &str) -> Option<&str> {
         let lines = self.0.headers.get_all(COOKIE).into_iter();
         let mut pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
         pairs.find_map(|pair| str::from_utf8(pair).ok()?.trim().strip_prefix(name)?.strip_prefix('='))
@@ -91,7 +94,7 @@ impl Head {
     }
 
     /// The media types of `Accept` in their order, without parameters.
-    pub(crate) fn accepted(&self) -> impl Iterator<Item = &str> {
+    pub fn accepted(&self) -> impl Iterator<Item = &str> {
         let values = self.0.headers.get_all(ACCEPT).into_iter().filter_map(|value| value.to_str().ok());
         values.flat_map(|value| value.split(',')).map(media_type).filter(|name| !name.is_empty())
     }

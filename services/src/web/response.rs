@@ -11,11 +11,11 @@ use hyper::header::{CONTENT_TYPE, HeaderValue};
 use serde::Serialize;
 
 /// An answer.
-pub(crate) type Response = hyper::Response<Content>;
+pub type Response = hyper::Response<Content>;
 type Content = Either<Full<Bytes>, StreamBody<BoxStream<'static, Result<Frame<Bytes>, io::Error>>>>;
 
 /// An answer with the status 200.
-pub(crate) fn whole(content_type: &'static str, body: impl Into<Bytes>) -> Response {
+pub fn whole(content_type: &'static str, body: impl Into<Bytes>) -> Response {
     typed(content_type, Either::Left(Full::new(body.into())))
 }
 
@@ -29,8 +29,9 @@ pub(crate) fn stream(content_type: &'static str, chunks: impl Stream<Item = Byte
     typed(content_type, Either::Right(StreamBody::new(chunks.map(|chunk| Ok(Frame::data(chunk))).boxed())))
 }
 
-/// The same for a stream that may fail. An error is its last chunk; then the connection closes without the end of the body.
-pub(crate) fn breakable_stream(
+/// An answer with the status 200 and a stream that may fail. An error is its last chunk; then the connection closes
+/// without the end of the body.
+pub fn breakable_stream(
     content_type: &'static str,
     chunks: impl Stream<Item = Result<Bytes, Bytes>> + Send + 'static,
 ) -> Response {
@@ -45,7 +46,7 @@ pub(crate) fn breakable_stream(
 }
 
 /// An answer with the status 204.
-pub(crate) fn empty() -> Response {
+pub fn empty() -> Response {
     let mut response = Response::new(Either::Left(Full::default()));
     *response.status_mut() = StatusCode::NO_CONTENT;
     response
@@ -59,10 +60,11 @@ fn typed(content_type: &'static str, content: Content) -> Response {
 
 /// An error as Confluent's servers send it. Old clients fail on any further field.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Refusal {
+pub struct Refusal {
     /// The status, or the status and two more digits.
     pub(crate) error_code: u32,
-    pub(crate) message: String,
+    /// The reason, for people.
+    pub message: String,
 }
 
 impl Refusal {
@@ -76,7 +78,8 @@ impl Refusal {
         Self { error_code, message: message.into() }
     }
 
-    pub(crate) fn status(&self) -> StatusCode {
+    /// The HTTP status of its code.
+    pub fn status(&self) -> StatusCode {
         let status = if self.error_code < 1000 { self.error_code } else { self.error_code / 100 };
         StatusCode::from_u16(status as u16).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
     }

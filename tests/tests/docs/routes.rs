@@ -15,9 +15,9 @@ const TABLES: [(&str, &str, Reader); 7] = [
     ("## Records and queues", "services/src/rest/routes.rs", records),
     ("## Schema registry", "services/src/registry/routes/mod.rs", |source| matched(source, "")),
     ("## Iceberg catalog", "services/src/catalog/mod.rs", catalog),
-    ("### Pages and actions", "services/src/console/routes.rs", console),
-    ("### Signing in", "services/src/console/sign_in/mod.rs", |source| matched(source, "/console")),
-    ("### Assets", "services/src/console/assets/mod.rs", assets),
+    ("### Pages and actions", "services/console/src/routes.rs", console),
+    ("### Signing in", "services/console/src/sign_in/mod.rs", |source| matched(source, "/console")),
+    ("### Assets", "services/console/src/assets/mod.rs", assets),
 ];
 
 type Reader = fn(&str) -> Vec<Route>;

@@ -17,14 +17,19 @@ const TREE_BYTES_PER_BYTE: usize = 16;
 
 /// A version of a subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
-    pub(crate) subject: Arc<str>,
-    pub(crate) version: i32,
-    pub(crate) id: i32,
+pub struct Entry {
+    /// The name of the subject, with its context.
+    pub subject: Arc<str>,
+    /// Its number in the subject.
+    pub version: i32,
+    /// The id of its schema.
+    pub id: i32,
     /// The timestamp of its record; 0 until it is written.
-    pub(crate) timestamp_ms: i64,
-    pub(crate) is_deleted: bool,
-    pub(crate) content: Arc<Content>,
+    pub timestamp_ms: i64,
+    /// Whether it is soft-deleted.
+    pub is_deleted: bool,
+    /// Its schema.
+    pub content: Arc<Content>,
 }
 
 impl Entry {
@@ -33,7 +38,7 @@ impl Entry {
     }
 
     /// The subjects and versions that it refers to.
-    pub(crate) fn targets(&self) -> impl Iterator<Item = (Cow<'_, str>, i32)> {
+    pub fn targets(&self) -> impl Iterator<Item = (Cow<'_, str>, i32)> {
         self.content.extras().references.iter().map(|it| (names::qualify(self.context(), &it.subject), it.version))
     }
 
@@ -48,10 +53,13 @@ pub(crate) type Fingerprint = [u8; 16];
 
 /// All that an id names.
 #[derive(Debug)]
-pub(crate) struct Content {
-    pub(crate) format: Format,
-    pub(crate) text: Box<str>,
-    pub(crate) guid: Uuid,
+pub struct Content {
+    /// The language of the text.
+    pub format: Format,
+    /// The text of the schema.
+    pub text: Box<str>,
+    /// The id that is the same in every registry.
+    pub guid: Uuid,
     /// Set at the first comparison, because it needs the parser.
     pub(crate) fingerprint: OnceLock<Fingerprint>,
     extras: Option<Box<Extras>>,
@@ -65,7 +73,8 @@ impl Content {
         Self { format, text: text.into(), guid, fingerprint: OnceLock::new(), extras }
     }
 
-    pub(crate) fn extras(&self) -> &Extras {
+    /// Its references, metadata and rules.
+    pub fn extras(&self) -> &Extras {
         self.extras.as_deref().unwrap_or(&NO_EXTRAS)
     }
 
@@ -86,13 +95,16 @@ impl Eq for Content {}
 /// The parts that most schemas lack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Extras {
+pub struct Extras {
+    /// The schemas that it uses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) references: Vec<Reference>,
+    pub references: Vec<Reference>,
+    /// Its annotations.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) metadata: Option<Metadata>,
+    pub metadata: Option<Metadata>,
+    /// The rules that clients run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) rule_set: Option<Value>,
+    pub rule_set: Option<Value>,
 }
 
 static NO_EXTRAS: Extras = Extras { references: Vec::new(), metadata: None, rule_set: None };

@@ -22,13 +22,13 @@ use ahash::AHashMap;
 use bytes::Bytes;
 use uuid::Uuid;
 
-pub(crate) use content::Entry;
-pub(super) use content::{Content, Extras, Fingerprint, to_json};
+pub use content::{Content, Entry, Extras};
+pub(super) use content::{Fingerprint, to_json};
 pub(super) use imports::Imports;
 pub(super) use queries::Shown;
 pub(super) use record::{Fact, Key, Record, taken_id};
 pub(super) use settings::{Config, Strictness};
-pub(crate) use settings::{Level, Mode, name_of, named};
+pub use settings::{Level, Mode, name_of, named};
 
 /// A subject and a version.
 type Place = (Arc<str>, i32);

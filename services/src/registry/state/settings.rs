@@ -10,27 +10,37 @@ use crate::registry::api::Metadata;
 /// The versions that a new one is compared with, and the direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub(crate) enum Level {
+pub enum Level {
+    /// No comparison.
     None,
+    /// The new version reads the data of the latest.
     #[default]
     Backward,
+    /// The new version reads the data of all earlier ones.
     BackwardTransitive,
+    /// The latest version reads the data of the new one.
     Forward,
+    /// All earlier versions read the data of the new one.
     ForwardTransitive,
+    /// Both directions, with the latest version.
     Full,
+    /// Both directions, with all earlier versions.
     FullTransitive,
 }
 
 impl Level {
-    pub(crate) fn new_reads_old(self) -> bool {
+    /// Whether a new version must read the data of earlier ones.
+    pub fn new_reads_old(self) -> bool {
         !matches!(self, Self::None | Self::Forward | Self::ForwardTransitive)
     }
 
-    pub(crate) fn old_reads_new(self) -> bool {
+    /// Whether earlier versions must read the data of a new one.
+    pub fn old_reads_new(self) -> bool {
         !matches!(self, Self::None | Self::Backward | Self::BackwardTransitive)
     }
 
-    pub(crate) fn is_transitive(self) -> bool {
+    /// Whether a new version is compared with all earlier ones, and not only with the latest.
+    pub fn is_transitive(self) -> bool {
         matches!(self, Self::BackwardTransitive | Self::ForwardTransitive | Self::FullTransitive)
     }
 }
@@ -46,9 +56,11 @@ pub(crate) enum Strictness {
 /// The changes that a scope takes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub(crate) enum Mode {
+pub enum Mode {
+    /// All changes.
     #[default]
     ReadWrite,
+    /// No changes.
     ReadOnly,
     /// Read-only, whatever narrower scopes say.
     #[serde(rename = "READONLY_OVERRIDE")]
@@ -60,12 +72,12 @@ pub(crate) enum Mode {
 }
 
 /// The level, strictness or mode with this name, in any case.
-pub(crate) fn named<T: DeserializeOwned>(name: &str) -> Option<T> {
+pub fn named<T: DeserializeOwned>(name: &str) -> Option<T> {
     serde_json::from_value(name.to_ascii_uppercase().into()).ok()
 }
 
 /// The name of a level or a mode.
-pub(crate) fn name_of(value: impl Serialize) -> String {
+pub fn name_of(value: impl Serialize) -> String {
     serde_json::json!(value).as_str().unwrap_or_default().to_owned()
 }
 

@@ -20,7 +20,7 @@ pub(super) type Outcome = Result<Delivery, Refusal>;
 type Part = (Vec<usize>, Vec<NewRecord>);
 
 /// Returns an outcome for each record, or an error if none was sent.
-pub(crate) async fn write(mut lease: Lease, topic: &str, records: Vec<NewRecord>) -> Result<Vec<Outcome>, Refusal> {
+pub async fn write(mut lease: Lease, topic: &str, records: Vec<NewRecord>) -> Result<Vec<Outcome>, Refusal> {
     let last_partition = records.iter().filter_map(|record| record.partition).max();
     let topic = Topic::for_writing(lease.client(), topic, last_partition).await?;
     let misplaced = |record: &NewRecord| topic.partition(record.partition?).err().map(Err);

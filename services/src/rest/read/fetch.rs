@@ -68,7 +68,7 @@ pub(super) async fn send(
 }
 
 /// The batch that has `offset`, committed or not. It is empty if the leader has nothing to send yet.
-pub(crate) async fn batch_at(
+pub async fn batch_at(
     client: &Client,
     partition: &TopicPartition,
     offset: i64,

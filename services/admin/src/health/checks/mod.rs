@@ -1,7 +1,7 @@
 //! The checks: each is a pure function from a survey to an outcome. Causes come before their consequences, and what is
 //! merely good to know comes last.
 //!
-//! Their tests are in `cli/commands/health/tests`, because they parse each command that a finding advises.
+//! Their tests are in `commands/subcommands/health/tests`, because they parse each command that a finding advises.
 
 pub mod brokers;
 pub mod compaction;

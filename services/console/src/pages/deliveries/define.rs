@@ -1,0 +1,67 @@
+//! Creates and alters a delivery.
+
+use maud::html;
+use weir_delivery::api::{self, Alter, Create};
+use weir_delivery::settings::Kind;
+
+use super::option_fields::{OptionFields, with_options};
+use super::{find, form, home, label, outcome};
+use crate::problem::Problem;
+use crate::ui::{Command, Field, Form, Page, Plan, Reply, parts};
+use crate::visit::Visit;
+
+pub(crate) async fn create(visit: &Visit) -> Result<Reply, Problem> {
+    let by_name = |name: &str| Kind::ALL.iter().copied().find(|it| it.name() == name).ok_or("choose one of the list");
+    let kind = visit.parsed("target", by_name)?.unwrap_or(Kind::Table);
+    let options = OptionFields { visit, kind, present: None };
+    let here = visit.field("topic").into_iter().fold(visit.link("new-delivery"), |link, it| link.with("topic", it));
+    let targets = Kind::ALL.iter().map(|&it| (label(it), here.clone().with("target", it.name()), it == kind));
+    let fields = html! {
+        div { (parts::choices("Target", targets)) }
+        (Field::hidden(visit, "target"))
+        div.row {
+            (Field::new(visit, "topic", "Topic").hint("The delivery reads it with your rights.").required().text())
+            (Field::new(visit, "name", "Name").example("that of the topic").text())
+        }
+        (options.show())
+    };
+    let create = |create| async {
+        let changed = api::create(visit.client(), create).await?;
+        Ok(outcome(&changed, visit.link("deliveries").join(&changed.name)))
+    };
+    let back = visit.link("deliveries");
+    let form = Form { page: Page::new("Create a delivery").below("Deliveries", back.clone()), fields, back };
+    form.run(visit, creation(visit, &options), create).await
+}
+
+fn creation(visit: &Visit, fields: &OptionFields<'_>) -> Result<Plan<Create>, Problem> {
+    let topic = visit.field("topic").ok_or_else(|| Problem::input("Name the topic."))?.trim();
+    let name = visit.field("name").map(str::trim);
+    let (name, topic, options) = (name.unwrap_or(topic), name.map(|_| topic.to_owned()), fields.set());
+    if !options.has(fields.kind.name()) {
+        return Err(Problem::input(format_args!("Fill in --{}.", fields.kind.name())));
+    }
+    let command = with_options(Command::new("delivery create").word(name).options("topic", &topic), &options);
+    Ok(Plan::new(Create { name: name.to_owned(), topic, options }, command))
+}
+
+pub(crate) async fn alter(visit: &Visit) -> Result<Reply, Problem> {
+    let delivery = find(visit).await?;
+    let kind = delivery.options.kind().map_err(Problem::input)?;
+    let options = OptionFields { visit, kind, present: Some(&delivery.options) };
+    let fields = html! { p { "After a change, the delivery acts with your rights." } (options.show()) };
+    let alter = |alter| async { Ok(outcome(&api::alter(visit.client(), alter).await?, home(visit))) };
+    form(visit, "Alter the delivery", fields).run(visit, Ok(alteration(&delivery.name, &options)), alter).await
+}
+
+fn alteration(name: &str, fields: &OptionFields<'_>) -> Plan<Alter> {
+    let (set, unset) = (fields.set(), fields.unset());
+    let command = with_options(Command::new("delivery alter").word(name), &set).options("unset", &unset);
+    let moves = set.has("from");
+    let plan = Plan::new(Alter { name: name.to_owned(), set, unset }, command);
+    if moves {
+        plan.destroys("Move the delivery's position in the topic, which skips or repeats records.")
+    } else {
+        plan
+    }
+}

@@ -1,0 +1,126 @@
+//! The table of a delivery's options as inputs, each under the name of its flag.
+
+use maud::{Markup, html};
+use weir_delivery::settings::{Flag, Kind, Options, SECTIONS, Takes, flag, flags};
+
+use crate::ui::{Command, Field};
+use crate::visit::Visit;
+
+/// The inputs for one kind of target.
+pub(super) struct OptionFields<'a> {
+    pub(super) visit: &'a Visit,
+    pub(super) kind: Kind,
+    /// The options of the delivery that is altered, with their secrets hidden.
+    pub(super) present: Option<&'a Options>,
+}
+
+impl OptionFields<'_> {
+    /// Shows the target's address, and folds each section that has no value.
+    pub(super) fn show(&self) -> Markup {
+        let [target, further @ ..] = SECTIONS;
+        let has_input = |flag: &&Flag| self.offers(flag) && flag.takes != Takes::Nothing;
+        let has_value = |flag: &Flag| self.visit.field(flag.name).is_some() || self.is_present(flag);
+        html! {
+            @for flag in target.flags.iter().filter(has_input) { (self.input(flag)) }
+            @for section in further {
+                @let offered: Vec<_> = section.flags.iter().filter(has_input).collect();
+                @if !offered.is_empty() {
+                    details.options open[offered.iter().copied().any(has_value)] {
+                        summary { (section.heading) }
+                        @for flag in offered { (self.input(flag)) }
+                    }
+                }
+            }
+        }
+    }
+
+    /// The options that get new values.
+    pub(super) fn set(&self) -> Options {
+        let values = |flag: &Flag| match flag.takes {
+            Takes::Nothing => (flag.name == self.kind.name()).then(Vec::new),
+            _ => self.edited(flag).filter(|values| !values.is_empty()),
+        };
+        Options(flags().filter(|it| self.offers(it)).filter_map(|it| Some((it.name.to_owned(), values(it)?))).collect())
+    }
+
+    /// The options that the user has emptied, or has ticked for removal.
+    pub(super) fn unset(&self) -> Vec<String> {
+        let is_removed =
+            |flag| self.edited(flag).is_some_and(|it| it.is_empty()) || self.visit.field(&removal(flag)).is_some();
+        flags().filter(|&flag| self.offers(flag) && is_removed(flag)).map(|flag| flag.name.to_owned()).collect()
+    }
+
+    fn offers(&self, flag: &Flag) -> bool {
+        flag.kinds.contains(&self.kind) && (self.present.is_none() || !flag.fixed_for.contains(&self.kind))
+    }
+
+    fn is_present(&self, flag: &Flag) -> bool {
+        self.present.is_some_and(|options| options.has(flag.name))
+    }
+
+    /// The text with which an input begins. A former `--from` is left out, so that the same one can be given again.
+    fn first_text(&self, flag: &Flag) -> String {
+        let values =
+            self.present.and_then(|it| it.0.get(flag.name)).filter(|_| !is_withheld(flag) && flag.name != "from");
+        values.into_iter().flatten().map(|value| value.replace(['\r', '\n'], " ")).collect::<Vec<_>>().join("\n")
+    }
+
+    /// The values in an input, unless the user has left it as it was.
+    fn edited(&self, flag: &Flag) -> Option<Vec<String>> {
+        let values = values_in(self.visit.values(flag.name).next()?, flag);
+        (values != values_in(&self.first_text(flag), flag)).then_some(values)
+    }
+
+    fn input(&self, flag: &Flag) -> Markup {
+        let is_kept = is_withheld(flag) && self.is_present(flag);
+        let usage = match flag.takes {
+            _ if is_kept => " Leave it empty to keep the present one.",
+            Takes::Many(_) => " One on each line.",
+            Takes::File | Takes::Secret => " Paste it here; the command reads it from a file.",
+            _ => "",
+        };
+        let (label, hint) = (format!("--{}", flag.name), format!("{}.{usage}", flag.help));
+        let field = Field::new(self.visit, flag.name, &label).hint(&hint).or(self.first_text(flag));
+        let default = flag.default.map_or_else(|| "default".to_owned(), |word| format!("default ({word})"));
+        let input = match flag.takes {
+            Takes::Secret => field.password(),
+            Takes::Many(_) | Takes::File => field.area(2),
+            Takes::Choice(words) => field.select([("", &*default)].into_iter().chain(words.iter().map(|&it| (it, it)))),
+            _ => field.example(flag.default.unwrap_or_default()).text(),
+        };
+        html! {
+            (input)
+            @if is_kept && flag.name != self.kind.name() {
+                (Field::new(self.visit, &removal(flag), &format!("Remove {label}")).checkbox())
+            }
+        }
+    }
+}
+
+/// Adds `options` to a command. `FILE` stands for a file with a content that the user has pasted.
+pub(super) fn with_options(command: Command, options: &Options) -> Command {
+    options.0.iter().fold(command, |command, (name, values)| match flag(name).map(|flag| flag.takes) {
+        Some(Takes::Nothing) => command.flag(name),
+        Some(Takes::File | Takes::Secret) => command.option(name, "FILE"),
+        _ => command.options(name, values),
+    })
+}
+
+/// Whether the input lacks the present value, which may be a secret or a whole file.
+fn is_withheld(flag: &Flag) -> bool {
+    matches!(flag.takes, Takes::Secret | Takes::Address | Takes::File)
+}
+
+/// The name of the checkbox that removes such a value.
+fn removal(flag: &Flag) -> String {
+    format!("unset-{}", flag.name)
+}
+
+fn values_in(text: &str, flag: &Flag) -> Vec<String> {
+    let values = match flag.takes {
+        Takes::Many(_) => text.lines().map(str::trim).collect(),
+        Takes::Secret => vec![text],
+        _ => vec![text.trim()],
+    };
+    values.into_iter().filter(|value| !value.is_empty()).map(str::to_owned).collect()
+}

@@ -1,0 +1,95 @@
+//! One delivery: its obstacles with their ways out, its totals, its options and its partitions.
+
+use maud::{Markup, html};
+use weir_client::host::Resource;
+use weir_delivery::api::{Description, Obstacle, PartitionProgress, Status};
+use weir_delivery::settings::{self, Takes};
+use weir_protocol::acl::Operation;
+
+use super::{can_change, find, home, status, target};
+use crate::pages::groups::cells;
+use crate::problem::Problem;
+use crate::ui::{Column, Listing, Page, Tone, figures, parts, text};
+use crate::visit::Visit;
+
+/// The most bytes that are shown of an option's values.
+const MAX_OPTION_BYTES: usize = 1024;
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    let delivery = &find(visit).await?;
+    for node in &delivery.silent_nodes {
+        visit.note_gap(format!("Broker {node} has not answered, so the state of its partitions is missing."));
+    }
+    let (can_change, rests) = (can_change(visit), matches!(delivery.status, Status::Paused | Status::Stopped));
+    let page = Page::new(&delivery.name)
+        .below("Deliveries", visit.link("deliveries"))
+        .remark(status(delivery))
+        .button(can_change && rests, "Resume", home(visit).join("resume"))
+        .button(can_change && !rests, "Pause", home(visit).join("pause"))
+        .button(can_change, "Alter", home(visit).join("alter"))
+        .button(can_change, "Delete", home(visit).join("delete"));
+    Ok(page.refreshed().content(html! {
+        @for each in &delivery.obstacles { (obstacle(each)) }
+        (stats(visit, delivery))
+        (parts::section("Definition", definition(visit, delivery)))
+        (partitions(visit, delivery))
+    }))
+}
+
+fn obstacle(Obstacle { halt, since_ms, .. }: &Obstacle) -> Markup {
+    let (tone, state) = if halt.is_final { (Tone::Bad, "Stopped") } else { (Tone::Warning, "Retrying") };
+    let next = html! {
+        p { "Next: " (text::sentence(&halt.next)) "." }
+        p.muted { "It first failed " (figures::ago(*since_ms)) "." }
+    };
+    parts::notice(tone, &format!("{state}: {}.", halt.cause), next)
+}
+
+fn stats(visit: &Visit, delivery: &Description) -> Markup {
+    let Description { counts, dead_letter_topic, .. } = delivery;
+    let advanced = html! { @if let Some(ms) = delivery.advanced_ms { "advanced " (figures::ago(ms)) } };
+    let letters = html! {
+        @if counts.dead_letters > 0 && visit.caller.may(Operation::Read, Resource::Topic(dead_letter_topic)) {
+            a href=(visit.link("topics").join(dead_letter_topic).join("dead-letters")) { "Show their causes" }
+        }
+    };
+    html! {
+        dl.stats {
+            (parts::stat("Lag", cells::count(delivery.lag), advanced))
+            (parts::stat("Delivered", figures::count(counts.records), figures::bytes(counts.bytes)))
+            (parts::stat("Dead letters", figures::count(counts.dead_letters), letters))
+            @if counts.filtered > 0 { (parts::stat("Filtered out", figures::count(counts.filtered), "matched no filter")) }
+            @if counts.skipped > 0 { (parts::stat("Missed", figures::count(counts.skipped), "deleted before delivery")) }
+        }
+    }
+}
+
+fn definition(visit: &Visit, delivery: &Description) -> Markup {
+    let code = |value: &str| html! { code { (text::line(value.as_bytes(), MAX_OPTION_BYTES)) } };
+    html! {
+        dl.facts {
+            (parts::fact("Topic", parts::named(visit.link("topics"), &delivery.topic)))
+            (parts::fact("Target", target(delivery)))
+            @if let Some(place) = &delivery.place { (parts::fact("Location", code(place))) }
+            (parts::fact("Runs as", text::name(&delivery.owner)))
+            (parts::fact("Created", figures::time(delivery.created_ms)))
+            @for (name, values) in delivery.options.0.iter().filter(|(_, values)| !values.is_empty()) {
+                @let is_file = settings::flag(name).is_some_and(|flag| flag.takes == Takes::File);
+                @let shown = if is_file { "(given)".to_owned() } else { values.join(", ") };
+                (parts::fact(&format!("--{name}"), code(&shown)))
+            }
+        }
+    }
+}
+
+fn partitions(visit: &Visit, delivery: &Description) -> Markup {
+    type Row = PartitionProgress;
+    let is_held_up = |it: &Row| delivery.obstacles.iter().any(|obstacle| obstacle.partitions.contains(&it.partition));
+    let index = |it: &Row| html! { (it.partition) @if is_held_up(it) { " " (parts::badge(Tone::Warning, "blocked")) } };
+    let listing = Listing::new(visit, "partitions", &delivery.partitions)
+        .column(Column::text("Partition", index).sorted_by(|it| it.partition))
+        .column(Column::number("Broker", |it: &Row| figures::or_none(it.node)).sorted_by(|it| it.node))
+        .column(Column::number("Next offset", |it: &Row| figures::count(it.offset)))
+        .column(Column::number("Lag", |it: &Row| cells::count(it.lag)).sorted_by(|it| it.lag));
+    parts::section("Partitions", listing)
+}

@@ -1,0 +1,84 @@
+//! States, lags and members as markup, for the pages of groups, queues and transactions.
+
+use maud::{Markup, Render, html};
+use uuid::Uuid;
+use uuid::fmt::Hyphenated;
+use weir_client::GroupMember;
+use weir_private::groups::Group;
+
+use crate::ui::figures::{self, or_none};
+use crate::ui::{Column, Listing, Tone, parts, text};
+use crate::visit::Visit;
+
+/// Most names in one cell.
+const MAX_NAMES: usize = 2;
+/// The letters of a member's random part that are shown.
+const RANDOM_LETTERS: usize = 8;
+
+pub(crate) fn name(visit: &Visit, group: &Group) -> Markup {
+    html! { a href=(super::home(visit, group)) { (text::name(&group.name)) } }
+}
+
+pub(crate) fn state(group: &Group) -> Markup {
+    let tone = match group.state.as_str() {
+        "Stable" => Tone::Good,
+        // Kafka's word would say that the queue has no records.
+        "Empty" if group.is_queue() => return parts::badge(Tone::Plain, "No members"),
+        "Empty" => Tone::Plain,
+        _ => Tone::Warning,
+    };
+    parts::badge(tone, &group.state)
+}
+
+pub(crate) fn count(count: Option<u64>) -> Markup {
+    or_none(count.map(figures::count))
+}
+
+pub(crate) fn span(ms: Option<u64>) -> String {
+    ms.map_or_else(|| figures::NONE.to_owned(), |ms| figures::span(i64::try_from(ms).unwrap_or(i64::MAX)))
+}
+
+/// The first few of `names`, and the number of the others.
+pub(crate) fn few(names: impl ExactSizeIterator<Item = Markup>) -> Markup {
+    let count = names.len();
+    html! {
+        @for (index, name) in names.take(MAX_NAMES).enumerate() { @if index > 0 { ", " } (name) }
+        @if count > MAX_NAMES { span.muted { " and " (figures::count(count - MAX_NAMES)) " more" } }
+        @if count == 0 { (figures::NONE) }
+    }
+}
+
+pub(crate) fn topics(visit: &Visit, group: &Group) -> Markup {
+    few(group.topics.iter().map(|lag| parts::named(visit.link("topics"), &lag.topic)))
+}
+
+/// A member's id without most of the UUID that a coordinator adds to the client's name.
+pub(crate) fn short_id(id: &str) -> &str {
+    let random = id.len().checked_sub(Hyphenated::LENGTH).and_then(|at| id.split_at_checked(at));
+    let random = random.filter(|(_, random)| Uuid::try_parse(random).is_ok());
+    random.map_or(id, |(stem, _)| &id[..stem.len() + RANDOM_LETTERS])
+}
+
+/// A member's name as in the timeline. Only in a classic group does its id begin with the client's.
+pub(super) fn member_name(GroupMember { id, client_id, progress, .. }: &GroupMember) -> String {
+    let is_telling = progress.is_none() || id.starts_with(client_id);
+    if is_telling { short_id(id).to_owned() } else { format!("{client_id}-{id:.RANDOM_LETTERS$}") }
+}
+
+pub(crate) fn members(visit: &Visit, members: &[GroupMember], empty: Markup) -> Markup {
+    let client = |it: &GroupMember| {
+        let filter = &it.client_id[..it.client_id.floor_char_boundary(u8::MAX.into())];
+        let link = visit.link("clients").with("q", filter);
+        html! { @if !filter.is_empty() { a href=(link) { (text::name(&it.client_id)) } } }
+    };
+    let instance = |it: &GroupMember| or_none(it.instance_id.as_deref().map(text::name));
+    let partitions = Column::number("Partitions", |it: &GroupMember| figures::count(it.partitions.len()));
+    Listing::new(visit, "members", members)
+        .column(Column::text("Member", |it: &GroupMember| text::name(&it.id)))
+        .column(Column::text("Client", client))
+        .column_if(members.iter().any(|it| it.instance_id.is_some()), Column::text("Instance", instance).minor())
+        .column(Column::text("Host", |it: &GroupMember| text::name(&it.host)).minor())
+        .column(partitions.sorted_by(|it| it.partitions.len()))
+        .empty(empty)
+        .render()
+}

@@ -1,0 +1,30 @@
+//! Deletes a group without members, and its offsets.
+
+use maud::html;
+use weir_private::groups::Group;
+use weir_protocol::error_code::ErrorCode;
+
+use super::{action_page, home, list_of, lookup};
+use crate::link::Link;
+use crate::problem::Problem;
+use crate::ui::{Command, Form, Plan, Reply};
+use crate::visit::Visit;
+
+pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
+    let group = &lookup::find(visit).await?.group;
+    let loss = format!("The group {} and its offsets are deleted for good.", group.name);
+    let plan = lookup::check_unused(group)
+        .map(|()| Plan::new((), Command::new("group delete").word(&group.name)).destroys(loss));
+    let fields =
+        html! { p { "The topics keep their records. A consumer that uses this group id again starts a new group." } };
+    let form = Form { page: action_page(visit, group, "Delete group"), fields, back: home(visit, group) };
+    form.run(visit, plan, |()| delete(visit, group)).await
+}
+
+async fn delete(visit: &Visit, group: &Group) -> Result<Link, Problem> {
+    match visit.admin().delete_groups(&[&group.name]).await.remove(&group.name).transpose() {
+        Ok(_) => Ok(list_of(visit, group).1),
+        Err(error) if error.code() == Some(ErrorCode::NonEmptyGroup) => Err(lookup::in_use()),
+        Err(error) => Err(error.into()),
+    }
+}

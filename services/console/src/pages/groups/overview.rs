@@ -1,0 +1,148 @@
+//! One group: why it stands still, its lag now, over time and by partition, and its members.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use maud::{Markup, Render, html};
+use tokio::time::timeout;
+use weir_admin::log_position::{LogPosition, resolve};
+use weir_admin::transactions::{Barriers, Standing};
+use weir_client::{GroupMember, Isolation, TransactionDescription, timestamp};
+use weir_private::groups::Group;
+use weir_private::rebalances::Timeline;
+use weir_protocol::ids::TopicPartition;
+
+use super::lookup::{self, Found};
+use super::verdict::{Facts, Next, Row};
+use super::{cells, home, page};
+use crate::pages::history;
+use crate::problem::Problem;
+use crate::ui::figures::{self, or_none};
+use crate::ui::{Column, Command, Listing, Reply, Tone, parts, text};
+use crate::visit::Visit;
+
+/// The longest wait for log start offsets. They only refine the verdict, and a leader may be down.
+const STARTS_PATIENCE: Duration = Duration::from_millis(300);
+
+pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
+    let found = lookup::find(visit).await?;
+    let group = &found.group;
+    if group.is_queue() {
+        return Ok(home(visit, group).into());
+    }
+    let (description, timeline, charts) =
+        tokio::join!(found.description(visit), found.timeline(visit), history::group_charts(visit, &group.name));
+    let timeline = visit.optional("rebalances", timeline).unwrap_or_default();
+    let rows = rows(group, description.as_ref().map_or(&[], |it| &it.members));
+    let (holder, starts) = tokio::join!(holder(visit, &rows), starts(visit, &rows));
+    let facts =
+        Facts { group, rows: &rows, timeline: &timeline, holder: holder.as_ref(), starts, now_ms: timestamp::now_ms() };
+    let content = html! {
+        div #verdict { (verdict(visit, &facts)) }
+        (stats(&found, &timeline, description.as_ref().map_or("", |it| &it.assignor)))
+        (charts)
+        (parts::section("Partitions", partitions(visit, &rows)))
+        @if let Some(description) = &description {
+            (parts::section("Members", cells::members(visit, &description.members, no_members(group))))
+        }
+    };
+    Ok(page(visit, group, "").refreshed().content(content).into())
+}
+
+/// The partitions that have a committed offset or a reader.
+fn rows<'a>(group: &'a Group, members: &'a [GroupMember]) -> Vec<Row<'a>> {
+    let mut rows = BTreeMap::new();
+    for of_topic in &group.topics {
+        for lag in &of_topic.partitions {
+            let (topic, partition) = (of_topic.topic.as_str(), lag.partition);
+            rows.insert((topic, partition), Row { topic, partition, lag: Some(*lag), reader: None });
+        }
+    }
+    // A classic group's assignment also names topics that the user may not see.
+    let is_visible = |it: &&TopicPartition| group.topics.binary_search_by(|lag| (*lag.topic).cmp(&it.topic)).is_ok();
+    for member in members {
+        for assigned in member.partitions.iter().filter(is_visible) {
+            let (topic, partition) = (&*assigned.topic, assigned.partition.get());
+            rows.entry((topic, partition)).or_insert(Row { topic, partition, lag: None, reader: None }).reader =
+                Some(member);
+        }
+    }
+    rows.into_values().collect()
+}
+
+/// The oldest open transaction in a partition where the group waits at the last stable offset.
+async fn holder(visit: &Visit, rows: &[Row<'_>]) -> Option<TransactionDescription> {
+    let place = |row: &Row<'_>| Some((TopicPartition::new(row.topic, row.partition), row.lag?.offset));
+    let mut places: BTreeMap<_, _> = rows.iter().filter(|row| row.records() > Some(0)).filter_map(place).collect();
+    if places.is_empty() {
+        return None;
+    }
+    let open = lookup::transactions(visit).await;
+    let shared = open.iter().flat_map(|it| &it.partitions).filter(|it| places.contains_key(it)).cloned().collect();
+    let barriers = visit.optional("last stable offsets", Barriers::ask(visit.client(), shared).await)?;
+    places.retain(|partition, offset| barriers.standing(partition, *offset) == Some(Standing::Waiting));
+    open.into_iter().find(|transaction| transaction.partitions.iter().any(|it| places.contains_key(it)))
+}
+
+/// The log start offsets of the partitions with lag.
+async fn starts(visit: &Visit, rows: &[Row<'_>]) -> BTreeMap<TopicPartition, i64> {
+    let behind = rows.iter().filter(|row| row.records() > Some(0));
+    let partitions: Vec<_> = behind.map(|row| TopicPartition::new(row.topic, row.partition)).collect();
+    let starts = resolve(visit.client(), &partitions, LogPosition::Earliest, Isolation::ReadUncommitted);
+    timeout(STARTS_PATIENCE, starts).await.ok().and_then(Result::ok).unwrap_or_default()
+}
+
+fn verdict(visit: &Visit, facts: &Facts<'_>) -> Markup {
+    let (tone, sentence, next) = facts.verdict();
+    let next = next.map(|next| match next {
+        Next::Rebalances => ("See the rebalances", home(visit, facts.group).join("rebalances")),
+        Next::Transaction(id) => ("See the transaction", visit.link("transactions").join(id)),
+        Next::Record(topic, lag) => ("See its next record", visit.record_link(topic, lag.partition, lag.offset)),
+    });
+    parts::notice(tone, &sentence, html! { @if let Some((label, link)) = next { a href=(link) { (label) } } })
+}
+
+fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor: &str) -> Markup {
+    let last_commit = or_none(timeline.last_commit_ms.map(figures::ago));
+    let assignor = html! { @if !assignor.is_empty() { "assignor " (text::name(assignor)) } };
+    html! {
+        dl.stats {
+            (parts::stat("Lag", cells::count(group.records()), "records not committed"))
+            (parts::stat("Time lag", cells::span(group.age_ms()), "age of the oldest"))
+            (parts::stat("Members", figures::count(group.members), assignor))
+            (parts::stat("Last commit", last_commit, format!("coordinated by broker {coordinator}")))
+        }
+    }
+}
+
+fn partitions(visit: &Visit, rows: &[Row<'_>]) -> Markup {
+    let most = rows.iter().filter_map(Row::records).max().unwrap_or(0);
+    let lag = |row: &Row<'_>| {
+        html! {
+            (cells::count(row.records()))
+            @if most > 0 && rows.len() > 1 {
+                " " (parts::meter(Tone::Plain, row.records().unwrap_or(0) as f64 / most as f64))
+            }
+        }
+    };
+    let reader = |row: &Row<'_>| or_none(row.reader.map(cells::member_name).as_deref().map(text::name));
+    Listing::new(visit, "partitions", rows)
+        .column(Column::text("Topic", |row: &Row<'_>| parts::named(visit.link("topics"), row.topic)))
+        .column(Column::number("Partition", |row: &Row<'_>| row.partition))
+        .column(Column::text("Member", reader).minor())
+        .column(Column::number("Committed", |row: &Row<'_>| or_none(row.lag.map(|it| it.offset))).minor())
+        .column(Column::number("End", |row: &Row<'_>| or_none(row.lag.and_then(|it| it.end))).minor())
+        .column(Column::number("Lag", lag).sorted_by(Row::records))
+        .column(Column::number("Time lag", |row: &Row<'_>| cells::span(row.age_ms())).sorted_by(Row::age_ms))
+        .render()
+}
+
+fn no_members(group: &Group) -> Markup {
+    let topic = group.topics.first().map_or("TOPIC", |lag| &lag.topic);
+    let command = Command::new("consume").word(topic).option("group", &group.name);
+    parts::empty(
+        "No members",
+        "A consumer with this group id continues at the committed offsets, and moves them.",
+        command,
+    )
+}

@@ -1,0 +1,35 @@
+//! All queues, with their records in numbers.
+
+use maud::Render;
+use weir_private::groups::Group;
+
+use super::{sum, waiting};
+use crate::pages::groups::{cells, list, lookup};
+use crate::problem::Problem;
+use crate::ui::{Column, Command, Listing, Page, figures, parts};
+use crate::visit::Visit;
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    let mut queues = lookup::all(visit, None).await?;
+    queues.retain(Group::is_queue);
+    let listing = Listing::new(visit, "queues", &queues)
+        .column(Column::text("Queue", |it| cells::name(visit, it)))
+        .column(Column::text("Topics", |it| cells::topics(visit, it)).minor())
+        .column(Column::number("Consumers", |it: &Group| figures::count(it.members)).sorted_by(|it| it.members))
+        .column(counts("Waiting", waiting))
+        .column(counts("Held", |queue| sum(queue, |it| it.held)).minor())
+        .column(counts("Delayed", |queue| sum(queue, |it| it.delayed)).minor())
+        .column(counts("Failed", |queue| sum(queue, |it| it.given_up)).minor())
+        .column(Column::number("Time lag", |it: &Group| cells::span(it.age_ms())).sorted_by(Group::age_ms))
+        .filter(list::words)
+        .empty(parts::empty(
+            "No queues yet",
+            "A queue hands each record to one consumer, tries it again, and keeps those that fail as dead letters.",
+            Command::new("queue create").word("jobs"),
+        ));
+    Ok(Page::new("Queues").remark(figures::count(queues.len())).refreshed().content(listing.render()))
+}
+
+fn counts<'a>(title: &'static str, count: fn(&Group) -> Option<u64>) -> Column<'a, Group> {
+    Column::number(title, move |queue| cells::count(count(queue))).sorted_by(count)
+}

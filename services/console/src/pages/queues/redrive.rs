@@ -1,0 +1,118 @@
+//! Sends dead letters back, many at once. One request works for a limited time, and the next goes on at the bookmark.
+
+use std::num::NonZeroUsize;
+use std::time::{Duration, Instant};
+
+use hyper::StatusCode;
+use maud::{Markup, html};
+use tokio::sync::Mutex;
+use weir_admin::queues::dead_letters::{self, Owner};
+use weir_admin::queues::redrive::{Limits, PORTION_BYTES, Redrive};
+
+use super::{dead_letter_topic, find, unsent};
+use crate::link::Link;
+use crate::pages::{groups, topics};
+use crate::problem::Problem;
+use crate::ui::{Command, Field, Form, Page, Plan, Reply, Tone, figures, parts, text};
+use crate::visit::Visit;
+
+/// The time after which no further portion begins. Proxies end a silent request after a minute.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// The largest batch that is unpacked. The command takes larger ones.
+const MAX_BATCH_BYTES: usize = 8 << 20;
+/// A portion, its encoded copy, and a batch of each of the two readers.
+const MEMORY_BYTES: usize = 2 * PORTION_BYTES + 2 * MAX_BATCH_BYTES;
+const MAX_REMARKS: usize = 20;
+
+/// Held by the one run of this node. Two runs from the same bookmark, as after a double click, would send each letter twice.
+static TURN: Mutex<()> = Mutex::const_new(());
+
+struct Order<'a> {
+    topic: &'a str,
+    owner: Owner<'a>,
+    max: usize,
+}
+
+pub(crate) async fn of_queue(visit: &Visit) -> Result<Reply, Problem> {
+    let queue = find(visit).await?.group;
+    let topic = dead_letter_topic(visit, &queue).await;
+    let plan = match &topic {
+        Ok(Some(topic)) => {
+            plan(visit, topic, Owner::Queue(&queue.name), Command::new("queue redrive").word(&queue.name)).await
+        }
+        Ok(None) => Err(Problem::input("This queue has no dead-letter topic.")),
+        Err(problem) => Err(problem.clone()),
+    };
+    let page = || groups::action_page(visit, &queue, "Redrive");
+    let back = groups::home(visit, &queue).join("dead-letters");
+    let form = Form { page: page(), fields: max_field(visit), back: back.clone() };
+    form.run(visit, plan, |order| send(visit, order, page(), back)).await
+}
+
+pub(crate) async fn in_topic(visit: &Visit) -> Result<Reply, Problem> {
+    topics::find(visit).await?;
+    let topic = visit.name("topic");
+    let plan = match visit.field("to").map(str::trim) {
+        Some(to) => {
+            plan(visit, topic, Owner::Topic(to), Command::new("topic redrive").word(topic).option("to", to)).await
+        }
+        None => Err(Problem::input("Name the topic that the dead letters came from.")),
+    };
+    let to =
+        Field::new(visit, "to", "To the topic").hint("Only dead letters whose headers name this topic are redriven.");
+    let fields = html! { div.row { (to.required().text()) (max_field(visit)) } };
+    let back = visit.link("topics").join(topic).join("dead-letters");
+    let page = || Page::new("Redrive").below("Topics", visit.link("topics")).below(topic, back.clone());
+    let form = Form { page: page(), fields, back: back.clone() };
+    form.run(visit, plan, |order| send(visit, order, page(), back.clone())).await
+}
+
+fn max_field(visit: &Visit) -> Markup {
+    Field::new(visit, "max", "At most").example("all").hint("The oldest dead letters of a partition go first.").text()
+}
+
+async fn plan<'a>(
+    visit: &Visit,
+    topic: &'a str,
+    owner: Owner<'a>,
+    command: Command,
+) -> Result<Plan<Order<'a>>, Problem> {
+    let max = visit.parsed_as("max", "At most", |text| text.parse().or(Err("write a whole number from 1")))?;
+    let order = Order { topic, owner, max: max.map_or(usize::MAX, NonZeroUsize::get) };
+    let count = usize::try_from(dead_letters::count(&unsent(visit, topic, owner).await?)).unwrap_or(0).min(order.max);
+    let preview = html! {
+        p {
+            "This writes the records of up to " (figures::counted(count, "dead letter")) " to their partitions again. "
+            "Every group that reads there gets them. No dead letter is deleted, and a later run redrives only new ones."
+        }
+    };
+    Ok(Plan::new(order, command.options("max", max)).preview(preview))
+}
+
+async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result<Page, Problem> {
+    let busy = "This node is already redriving dead letters. Try again in half a minute.";
+    let _turn = TURN.try_lock().map_err(|_| Problem::new(StatusCode::CONFLICT, busy))?;
+    let (admin, began, _memory) = (visit.admin(), Instant::now(), visit.memory.charge(MEMORY_BYTES)?);
+    let limits = Limits { max_letters: order.max, max_batch_bytes: Some(MAX_BATCH_BYTES), dry_run: false };
+    let (mut redrive, mut remarks) = (Redrive::new(&admin, order.topic, order.owner, limits).await?, Vec::new());
+    while !redrive.is_done() && began.elapsed() < PATIENCE {
+        let sent = redrive.send_portion(|remark| remarks.extend((remarks.len() < MAX_REMARKS).then_some(remark))).await;
+        if let Err(problem) = sent.map_err(Problem::from) {
+            let count = figures::counted(redrive.report().sent, "dead letter");
+            return Err(Problem::new(problem.status, format_args!("Stopped after {count}: {problem}")));
+        }
+    }
+    let report = redrive.report();
+    let sent = format!("Redrove {}.", figures::counted(report.sent, "dead letter"));
+    Ok(page.content(html! {
+        (parts::notice(Tone::Good, &sent, html! { a href=(back) { "See the dead letters" } }))
+        @if !redrive.is_done() {
+            (parts::notice(Tone::Warning, "The request has reached its time limit. Redrive again to continue with the rest.", ""))
+        }
+        @if report.unsendable > 0 {
+            @let finding = format!("{} could not be redriven.", figures::counted(report.unsendable, "dead letter"));
+            @let causes = html! { @for remark in &remarks { p { (text::sentence(remark)) } } };
+            (parts::notice(Tone::Warning, &finding, causes))
+        }
+    }))
+}

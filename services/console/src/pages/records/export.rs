@@ -1,0 +1,151 @@
+//! Streams the selected records as a file. The oldest come first, so that an import keeps their order.
+//!
+//! An export that lacks records never looks whole. Its connection breaks, so a browser calls the download failed. A proxy may
+//! hide the break, so a last line says the same, unless the connection has no room for it.
+
+use std::collections::VecDeque;
+use std::io::{self, BufWriter, Write};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::stream::{self, StreamExt};
+use hyper::StatusCode;
+use hyper::header::{CONTENT_DISPOSITION, HeaderValue};
+use weir_admin::records::payload::{Decoded, Part};
+use weir_admin::records::{csv, line};
+use weir_admin::search::Found;
+use weir_client::host::Caller;
+use weir_protocol::ids::TopicPartition;
+use weir_schema::frame::Frame;
+use weir_services::pool::{Lease, Purpose};
+use weir_services::threads::compute;
+use weir_services::web::{self, Memory, Response};
+
+use super::progress::{has_failure, lost_offsets};
+use super::reading::Reading;
+use super::schemas::Schemas;
+use super::selection::{self, Order};
+use crate::problem::Problem;
+use crate::visit::Visit;
+
+/// The most records that are taken from the search at a time.
+const STEP_RECORDS: usize = 2000;
+/// The size from which a chunk takes no further record.
+const CHUNK_BYTES: usize = 256 << 10;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    /// The lines of `weir consume -o json`.
+    Lines,
+    /// The same with `--decode`.
+    DecodedLines,
+    /// Always decoded.
+    Csv,
+}
+
+pub(crate) async fn download(visit: &Visit) -> Result<Response, Problem> {
+    let format = visit.parsed("format", |word| match word {
+        "jsonl" => Ok(Format::Lines),
+        "decoded" => Ok(Format::DecodedLines),
+        "csv" => Ok(Format::Csv),
+        _ => Err("say jsonl, decoded or csv"),
+    })?;
+    let (media_type, extension, heading) = match format {
+        Some(Format::Csv) => ("text/csv; charset=utf-8", "csv", csv::HEADING),
+        _ => ("application/jsonl", "jsonl", ""),
+    };
+    let export = Export::start(visit, format.unwrap_or(Format::Lines)).await?;
+    let chunks = stream::try_unfold(export, Export::next_chunk);
+    let chunks = stream::iter([Ok(heading.into())]).chain(chunks);
+    let last_words = |problem| format!("{}: {problem}\n", line::BROKEN_OFF).into();
+    let response = web::breakable_stream(media_type, chunks.map(move |chunk| chunk.map_err(last_words)));
+    Ok(attachment(response, &format!("{}.{extension}", visit.name("topic"))))
+}
+
+/// Has the browser save the answer. The name of a topic that exists needs no escapes.
+pub(super) fn attachment(mut response: Response, name: &str) -> Response {
+    let value = HeaderValue::try_from(format!("attachment; filename=\"{name}\""));
+    response.headers_mut().insert(CONTENT_DISPOSITION, value.unwrap_or(HeaderValue::from_static("attachment")));
+    response
+}
+
+struct Export {
+    format: Format,
+    topic: Arc<str>,
+    caller: Arc<dyn Caller>,
+    memory: Memory,
+    schemas: Schemas,
+    reading: Reading,
+    /// Records that are read and not written yet.
+    waiting: VecDeque<Found>,
+    /// The offsets of the range that were deleted before the export began.
+    lost_before: u64,
+    _lease: Lease,
+}
+
+impl Export {
+    async fn start(visit: &Visit, format: Format) -> Result<Self, Problem> {
+        let (topic, caller, memory) = (visit.name("topic"), visit.caller.clone(), visit.memory.clone());
+        let lease = visit.node.pool.lease(&*caller, Purpose::Read).await?;
+        let reading = Reading::start(lease.client(), &memory, selection::query(visit, Order::Oldest)?, None).await?;
+        let (schemas, waiting) = (Schemas::new(visit, topic), VecDeque::new());
+        let start = reading.search.coverage();
+        if has_failure(&start) {
+            return Err(Problem::coded(
+                None,
+                format_args!("The export would lack records. {}", start.gaps().join(" ")),
+            ));
+        }
+        let lost_before = lost_offsets(&start);
+        Ok(Self { format, topic: topic.into(), caller, memory, schemas, reading, waiting, lost_before, _lease: lease })
+    }
+
+    /// The next chunk, which may be empty; `None` after the last.
+    async fn next_chunk(mut self) -> Result<Option<(Bytes, Self)>, Problem> {
+        if !self.caller.is_logged_in() {
+            return Err(Problem::new(StatusCode::UNAUTHORIZED, "The session has ended."));
+        }
+        if self.waiting.is_empty() {
+            let search = &mut self.reading.search;
+            if search.is_done() {
+                let coverage = search.coverage();
+                let is_whole = coverage.is_complete() && lost_offsets(&coverage) == self.lost_before;
+                return if is_whole { Ok(None) } else { Err(Problem::coded(None, coverage)) };
+            }
+            self.waiting = search.next(STEP_RECORDS).await?.into();
+            let decoded = self.waiting.iter().filter(|_| self.format != Format::Lines).map(|it| &it.record).collect();
+            self.schemas.load(decoded).await?;
+        }
+        compute(move || Ok(Some((self.chunk().map_err(|error| Problem::coded(None, error))?, self)))).await
+    }
+
+    fn chunk(&mut self) -> io::Result<Bytes> {
+        let mut out = BufWriter::new(self.memory.buffer()?);
+        while out.get_ref().as_ref().len() < CHUNK_BYTES
+            && let Some(found) = self.waiting.pop_front()
+        {
+            if found.is_cut {
+                let place = format!("offset {} of partition {}", found.record.offset, found.partition);
+                return Err(io::Error::other(format!("The record at {place} is too large: use weir consume.")));
+            }
+            self.write(&mut out, found)?;
+        }
+        Ok(Bytes::from_owner(out.into_inner()?))
+    }
+
+    fn write(&self, out: &mut impl Write, Found { partition, mut record, .. }: Found) -> io::Result<()> {
+        let (partition, mut decoded) = (TopicPartition::new(self.topic.clone(), partition), Decoded::default());
+        for part in Part::BOTH {
+            if let Some(Frame { id, .. }) = part.frame(&record)
+                && let Some(Ok((_, json))) = self.schemas.decode(&record, part)
+            {
+                decoded.replace(&mut record, part, id, json);
+            }
+        }
+        if self.format == Format::Csv {
+            return csv::write(out, &partition, &record);
+        }
+        line::write(out, &partition, &record, decoded)?;
+        out.write_all(b"\n")
+    }
+}

@@ -1,0 +1,71 @@
+//! Headers in a field of a form: a line `NAME=VALUE` for each, or the list of JSON that an export has.
+
+use bytes::Bytes;
+use weir_admin::records::{import, line};
+use weir_protocol::records::Header;
+
+use crate::ui::text::is_hidden;
+
+/// The most headers of a record that a form writes.
+const MAX_HEADERS: usize = 1000;
+
+/// Each header as `weir produce --header` takes it; `None` if one has no such form.
+pub(super) fn words(headers: &[Header]) -> Option<Vec<String>> {
+    let word = |(name, value): &Header| {
+        let name = str::from_utf8(name).ok().filter(|name| !name.trim().is_empty() && !name.contains(['=', '[']))?;
+        let word = match value {
+            Some(value) => format!("{name}={}", str::from_utf8(value).ok()?),
+            None => name.to_owned(),
+        };
+        Some(word).filter(|word| !word.contains(is_hidden))
+    };
+    headers.iter().map(word).collect()
+}
+
+pub(super) fn text(headers: &[Header]) -> String {
+    words(headers).map_or_else(|| escaped_json(&line::headers_as_json(headers)), |words| words.join("\n"))
+}
+
+pub(super) fn parse(text: &str) -> Result<Vec<Header>, String> {
+    let own = |text: &str| Bytes::copy_from_slice(text.as_bytes());
+    let header = |line: &str| match line.split_once('=') {
+        Some(("", _)) => Err("one has no name".to_owned()),
+        Some((name, value)) => Ok((own(name), Some(own(value)))),
+        None => Ok((own(line), None)),
+    };
+    let headers = if text.trim_start().starts_with('[') {
+        import::headers(text)
+    } else {
+        text.lines().filter(|line| !line.trim().is_empty()).take(MAX_HEADERS + 1).map(header).collect()
+    }?;
+    if headers.len() > MAX_HEADERS { Err(format!("there are more than {MAX_HEADERS}")) } else { Ok(headers) }
+}
+
+/// The same JSON without hidden letters. It must have no other blanks between its tokens than spaces and line feeds.
+pub(super) fn escaped_json(json: &str) -> String {
+    let mut escaped = String::new();
+    for letter in json.chars() {
+        if is_hidden(letter) && letter != '\n' {
+            escaped += &format!("\\u{:04x}", u32::from(letter));
+        } else {
+            escaped.push(letter);
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_header_comes_back_from_its_field() {
+        for name in ["a", "", " ", "a=b", " [", "\u{202e}"] {
+            for value in [None, Some(&b""[..]), Some(b" x=y "), Some(b"a\r\n"), Some(b"\xff\0")] {
+                let headers = vec![(Bytes::from(name), value.map(Bytes::from)); 2];
+                assert!(!text(&headers).replace('\n', "").contains(is_hidden));
+                assert_eq!(parse(&text(&headers)), Ok(headers));
+            }
+        }
+    }
+}

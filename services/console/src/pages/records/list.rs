@@ -1,0 +1,155 @@
+//! The table of a topic's records: one step of a search, and the link to the next.
+
+use std::time::Duration;
+
+use futures_util::future::{OptionFuture, join};
+use maud::{Markup, html};
+use weir_admin::search::{Bound, Found, Position, Query, Search};
+use weir_protocol::ids::TopicPartition;
+
+use super::bar::bar;
+use super::content::View;
+use super::histogram::histogram;
+use super::progress::{Progress, has_failure};
+use super::reading::Reading;
+use super::rows;
+use super::selection::{self, Order, carried_to};
+use crate::link::Link;
+use crate::pages::topics;
+use crate::problem::Problem;
+use crate::ui::{Command, Page, Tone, figures, parts};
+use crate::visit::Visit;
+
+/// The most records of one step.
+const STEP_ROWS: usize = 50;
+/// The time after which a search shows how far it has come.
+const SEARCH_TIME: Duration = Duration::from_secs(1);
+/// The same without a filter. The rows are then sure to come, so the page waits for them.
+const READ_TIME: Duration = Duration::from_secs(5);
+/// The largest key or value that the table decodes. The leaders cut larger ones.
+const MAX_DECODED_BYTES: u32 = 64 << 10;
+/// The records by which the live view may fall behind before it jumps to the end.
+const MAX_LIVE_BACKLOG: u64 = 500;
+/// An offset from here on was probably meant as milliseconds since 1970: this is a day in 2001.
+const MIN_TIME_MS: i64 = 1_000_000_000_000;
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    topics::find(visit).await?;
+    let (page, order) = (topics::page(visit, "records"), Order::of(visit)?);
+    // The bar stays, so that the user can mend a field.
+    let (page, results) = match results(visit, order).await {
+        Ok(results) => (page, results),
+        Err(problem) => (page.status(problem.status), parts::notice(Tone::Bad, &problem.message, "")),
+    };
+    Ok(page.content(html! { div.stack { (bar(visit, order)) (results) } }))
+}
+
+async fn results(visit: &Visit, order: Order) -> Result<Markup, Problem> {
+    let query = Query { cut_bytes: Some(MAX_DECODED_BYTES), ..selection::query(visit, order)? };
+    let (view, position) = (View::of(visit)?, visit.parsed("position", str::parse::<Position>)?);
+    let mut reading = Reading::start(visit.client(), &visit.memory, query.clone(), position.as_ref()).await?;
+    let start = reading.search.coverage();
+    let partitions: Vec<_> =
+        start.partitions.iter().map(|it| TopicPartition::new(&*query.topic, it.partition)).collect();
+    let has_histogram = position.is_none() && order != Order::Live && start.remaining() > 0 && !has_failure(&start);
+    let histogram = OptionFuture::from(has_histogram.then(|| histogram(visit, &query, &partitions)));
+    let (step, histogram) = join(Step::take(visit, &mut reading.search, &query), histogram).await;
+    let Step { found, passed_over, progress, next } = step?;
+    progress.step.gaps().into_iter().for_each(|gap| visit.note_gap(gap));
+    let is_full = found.len() == STEP_ROWS;
+    let goes_on =
+        if order == Order::Live { !reading.search.is_done() } else { !is_full && !has_failure(&progress.step) };
+    let rows = rows::of(visit, found, view).await;
+    Ok(html! {
+        (histogram.unwrap_or_default())
+        (rows::table(html! {
+            @if passed_over > 0 {
+                @let offsets = figures::counted(passed_over, "offset");
+                (rows::omission(&format!("Skipped {offsets} to keep up. A filter or a partition narrows the view.")))
+            }
+            (rows)
+        }))
+        div #nothing { @if progress.found == 0 { (nothing(&query, progress.step.is_complete())) } }
+        div #progress .tools {
+            div.buttons {
+                @if let Some(next) = next {
+                    a #next .button href=(next) data-live[order == Order::Live] data-goes-on[goes_on] { "Continue" }
+                }
+                p #coverage .muted { (progress.render(&query)) }
+            }
+            @if order != Order::Live && (progress.found > 0 || !progress.step.is_complete()) { (exports(visit)) }
+        }
+        (Command::line(&query.arguments()))
+    })
+}
+
+/// The work of one request.
+struct Step {
+    /// In the order of the table.
+    found: Vec<Found>,
+    /// The offsets that the live view has left out after them.
+    passed_over: u64,
+    progress: Progress,
+    next: Option<Link>,
+}
+
+impl Step {
+    async fn take(visit: &Visit, search: &mut Search, query: &Query) -> Result<Self, Problem> {
+        let (start, is_live) = (search.coverage(), query.until.is_none());
+        let is_sure = query.filter.is_empty() && !is_live && !has_failure(&start);
+        // A live step waits for no new record, so an idle tab holds no memory.
+        let wanted = if is_live { STEP_ROWS.min(start.remaining() as usize) } else { STEP_ROWS };
+        let mut found = match wanted {
+            0 => Vec::new(),
+            _ => search.page(wanted, if is_sure { READ_TIME } else { SEARCH_TIME }).await?,
+        };
+        let (mut coverage, mut position, mut passed_over) = (search.coverage(), search.position(), 0);
+        if is_live {
+            found.reverse();
+            let backlog = coverage.remaining().saturating_mul(coverage.matches) / coverage.searched().max(1);
+            if backlog > MAX_LIVE_BACKLOG {
+                (passed_over, position) = (coverage.remaining(), search.position_at_end());
+                coverage.partitions.iter_mut().for_each(|it| it.remaining.start = it.remaining.end);
+            }
+        }
+        let progress = Progress::after(visit, coverage, passed_over)?;
+        let next = progress.carried_by(carried_to(visit, "records").with("position", position));
+        Ok(Self { found, passed_over, next: (is_live || !progress.step.is_complete()).then_some(next), progress })
+    }
+}
+
+fn exports(visit: &Visit) -> Markup {
+    let formats = [
+        ("jsonl", "JSON lines", "The exact bytes, oldest first; weir produce --records imports them"),
+        ("decoded", "Decoded", "JSON lines with keys and values decoded by their schemas"),
+        ("csv", "CSV", "Decoded, for a spreadsheet"),
+    ];
+    html! {
+        div.aside {
+            "Export all as"
+            @for (format, label, title) in formats {
+                a.button.small href=(carried_to(visit, "export").with("format", format)) title=(title) { (label) }
+            }
+        }
+    }
+}
+
+fn nothing(query: &Query, is_complete: bool) -> Markup {
+    let write = Command::new("produce").word(&query.topic).option("value", "hello");
+    let is_all = query.partitions.is_empty() && (query.from, query.until) == (Bound::Start, Some(Bound::End));
+    if query.until.is_none() {
+        parts::empty("Waiting for records", "New records appear here, the newest at the top.", write)
+    } else if !is_complete {
+        parts::empty("Nothing so far", "The search has not covered the whole range yet.", "")
+    } else if let Bound::Offset(offset @ MIN_TIME_MS..) = query.from {
+        parts::empty("Nothing from this offset on", &format!("For a time in milliseconds, write @{offset}."), "")
+    } else if !query.filter.is_empty() {
+        let rules = "A record must meet all conditions, and case matters. A key must match exactly; a text may appear \
+             anywhere.";
+        parts::empty("No record matches", rules, "")
+    } else if is_all {
+        parts::empty("No records", "The topic has no committed record. This command writes one.", write)
+    } else {
+        parts::empty("No records in this range", "Widen the range, or choose all partitions.", "")
+    }
+}

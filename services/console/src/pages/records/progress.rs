@@ -1,0 +1,81 @@
+//! The account of a search over all its steps. The address of the next step carries the sums.
+
+use maud::{Markup, html};
+use weir_admin::search::{Bound, Coverage, Query};
+
+use crate::link::Link;
+use crate::problem::Problem;
+use crate::ui::figures::{count, counted};
+use crate::ui::{Tone, parts};
+use crate::visit::Visit;
+
+pub(super) struct Progress {
+    /// The account of the last step alone.
+    pub(super) step: Coverage,
+    pub(super) found: u64,
+    searched: u64,
+    /// Offsets that were deleted, unreadable, or too many for the live view.
+    skipped: u64,
+    undecoded: u64,
+}
+
+impl Progress {
+    /// Adds `step` to the sums in the address, and the offsets that the live view has `passed_over`.
+    pub(super) fn after(visit: &Visit, step: Coverage, passed_over: u64) -> Result<Self, Problem> {
+        let sum =
+            |name, more: u64| visit.parsed(name, str::parse).map(|before| more.saturating_add(before.unwrap_or(0)));
+        Ok(Self {
+            found: sum("found", step.matches)?,
+            searched: sum("searched", step.searched())?,
+            skipped: sum("skipped", lost_offsets(&step).saturating_add(passed_over))?,
+            undecoded: sum("undecoded", step.undecoded)?,
+            step,
+        })
+    }
+
+    pub(super) fn carried_by(&self, link: Link) -> Link {
+        let Self { found, searched, skipped, undecoded, .. } = *self;
+        let sums = [("found", found), ("searched", searched), ("skipped", skipped), ("undecoded", undecoded)];
+        sums.into_iter().filter(|(_, sum)| *sum > 0).fold(link, |link, (name, sum)| link.with(name, sum))
+    }
+
+    pub(super) fn render(&self, query: &Query) -> Markup {
+        let Self { step, found, searched, skipped, undecoded } = self;
+        let all = searched.saturating_add(step.remaining());
+        let place = match &step.partitions[..] {
+            [only] => format!("partition {}", only.partition),
+            many => counted(many.len(), "partition"),
+        };
+        html! {
+            @if query.until.is_some() && *searched < all {
+                (parts::meter(Tone::Plain, *searched as f64 / all as f64)) " "
+            }
+            strong { (counted(found, "record")) } " in "
+            @if query.until.is_none() {
+                (counted(searched, "new offset")) " of " (place) "."
+                @if *searched < all { " Behind by " (counted(step.remaining(), "offset")) "." }
+            } @else if step.is_complete() {
+                (counted(searched, "offset")) " of " (place) ": the whole range."
+                @if matches!(query.until, Some(Bound::Time(_))) {
+                    " It ends at each partition's first record that is too new; late records may follow that one."
+                }
+            } @else {
+                (count(searched)) " of " (counted(all, "offset")) " of " (place) " so far."
+            }
+            @if has_failure(step) { " " (parts::badge(Tone::Warning, "not all partitions answer")) }
+            @if *skipped > 0 { " " (parts::badge(Tone::Warning, &format!("{} skipped", counted(skipped, "offset")))) }
+            @if *undecoded > 0 { " " (counted(undecoded, "record")) " could be searched only as bytes." }
+            @if !step.throttled.is_zero() { " A quota slows the search down." }
+        }
+    }
+}
+
+/// Whether the search does not advance in some partition.
+pub(super) fn has_failure(coverage: &Coverage) -> bool {
+    coverage.partitions.iter().any(|partition| partition.failure.is_some())
+}
+
+/// The offsets that a search has passed without seeing their records.
+pub(super) fn lost_offsets(coverage: &Coverage) -> u64 {
+    coverage.partitions.iter().flat_map(|it| [it.deleted, it.unreadable]).fold(0, u64::saturating_add)
+}

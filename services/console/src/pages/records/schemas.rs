@@ -1,0 +1,90 @@
+//! The schemas that some records name, fetched beforehand with the user's rights. Another thread can then decode them all.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::timeout;
+use weir_admin::records::payload::Part;
+use weir_client::host::Caller;
+use weir_protocol::records::Record;
+use weir_schema::JsonStyle;
+use weir_schema::frame::SchemaId;
+use weir_services::registry::{Registered, Registry};
+use weir_services::web::Refusal;
+
+use crate::problem::Problem;
+use crate::visit::Visit;
+
+/// The most ids that are remembered from one load to the next.
+const MAX_KNOWN_IDS: usize = 256;
+/// The longest wait for the registry, whose topic may have no leader.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+pub(super) struct Schemas {
+    registry: Arc<Registry>,
+    caller: Arc<dyn Caller>,
+    topic: String,
+    /// Each schema, or the reason why the user gets none.
+    known: HashMap<(Part, SchemaId), Result<Registered, String>>,
+}
+
+impl Schemas {
+    pub(super) fn new(visit: &Visit, topic: &str) -> Self {
+        let (registry, caller) = (visit.node.registry.clone(), visit.caller.clone());
+        Self { registry, caller, topic: topic.to_owned(), known: HashMap::new() }
+    }
+
+    /// The schemas for a page, which can do without them.
+    pub(super) async fn for_page(visit: &Visit, topic: &str, records: Vec<&Record>) -> Self {
+        let mut schemas = Self::new(visit, topic);
+        visit.optional("schemas", schemas.load(records).await);
+        schemas
+    }
+
+    /// Fetches the schemas of `records`. Fails if the registry cannot tell now.
+    pub(super) async fn load(&mut self, records: Vec<&Record>) -> Result<(), Problem> {
+        if self.known.len() > MAX_KNOWN_IDS {
+            self.known.clear();
+        }
+        for record in records {
+            for part in Part::BOTH {
+                let Some(id) = id_in(record, part).filter(|id| !self.known.contains_key(&(part, *id))) else {
+                    continue;
+                };
+                let found = answer(self.registry.by_id(&*self.caller, id, &part.subject(&self.topic))).await?;
+                self.known.insert((part, id), found);
+            }
+        }
+        Ok(())
+    }
+
+    /// The latest schema of a part of the topic's records, if it has one.
+    pub(super) async fn latest(&self, part: Part) -> Result<Option<Registered>, Problem> {
+        Ok(answer(self.registry.by_version(&*self.caller, &part.subject(&self.topic), None)).await?.ok())
+    }
+
+    /// The schema and the JSON of a part, or the reason why it is not decoded. `None` if it names no schema.
+    pub(super) fn decode(&self, record: &Record, part: Part) -> Option<Result<(&Registered, Bytes), String>> {
+        let id = id_in(record, part)?;
+        let registered = self.known.get(&(part, id))?.as_ref().map_err(String::clone);
+        let decoded = registered.and_then(|it| Ok((it, part.decode(record, &it.schema, JsonStyle::Plain)?)));
+        Some(decoded.map_err(|reason| format!("It seems to name schema {id}, but is not decoded: {reason}")))
+    }
+}
+
+/// A small integer of eight bytes looks like the id 0.
+fn id_in(record: &Record, part: Part) -> Option<SchemaId> {
+    Some(part.frame(record)?.id).filter(|id| !matches!(id, SchemaId::Number(..=0)))
+}
+
+async fn answer(
+    question: impl Future<Output = Result<Registered, Refusal>>,
+) -> Result<Result<Registered, String>, Problem> {
+    match timeout(PATIENCE, question).await {
+        Err(_) => Err(Problem::coded(None, "The schema registry does not answer.")),
+        Ok(Err(refusal)) if refusal.status().is_server_error() => Err(refusal.into()),
+        Ok(found) => Ok(found.map_err(|refusal| refusal.message)),
+    }
+}

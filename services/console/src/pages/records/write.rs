@@ -1,0 +1,194 @@
+//! The forms that write a new record, and that send a stored one again.
+
+use maud::{Markup, html};
+use weir_admin::records::line;
+use weir_admin::records::payload::Part;
+use weir_client::host::Resource;
+use weir_client::{Delivery, NewRecord};
+use weir_protocol::acl::Operation;
+use weir_protocol::ids::PartitionIndex;
+use weir_protocol::records::Header;
+use weir_services::pool::Purpose;
+use weir_services::rest;
+use weir_services::threads::compute;
+
+use super::draft::{Draft, MAX_EDITED_BYTES, typed};
+use super::headers;
+use super::reading::Address;
+use super::schemas::Schemas;
+use super::selection::{self, topic_page};
+use crate::link::Link;
+use crate::pages::topics;
+use crate::problem::Problem;
+use crate::ui::{Command, Field, Form, Page, Plan, Reply, Tone, figures, parts};
+use crate::visit::Visit;
+
+/// The largest key or value that is sent again.
+const MAX_RESENT_BYTES: u32 = 4 << 20;
+
+pub(crate) async fn new(visit: &Visit) -> Result<Reply, Problem> {
+    topics::find(visit).await?;
+    let topic = visit.name("topic");
+    let schemas = Schemas::new(visit, topic);
+    let key = visit.optional("schemas", schemas.latest(Part::Key).await);
+    let value = if key.is_some() { visit.optional("schemas", schemas.latest(Part::Value).await) } else { None };
+    let editor =
+        Editor::new(Draft::empty(Part::Key, key.flatten()), Draft::empty(Part::Value, value.flatten()), Vec::new());
+    let fields = html! {
+        @if visit.field("written").is_some() { (parts::notice(Tone::Good, "The record was written.", "")) }
+        (editor.fields(visit))
+        (Field::new(visit, "partition", "Partition").example("by the key, as Java's producer chooses it").text())
+    };
+    let form = Form { page: page(visit, "Write a record"), fields, back: visit.link("topics").join(topic) };
+    form.run(visit, editor.plan(visit, topic, None).await, |record| send(visit, topic, record)).await
+}
+
+pub(crate) async fn again(visit: &Visit) -> Result<Reply, Problem> {
+    let source = Address::of(visit)?;
+    let topic = visit.field("to").map_or(source.topic, str::trim);
+    let _charge = visit.memory.charge(3 * MAX_RESENT_BYTES as usize)?;
+    let found = source.read(visit, MAX_RESENT_BYTES).await?;
+    if found.is_cut {
+        let command = produce(topic, home(source, topic)).flag("records").piped_from(&source.command());
+        let problem = Problem::input("This record is too large for the console. A command sends it again.");
+        return Err(Problem { command: Some(command.to_string()), ..problem });
+    }
+    let (record, mut schemas) = (found.record, Schemas::new(visit, source.topic));
+    schemas.load(vec![&record]).await?;
+    let editor = compute(move || {
+        let [key, value] = Part::BOTH.map(|part| Draft::of(&record, part, &schemas));
+        Editor::new(key, value, record.headers)
+    });
+    let editor = editor.await;
+    let fields = html! {
+        div.row {
+            (Field::new(visit, "to", "To the topic").or(source.topic).required().text())
+            (Field::new(visit, "partition", "Partition").example("the same; in another topic, by the key").text())
+        }
+        (editor.fields(visit))
+    };
+    let back = visit.record_link(source.topic, source.partition, source.offset);
+    let page = page(visit, "Send again").below(&format!("Offset {}", source.offset), back.clone());
+    let plan = editor.plan(visit, topic, Some(source)).await;
+    Form { page, fields, back }.run(visit, plan, |record| send(visit, topic, record)).await
+}
+
+fn page(visit: &Visit, title: &str) -> Page {
+    Page::new(title).below("Topics", visit.link("topics")).below(visit.name("topic"), topic_page(visit, "records"))
+}
+
+/// A record stays in the partition of its key, whichever hash its producer has used.
+fn home(source: Address<'_>, topic: &str) -> Option<PartitionIndex> {
+    (source.topic == topic).then_some(PartitionIndex(source.partition))
+}
+
+fn produce(topic: &str, partition: Option<PartitionIndex>) -> Command {
+    Command::new("produce").word(topic).options("partition", partition)
+}
+
+/// The record of a form.
+struct Editor {
+    key: Draft,
+    value: Draft,
+    headers: Vec<Header>,
+    /// The field of the headers; `None` if they are too large for one.
+    header_text: Option<String>,
+}
+
+impl Editor {
+    fn new(key: Draft, value: Draft, headers: Vec<Header>) -> Self {
+        let header_text = Some(headers::text(&headers)).filter(|text| text.len() <= MAX_EDITED_BYTES);
+        Self { key, value, headers, header_text }
+    }
+
+    fn fields(&self, visit: &Visit) -> Markup {
+        let hint = "A line NAME=VALUE for each, or the list of JSON that an export has.";
+        html! {
+            (self.key.fields(visit))
+            (self.value.fields(visit))
+            @match &self.header_text {
+                Some(text) => (Field::new(visit, "headers", "Headers").or(text).hint(hint).area(3)),
+                None => p.muted { "The headers are too large to be edited. They stay as they are." },
+            }
+        }
+    }
+
+    /// Takes over the fields that the user has sent, and returns whether any differs from the original.
+    fn edit(&mut self, visit: &Visit) -> Result<bool, Problem> {
+        self.key.edit(visit)?;
+        self.value.edit(visit)?;
+        let edited = typed(visit, "headers").filter(|text| Some(text) != self.header_text.as_ref());
+        if let Some(text) = &edited {
+            let unreadable = |reason| Problem::input(format_args!("The headers cannot be read: {reason}."));
+            self.headers = headers::parse(text).map_err(unreadable)?;
+        }
+        for stale in [&self.key, &self.value].into_iter().filter_map(Draft::stale_header) {
+            self.headers.retain(|(name, _)| name != stale);
+        }
+        Ok(edited.is_some() || self.key.is_edited() || self.value.is_edited())
+    }
+
+    async fn plan(
+        mut self,
+        visit: &Visit,
+        topic: &str,
+        source: Option<Address<'_>>,
+    ) -> Result<Plan<NewRecord>, Problem> {
+        let partition = selection::partition(visit)?.map(PartitionIndex).or_else(|| home(source?, topic));
+        // A mistyped name must not create a topic.
+        rest::Topic::find(visit.client(), topic, partition).await?.partition(partition.unwrap_or(PartitionIndex(0)))?;
+        let is_edited = self.edit(visit)?;
+        let (produce, original) = (produce(topic, partition), source.filter(|_| !is_edited).map(Address::command));
+        compute(move || self.encode(partition, produce, original)).await
+    }
+
+    /// `original` prints the record, if that is sent unedited.
+    fn encode(
+        self,
+        partition: Option<PartitionIndex>,
+        produce: Command,
+        original: Option<Command>,
+    ) -> Result<Plan<NewRecord>, Problem> {
+        let (key, value) = (self.key.bytes()?, self.value.bytes()?);
+        if original.is_none() && key.is_none() && value.is_none() {
+            return Err(Problem::input("A tombstone needs the key that it deletes."));
+        }
+        let is_tombstone = key.is_some() && value.is_none();
+        let size = figures::bytes(key.iter().chain(&value).map(|it| it.len() as u64).sum());
+        let preview = html! {
+            p.muted {
+                @if original.is_some() { "Unedited: the same bytes and headers, with the present time." }
+                @else { "Key and value take " (size) "." }
+            }
+        };
+        let record = NewRecord { partition, timestamp: None, key, value, headers: self.headers.clone() };
+        let command = match original {
+            Some(original) => produce.flag("records").piped_from(&original),
+            None => {
+                self.options(produce.clone()).unwrap_or_else(|| produce.flag("records").input(line::of_new(&record)))
+            }
+        };
+        let plan = Plan::new(record, command).preview(preview);
+        Ok(if is_tombstone {
+            plan.destroys("In a compacted topic, this deletes the records of its key.")
+        } else {
+            plan
+        })
+    }
+
+    fn options(&self, produce: Command) -> Option<Command> {
+        Some(self.value.options(self.key.options(produce)?)?.options("header", headers::words(&self.headers)?))
+    }
+}
+
+/// Writes the record, and returns the page that shows the result.
+async fn send(visit: &Visit, topic: &str, record: NewRecord) -> Result<Link, Problem> {
+    let lease = visit.node.pool.lease(&*visit.caller, Purpose::Brief).await?;
+    let Delivery { partition, offset } = rest::write(lease, topic, vec![record]).await?.remove(0)?;
+    let at = offset.map(|offset| format!(" at offset {offset}")).unwrap_or_default();
+    visit.caller.note_change(&format!("wrote a record to partition {partition} of topic {topic}{at}"));
+    Ok(match offset.filter(|_| visit.caller.may(Operation::Read, Resource::Topic(topic))) {
+        Some(offset) => visit.record_link(topic, partition.get(), offset),
+        None => visit.link("topics").join(topic).join("write").with("written", 1),
+    })
+}

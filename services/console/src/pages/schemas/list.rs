@@ -1,0 +1,74 @@
+//! The subjects that the user may know of.
+
+use maud::{Markup, Render, html};
+use weir_client::host::Resource;
+use weir_protocol::acl::Operation;
+use weir_services::registry::{Entry, Listed};
+
+use super::{can_change, compatibility, format_label, promptly, subjects};
+use crate::problem::Problem;
+use crate::ui::figures::{self, or_none};
+use crate::ui::{Column, Command, Listing, Page, Tone, parts};
+use crate::visit::Visit;
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    let all = promptly(subjects(visit).list(None)).await?;
+    let (live, deleted): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it.live_versions > 0);
+    let shows_deleted = visit.field("show") == Some("deleted") && !deleted.is_empty();
+    let choices = [
+        ("Live", visit.link("schemas"), !shows_deleted),
+        ("Deleted", visit.link("schemas").with("show", "deleted"), shows_deleted),
+    ];
+    let listing = listing(visit, if shows_deleted { &deleted } else { &live })
+        .filter(|it| it.name.to_string())
+        .tools(html! { @if !deleted.is_empty() { (parts::choices("Subjects", choices)) } })
+        .empty(parts::empty(
+            "No schemas yet",
+            "Serializers register their schemas by themselves if schema.registry.url names this server. \
+             The subject TOPIC-value describes the values of a topic.",
+            Command::new("schema register").word("orders-value").word("order.avsc"),
+        ));
+    let can_configure = visit.can_change(Operation::AlterConfigs, Resource::Cluster);
+    Ok(Page::new("Schemas")
+        .remark(figures::counted(live.len(), "subject"))
+        .button(can_configure, "Default compatibility", visit.link("compatibility"))
+        .button(!visit.frame.is_read_only, "Register a schema", visit.link("new-schema"))
+        .content(listing))
+}
+
+/// A section with the subjects for the keys and values of `topic`.
+pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Markup {
+    let Some(mut rows) = visit.optional("schemas", promptly(subjects(visit).list(Some(topic))).await) else {
+        return html! {};
+    };
+    rows.retain(|it| it.live_versions > 0);
+    let subject = format!("{topic}-value");
+    let next = html! {
+        @if can_change(visit, Operation::Write, &subject) {
+            a.button href=(visit.link("new-schema").with("subject", &subject)) { "Register a schema" }
+        }
+    };
+    let empty = parts::empty("No schema", &format!("The subject {subject} would describe its values."), next);
+    parts::section("Schemas", listing(visit, &rows).empty(empty))
+}
+
+fn listing<'a>(visit: &'a Visit, rows: &'a [Listed]) -> Listing<'a, Listed> {
+    let name = |it: &Listed| {
+        html! {
+            (parts::named(visit.link("schemas"), &it.name))
+            @if it.live_versions == 0 { " " (parts::badge(Tone::Plain, "deleted")) }
+        }
+    };
+    let changed = Column::number("Changed", of_latest(|it| figures::ago(it.timestamp_ms)));
+    Listing::new(visit, "subjects", rows)
+        .column(Column::text("Subject", name).sorted_by(|it| it.name.clone()))
+        .column(Column::text("Type", of_latest(|it| format_label(it.content.format))))
+        .column(Column::text("Compatibility", |it: &Listed| or_none(it.level.map(compatibility::label))).minor())
+        .column(Column::number("Versions", |it: &Listed| it.live_versions).sorted_by(|it| it.live_versions))
+        .column(Column::number("Latest id", of_latest(|it| it.id)).minor())
+        .column(changed.sorted_by(|it| it.latest.as_ref().map(|it| it.timestamp_ms)).minor())
+}
+
+fn of_latest<C: Render>(cell: fn(&Entry) -> C) -> impl Fn(&Listed) -> Markup {
+    move |row| or_none(row.latest.as_deref().map(cell))
+}

@@ -1,0 +1,48 @@
+//! Deletes a topic. The form carries its id, so an old form spares a new topic of the same name.
+
+use maud::html;
+use weir_admin::topics::restore::Undo;
+use weir_client::TopicSelector;
+use weir_client::host::SCHEMAS_TOPIC;
+
+use super::readers::Readers;
+use super::survey::Survey;
+use super::{find, form_page, link};
+use crate::problem::Problem;
+use crate::ui::{Command, Form, Plan, Reply, Tone, figures, parts};
+use crate::visit::Visit;
+
+pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
+    let (name, id) = (visit.name("topic"), find(visit).await?.id.unwrap_or_default());
+    if visit.field("id").is_some_and(|shown| shown != id.to_string()) {
+        return Err(Problem::input(format_args!(
+            "Nothing was deleted: {name} was created again since this form was shown."
+        )));
+    }
+    let (survey, readers) = tokio::join!(Survey::take(visit), Readers::ask(visit, Some(vec![name.to_owned()])));
+    let topic = survey?.topic;
+    let fields = html! {
+        input type="hidden" name="id" value=(id);
+        @if topic.is_internal {
+            @let content = if name == SCHEMAS_TOPIC { "all schemas" } else { "its own state" };
+            (parts::notice(Tone::Bad, &format!("The cluster keeps {content} in this topic."), ""))
+        }
+        dl.facts {
+            (parts::fact("Offset count", figures::count(topic.offsets)))
+            (parts::fact("On disk", figures::bytes(topic.disk_bytes)))
+            @if topic.is_tiered { (parts::fact("In bucket", figures::bytes(topic.bucket_bytes))) }
+            (parts::fact("Read by", figures::counted(readers.of(name).len(), "group")))
+        }
+    };
+    let plan = Plan::new(TopicSelector::Id(id), Command::new("topic delete").word(name));
+    let undo = Undo::of(visit.client(), &[name.to_owned()]).await;
+    let loss = format!("Delete {name} and all its records{}. {}", undo.finality(), undo.remedy());
+    let plan = plan.destroys(loss.trim_end().to_owned());
+    let delete = |topic| async move {
+        for (_, outcome) in visit.admin().delete_topics(&[topic]).await? {
+            outcome?;
+        }
+        Ok(visit.link("topics"))
+    };
+    Form { page: form_page(visit, "Delete the topic"), fields, back: link(visit) }.run(visit, Ok(plan), delete).await
+}

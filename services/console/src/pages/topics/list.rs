@@ -1,0 +1,93 @@
+//! All topics that the user may describe. The number of requests does not grow with the number of topics.
+
+use std::cmp::Reverse;
+
+use futures_util::future::join;
+use maud::{Markup, html};
+use weir_private::history::Rates;
+use weir_private::topics::{State, Topic, Topics, merge};
+
+use super::readers::Readers;
+use super::{badges, marks};
+use crate::pages::history;
+use crate::problem::Problem;
+use crate::ui::figures::{self, NONE, or_none};
+use crate::ui::{Column, Command, Listing, Page, parts};
+use crate::visit::Visit;
+
+struct Row {
+    topic: Topic,
+    rates: Rates,
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    let (answers, rates) = join(visit.ask_all("partitions", &Topics::default()), history::topic_rates(visit)).await;
+    let shows_internal = visit.field("show") == Some("internal");
+    let topics = answers?.into_values().flat_map(|answer| answer.topics).filter(|it| it.is_internal == shows_internal);
+    let row = |topic: Topic| Row { rates: rates.get(&*topic.name).copied().unwrap_or_default(), topic };
+    let mut rows: Vec<_> = merge(topics).into_iter().map(row).collect();
+    // Trouble comes first, and a move is none.
+    rows.sort_by_key(|it| Reverse(it.topic.state.max(State::Moving)));
+
+    // Lag is the costly figure, so only the topics on this page get it, unless it decides which those are.
+    let is_by_lag = matches!(visit.field("topics.sort"), Some("lag" | "-lag"));
+    let shown =
+        || listing(visit, &rows, &Readers::default()).shown().iter().map(|it| it.topic.name.to_string()).collect();
+    let readers = Readers::ask(visit, (!is_by_lag).then(shown)).await;
+
+    let choices = [
+        ("Regular", visit.link("topics"), !shows_internal),
+        ("Internal", visit.link("topics").with("show", "internal"), shows_internal),
+    ];
+    let listing = listing(visit, &rows, &readers).tools(parts::choices("Kinds of topics", choices));
+    let partitions = figures::counted(rows.iter().map(|it| it.topic.partitions).sum::<usize>(), "partition");
+    let size = figures::bytes(rows.iter().map(|it| it.topic.disk_bytes).sum());
+    Ok(Page::new("Topics")
+        .remark(format!("{} · {partitions} · {size} on disk", figures::counted(rows.len(), "topic")))
+        .button(!visit.frame.is_read_only, "Create a topic", visit.link("new-topic"))
+        .refreshed()
+        .content(listing.empty(empty(shows_internal))))
+}
+
+fn empty(shows_internal: bool) -> Markup {
+    if shows_internal {
+        return parts::empty("No internal topics", "They come with the first group, transaction or schema.", "");
+    }
+    let explanation = "A topic is a log of records. Each topic that you may describe appears here.";
+    parts::empty("No topics yet", explanation, Command::new("topic create").word("orders"))
+}
+
+fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listing<'a, Row> {
+    let name = |it: &Row| html! { (parts::named(visit.link("topics"), &it.topic.name)) (badges(&it.topic)) };
+    let groups = |it: &Row| {
+        html! {
+            @if let [first, others @ ..] = readers.of(&it.topic.name) {
+                (first.link(visit))
+                @if !others.is_empty() { span.muted { " +" (others.len()) } }
+            } @else {
+                span.muted { (NONE) }
+            }
+        }
+    };
+    let lag = move |it: &Row| readers.of(&it.topic.name).first().and_then(|slowest| slowest.lag);
+    let rate = |bytes| figures::byte_rate(bytes as f64);
+    let has_bucket = rows.iter().any(|it| it.topic.is_tiered);
+    Listing::new(visit, "topics", rows)
+        .filter(|it| marks(&it.topic).fold(it.topic.name.to_string(), |words, (_, word)| words + " " + word))
+        .column(Column::text("Topic", name).sorted_by(|it| it.topic.name.clone()))
+        .column(figure("Partitions", |it| it.topic.partitions as u64, figures::count).minor())
+        .column(figure("Replicas", |it| it.topic.replicas as u64, figures::count).minor())
+        .column(figure("In", |it| it.rates.bytes_in.ceil() as u64, rate))
+        .column(figure("Out", |it| it.rates.bytes_out.ceil() as u64, rate).minor())
+        .column(figure("Offset count", |it| it.topic.offsets, figures::count).minor())
+        .column(figure("On disk", |it| it.topic.disk_bytes, figures::bytes))
+        .column_if(has_bucket, figure("In bucket", |it| it.topic.bucket_bytes, figures::bytes).minor())
+        .column(Column::text("Readers", groups).minor())
+        .column(Column::number("Lag", move |it| or_none(lag(it).map(figures::count))).sorted_by(lag))
+}
+
+/// A column whose zeros recede.
+fn figure<'a>(title: &'static str, value: fn(&Row) -> u64, text: fn(u64) -> String) -> Column<'a, Row> {
+    let cell = move |row: &Row| html! { @if value(row) == 0 { span.muted { (text(0)) } } @else { (text(value(row))) } };
+    Column::number(title, cell).sorted_by(value)
+}

@@ -1,0 +1,85 @@
+//! The first tab of a topic: its trouble, its figures, its writers and readers, and the way its records are kept.
+
+use maud::{Markup, html};
+use weir_client::host::Resource;
+use weir_private::history::Rates;
+use weir_private::topics::State;
+use weir_protocol::acl::Operation;
+
+use super::survey::Survey;
+use super::{badges, link, page, readers, storage, tone_and_word};
+use crate::pages::{clients, history, schemas};
+use crate::problem::Problem;
+use crate::ui::{Page, Tone, figures, parts};
+use crate::visit::Visit;
+
+/// Each bad state with its effect.
+const TROUBLES: [(State, &str); 3] = [
+    (State::Offline, "no leader, so neither reads nor writes"),
+    (State::UnderMinIsr, "fewer replicas in sync than min.insync.replicas, so no writes with acks=all"),
+    (State::UnderReplicated, "a replica is out of sync, while reads and writes continue"),
+];
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    let name = visit.name("topic");
+    let (survey, settings, rates, charts, clients, groups, schemas) = tokio::join!(
+        Survey::take(visit),
+        storage::settings(visit),
+        history::topic_rates(visit),
+        history::topic_charts(visit, name),
+        clients::of_topic(visit, name),
+        readers::section(visit),
+        schemas::list::of_topic(visit, name),
+    );
+    let survey = survey?;
+    let settings = visit.optional("settings", settings).unwrap_or_default();
+    Ok(page(visit, "").remark(badges(&survey.topic)).refreshed().content(html! {
+        (troubles(visit, &survey))
+        @if let Some(link) = &survey.topic.link { (copied_by(visit, link)) }
+        (stats(&survey, rates.get(name).copied().unwrap_or_default()))
+        (charts)
+        (clients)
+        (groups)
+        div.columns { (storage::sections(&survey, &settings)) }
+        (schemas)
+    }))
+}
+
+fn troubles(visit: &Visit, Survey { partitions, .. }: &Survey) -> Markup {
+    let next = html! { a href=(link(visit).join("partitions")) { "Show the partitions and their brokers" } };
+    let all = figures::counted(partitions.len(), "partition");
+    html! {
+        @for (state, effect) in TROUBLES {
+            @let count = partitions.iter().filter(|it| it.state() == Some(state)).count();
+            @if count > 0 { (parts::notice(tone_and_word(state).0, &format!("{count} of {all}: {effect}."), &next)) }
+        }
+    }
+}
+
+fn copied_by(visit: &Visit, link: &str) -> Markup {
+    let next = html! {
+        @if visit.caller.may(Operation::DescribeConfigs, Resource::Cluster) {
+            a href=(visit.link("links").join(link)) { "Show the link" }
+        }
+    };
+    let finding =
+        format!("The link {link} copies this topic from another cluster. It is read-only until its promotion.");
+    parts::notice(Tone::Plain, &finding, next)
+}
+
+fn stats(Survey { topic, partitions }: &Survey, rates: Rates) -> Markup {
+    let records = |rate| figures::rough(rate) + " records/s";
+    let counted =
+        if topic.is_compacted { "compaction leaves fewer records" } else { "records and transaction markers" };
+    html! {
+        dl.stats {
+            (parts::stat("In", figures::byte_rate(rates.bytes_in), records(rates.records_in)))
+            (parts::stat("Out", figures::byte_rate(rates.bytes_out), records(rates.records_out)))
+            (parts::stat("Offset count", figures::count(topic.offsets), counted))
+            (parts::stat("On disk", figures::bytes(topic.disk_bytes), "all replicas"))
+            @if topic.is_tiered { (parts::stat("In bucket", figures::bytes(topic.bucket_bytes), "one copy")) }
+            @let replicas = figures::counted(topic.replicas, "replica") + " each";
+            (parts::stat("Partitions", figures::count(partitions.len()), replicas))
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! The settings of a topic with their meaning and their source, its own ones first.
+
+use maud::{Markup, html};
+use weir_admin::setting::{self, Setting, Source};
+use weir_client::ConfigResource;
+use weir_protocol::acl::Operation;
+
+use super::{can_change, link, page};
+use crate::problem::Problem;
+use crate::ui::{Column, Listing, Page, Tone, parts, text};
+use crate::visit::Visit;
+
+/// The settings of the path's topic.
+pub(super) async fn ask(visit: &Visit) -> Result<Vec<Setting>, Problem> {
+    Ok(setting::settings(&visit.admin(), &ConfigResource::Topic(visit.name("topic").to_owned())).await?)
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    let mut settings = ask(visit).await?;
+    settings.sort_by_key(|it| (it.source != Source::Topic, it.name.clone()));
+    let meanings = setting::meanings(visit.client(), visit.name("topic")).await?;
+    let meaning = |it: &Setting| meanings.get(&it.name).map_or("", String::as_str);
+    let buttons = |it: &Setting| {
+        let change = link(visit).join("change");
+        html! {
+            @if it.source == Source::Topic {
+                a.button.small href=(change.clone().with("unset", &it.name)) { "Reset" } " "
+            }
+            a.button.small href=(change.with("key", &it.name)) { "Edit" }
+        }
+    };
+    let listing = Listing::new(visit, "settings", &settings)
+        .filter(|it| format!("{} {}", it.name, meaning(it)))
+        .column(Column::text("Setting", |it: &Setting| html! { code { (it.name) } small { (meaning(it)) } }))
+        .column(Column::text("Value", |it: &Setting| text::name(&it.shown())))
+        .column(Column::text("Set by", source).minor())
+        .column_if(can_change(visit, Operation::AlterConfigs), Column::text("", buttons));
+    Ok(page(visit, "settings").content(listing))
+}
+
+fn source(setting: &Setting) -> Markup {
+    html! {
+        @if setting.source == Source::Topic {
+            (parts::badge(Tone::Plain, "topic"))
+            @if let Some(next) = setting.synonyms.get(1) { small { (text::plain(&setting.shown_synonym(next))) } }
+        } @else {
+            span.muted { (setting.set_by()) }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! One transaction: its producer, the offsets that it keeps from readers, and the place of each of those readers.
+
+use std::cmp::Reverse;
+
+use maud::{Markup, Render, html};
+use weir_admin::groups::positions::Positions;
+use weir_admin::transactions::{Barriers, Standing};
+use weir_client::host::Resource;
+use weir_private::groups::Group;
+use weir_protocol::acl::Operation;
+use weir_protocol::ids::TopicPartition;
+
+use super::{ONGOING, find, open_ms, readers, state, topics_of};
+use crate::pages::groups::cells;
+use crate::problem::Problem;
+use crate::ui::figures::{self, or_none};
+use crate::ui::{Column, Listing, Page, Tone, parts, text};
+use crate::visit::Visit;
+
+/// Most groups whose offsets are asked for.
+const MAX_PLACED: usize = 500;
+
+struct Reader {
+    group: Group,
+    standing: Option<Standing>,
+}
+
+pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
+    let transaction = find(visit).await?;
+    let (id, topics, asked) =
+        (&transaction.id, topics_of(&transaction), transaction.partitions.iter().cloned().collect());
+    let (barriers, groups) = tokio::join!(Barriers::ask(visit.client(), asked), readers(visit, &topics));
+    let barriers = visit.optional("last stable offsets", barriers).unwrap_or_default();
+    let readers = placed(visit, groups, &barriers).await;
+    let content = html! {
+        dl.facts {
+            (parts::fact("Open for", cells::span(open_ms(&transaction))))
+            (parts::fact("Aborted after", figures::span(transaction.timeout_ms.into())))
+            (parts::fact("Client", or_none(transaction.client.as_deref().map(text::name))))
+            (parts::fact("Producer", format!("id {}, epoch {}", transaction.producer_id, transaction.producer_epoch)))
+        }
+        @if transaction.is_unfinished() {
+            (parts::section_with("Readers", "by their committed offsets", reader_table(visit, &readers)))
+            (parts::section("Partitions", partition_table(visit, &transaction.partitions, &barriers)))
+        } @else {
+            (parts::empty("No open transaction", "This producer blocks no consumer.", ""))
+        }
+    };
+    let can_abort = transaction.state == ONGOING && visit.can_change(Operation::Write, Resource::TransactionalId(id));
+    let page = Page::new(id).below("Transactions", visit.link("transactions")).remark(state(&transaction));
+    Ok(page.button(can_abort, "Abort", visit.link("transactions").join(id).join("abort")).refreshed().content(content))
+}
+
+/// The groups with their places, the most affected first.
+async fn placed(visit: &Visit, mut groups: Vec<Group>, barriers: &Barriers) -> Vec<Reader> {
+    groups.sort_by_key(|group| Reverse(group.members));
+    let asked: Vec<_> = groups.iter().take(MAX_PLACED).map(|group| (group.name.as_str(), group.is_queue())).collect();
+    let mut positions = Positions::ask(&visit.admin(), asked.into_iter()).await;
+    let reader = |group: Group| {
+        let offsets = positions.remove(&group.name).and_then(Result::ok).unwrap_or_default().offsets;
+        let standing = offsets.iter().filter_map(|(partition, offset)| barriers.standing(partition, *offset)).max();
+        Reader { group, standing }
+    };
+    let mut readers: Vec<_> = groups.into_iter().map(reader).collect();
+    readers.sort_by_key(|reader| Reverse(reader.standing));
+    readers
+}
+
+fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
+    let effect = |reader: &Reader| match reader.standing {
+        Some(Standing::Waiting) => parts::badge(Tone::Warning, "Blocked"),
+        Some(Standing::Before) => parts::badge(Tone::Plain, "Not reached yet"),
+        Some(Standing::Beyond) => parts::badge(Tone::Plain, "Reads uncommitted records"),
+        None => parts::badge(Tone::Plain, "Not known"),
+    };
+    Listing::new(visit, "readers", readers)
+        .column(Column::text("Group", |it: &Reader| cells::name(visit, &it.group)))
+        .column(Column::text("Effect", effect))
+        .column(Column::number("Members", |it: &Reader| figures::count(it.group.members)).minor())
+        .column(Column::number("Lag", |it: &Reader| cells::count(it.group.records())))
+        .column(Column::number("Time lag", |it: &Reader| cells::span(it.group.age_ms())).minor())
+        .render()
+}
+
+fn partition_table(visit: &Visit, partitions: &[TopicPartition], barriers: &Barriers) -> Markup {
+    let withheld = |it: &TopicPartition| barriers.withheld(it).map(|offsets| offsets.end.abs_diff(offsets.start));
+    Listing::new(visit, "partitions", partitions)
+        .column(Column::text("Topic", |it: &TopicPartition| parts::named(visit.link("topics"), &it.topic)))
+        .column(Column::number("Partition", |it: &TopicPartition| it.partition.get()))
+        .column(Column::number("Readers stop at", |it| or_none(barriers.withheld(it).map(|offsets| offsets.start))))
+        .column(Column::number("Offsets withheld", move |it| cells::count(withheld(it))).sorted_by(withheld))
+        .render()
+}

@@ -1,0 +1,203 @@
+//! The document around a page's content: navigation, heading, tabs, and the warnings about missing parts.
+
+use hyper::StatusCode;
+use maud::{DOCTYPE, Markup, Render, html};
+use weir_services::web::{self, Response};
+
+use super::icon::{self, icon};
+use super::{Tone, parts, text};
+use crate::assets;
+use crate::link::Link;
+use crate::problem::Problem;
+use crate::visit::Frame;
+
+/// The first segment of its paths, its label and its symbol. The form `new-topic` belongs to `topics`.
+type Section = (&'static str, &'static str, &'static str);
+
+const NAVIGATION: &[(&str, &[Section])] = &[
+    (
+        "Data",
+        &[
+            ("topics", "Topics", icon::TOPICS),
+            ("groups", "Groups", icon::GROUPS),
+            ("queues", "Queues", icon::QUEUES),
+            ("deliveries", "Deliveries", icon::DELIVERIES),
+            ("transactions", "Transactions", icon::TRANSACTIONS),
+            ("schemas", "Schemas", icon::SCHEMAS),
+        ],
+    ),
+    (
+        "Cluster",
+        &[
+            ("clients", "Clients", icon::CLIENTS),
+            ("brokers", "Brokers", icon::BROKERS),
+            ("moves", "Moves", icon::MOVES),
+            ("links", "Links", icon::LINKS),
+        ],
+    ),
+    ("Access", &[("users", "Users", icon::USERS), ("acls", "ACLs", icon::ACLS), ("quotas", "Quotas", icon::QUOTAS)]),
+];
+
+/// The answer of a handler.
+pub(crate) enum Reply {
+    Page(Page),
+    Other(Response),
+}
+
+impl From<Page> for Reply {
+    fn from(page: Page) -> Self {
+        Self::Page(page)
+    }
+}
+
+impl From<Response> for Reply {
+    fn from(response: Response) -> Self {
+        Self::Other(response)
+    }
+}
+
+impl From<Link> for Reply {
+    fn from(link: Link) -> Self {
+        Self::Other(link.redirect())
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Page {
+    status: StatusCode,
+    title: String,
+    parents: Markup,
+    remark: Markup,
+    buttons: Markup,
+    tabs: Markup,
+    content: Markup,
+    is_refreshed: bool,
+}
+
+impl Page {
+    pub(crate) fn new(title: &str) -> Self {
+        Self { title: title.to_owned(), ..Self::default() }
+    }
+
+    pub(crate) fn of_problem(problem: &Problem) -> Self {
+        let title = match problem.status {
+            StatusCode::FORBIDDEN => "Not allowed",
+            StatusCode::NOT_FOUND => "Not found",
+            status if status.is_server_error() => "No answer",
+            _ => "Not possible",
+        };
+        let command = problem.command.as_deref().map(parts::command).unwrap_or_default();
+        Self::new(title).status(problem.status).content(parts::notice(Tone::Bad, &problem.message, command))
+    }
+
+    pub(super) fn title(&self) -> &str {
+        &self.title
+    }
+
+    pub(crate) fn status(self, status: StatusCode) -> Self {
+        Self { status, ..self }
+    }
+
+    /// Adds a step of the way to this page.
+    pub(crate) fn below(self, label: &str, link: Link) -> Self {
+        Self { parents: html! { (self.parents) a.parent href=(link) { (text::name(label)) } }, ..self }
+    }
+
+    /// Badges or a count beside the title.
+    pub(crate) fn remark(self, remark: impl Render) -> Self {
+        Self { remark: remark.render(), ..self }
+    }
+
+    /// Adds a button to the heading, if `is_offered`.
+    pub(crate) fn button(self, is_offered: bool, label: &str, link: Link) -> Self {
+        Self { buttons: html! { (self.buttons) @if is_offered { a.button href=(link) { (label) } } }, ..self }
+    }
+
+    pub(crate) fn tab(self, label: &str, link: Link, is_current: bool) -> Self {
+        Self {
+            tabs: html! { (self.tabs) a href=(link) aria-current=[is_current.then_some("page")] { (label) } },
+            ..self
+        }
+    }
+
+    /// Has the browser fetch the page again every few seconds, while the user only looks at it.
+    pub(crate) fn refreshed(self) -> Self {
+        Self { is_refreshed: true, ..self }
+    }
+
+    pub(crate) fn content(self, content: impl Render) -> Self {
+        Self { content: content.render(), ..self }
+    }
+
+    pub(crate) fn response(&self, frame: &Frame, gaps: &[String]) -> Response {
+        let document = html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    title { (text::plain(&self.title)) " · Weir" }
+                    link rel="icon" href=(assets::link(&frame.home, "icon.svg"));
+                    link rel="stylesheet" href=(assets::link(&frame.home, "console.css"));
+                    script type="module" src=(assets::link(&frame.home, "console.js")) {}
+                }
+                body.outside[frame.user.is_none()] {
+                    (side(frame))
+                    main #main data-refreshed[self.is_refreshed] { (self.main(gaps)) }
+                    p #status role="status" {}
+                }
+            }
+        };
+        let mut response = web::whole("text/html; charset=utf-8", document.0);
+        *response.status_mut() = self.status;
+        response
+    }
+
+    fn main(&self, gaps: &[String]) -> Markup {
+        html! {
+            div.top {
+                div.title { (self.parents) h1 { (text::name(&self.title)) } span.remark { (self.remark) } }
+                div.buttons { (self.buttons) }
+                @if !self.tabs.0.is_empty() { nav.tabs aria-label="Views" { (self.tabs) } }
+            }
+            div.content {
+                @if !gaps.is_empty() { div #gaps .notice.warning { @for gap in gaps { p { (text::sentence(gap)) } } } }
+                (self.content)
+            }
+        }
+    }
+}
+
+fn side(frame: &Frame) -> Markup {
+    let current = frame.section.strip_prefix("new-").map_or_else(|| frame.section.clone(), |noun| format!("{noun}s"));
+    let entry = |link: Link, (segment, label, strokes): Section| {
+        html! { a href=(link) aria-current=[(segment == current).then_some("page")] { (icon(strokes)) (label) } }
+    };
+    html! {
+        header.side {
+            a.skip href="#main" { "Skip to the content" }
+            a.brand href=(frame.home) { (icon(icon::WEIR)) "Weir" }
+            @if let Some(user) = &frame.user {
+                nav aria-label="Sections" {
+                    (entry(frame.home.clone(), ("", "Overview", icon::OVERVIEW)))
+                    @for (heading, sections) in NAVIGATION {
+                        @let offered = offered_sections(frame, sections);
+                        @if !offered.is_empty() { span { (heading) } }
+                        @for section in offered { (entry(frame.home.clone().join(section.0), section)) }
+                    }
+                }
+                div.user {
+                    @if frame.is_read_only { (parts::badge(Tone::Plain, "read-only")) }
+                    (text::name(user))
+                    @if frame.can_sign_out {
+                        form method="post" action=(frame.home.clone().join("sign-out")) { button.small { "Sign out" } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn offered_sections(frame: &Frame, sections: &[Section]) -> Vec<Section> {
+    sections.iter().copied().filter(|section| !frame.closed_paths.contains(&section.0)).collect()
+}
