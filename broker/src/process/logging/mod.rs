@@ -45,20 +45,23 @@ pub enum LogFormat {
 /// Sets up the process's log, with colours if standard error shows them. A second call has no effect.
 pub fn init(format: LogFormat, has_colors: bool) {
     let given =
-        std::env::var(FILTER_VARIABLE).ok().and_then(|given| EnvFilter::try_new(with_coordinators(&given)).ok());
+        std::env::var(FILTER_VARIABLE).ok().and_then(|given| EnvFilter::try_new(with_nested_crates(&given)).ok());
     let filter = given.unwrap_or_else(|| EnvFilter::new(FILTER));
     // Only the first subscriber of a process counts; tests start several brokers in one.
     let _ = tracing::dispatcher::set_global_default(dispatch(format, filter, has_colors, io::stderr));
 }
 
-/// Extends a filter's level for `weir_broker` to the coordinators, which are a part of the broker to an operator. Their own
-/// directive, if the filter has one, comes later and wins.
-fn with_coordinators(filter: &str) -> String {
-    let level = filter.split(',').filter_map(|directive| directive.trim().strip_prefix("weir_broker"));
-    match level.rev().find(|level| level.is_empty() || level.starts_with('=')) {
-        Some(level) => format!("weir_coordinator{level},{filter}"),
-        None => filter.to_owned(),
-    }
+/// Extends a filter's level for a crate to the crate that is a part of it to an operator. The part's own directive, if the
+/// filter has one, comes later and wins.
+fn with_nested_crates(filter: &str) -> String {
+    const PARTS: [(&str, &str); 3] =
+        [("weir_broker", "weir_coordinator"), ("weir_controller", "weir_quorum"), ("weir_services", "weir_console")];
+    let inherited = PARTS.iter().filter_map(|(whole, part)| {
+        let levels = filter.split(',').filter_map(|directive| directive.trim().strip_prefix(whole));
+        let level = levels.rev().find(|level| level.is_empty() || level.starts_with('='))?;
+        Some(format!("{part}{level},"))
+    });
+    inherited.chain([filter.to_owned()]).collect()
 }
 
 /// Number of lines that the limits have omitted.

@@ -97,7 +97,8 @@ fn a_line_is_cut_where_it_is_too_long() {
 }
 
 #[test]
-fn the_level_of_the_broker_holds_for_its_coordinators() {
-    assert_eq!(with_coordinators("warn,weir_broker=debug"), "weir_coordinator=debug,warn,weir_broker=debug");
-    assert_eq!(with_coordinators("weir_broker::net=debug"), "weir_broker::net=debug");
+fn the_level_of_a_crate_holds_for_its_parts() {
+    assert_eq!(with_nested_crates("weir_controller"), "weir_quorum,weir_controller");
+    assert_eq!(with_nested_crates("warn,weir_broker=debug"), "weir_coordinator=debug,warn,weir_broker=debug");
+    assert_eq!(with_nested_crates("weir_broker::net=debug"), "weir_broker::net=debug");
 }
