@@ -23,6 +23,7 @@ pub mod ids;
 pub mod link;
 pub mod marker_attempt;
 pub mod messages;
+pub mod ordered;
 pub mod own_topics;
 pub mod quota;
 pub mod records;
